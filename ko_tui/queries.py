@@ -105,7 +105,7 @@ QUERIES: dict[str, CommandEntry] = {
             ToolSpec(
                 "Why does a connection fail? Next: fix, when, or follow if it is delivered.",
                 parameters=_CONNECTION,
-                keep=("outcome", "verdict", "reason", "headline", "cause", "answer", "notes", "next_steps"),
+                keep=("outcome", "verdict", "reason", "headline", "cause", "notes", "next_steps"),
             ),
             ToolSpec(
                 "Which flows nearly matched a dropped packet? Next: fix.",

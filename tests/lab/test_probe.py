@@ -121,7 +121,9 @@ def test_probe_that_cannot_run_is_not_checked(lab: RunningLab) -> None:
     with lab.faults.active("http_status", command="threading", code=403):
         refused = trace(lab, f"{POD} --probe")
     assert refused["outcome"] == "not_checked" and "rbac --probe" in refused["next_steps"][0]
-    assert trace(lab, f"{POD} --probe", "default/vm1")["reason"] == "probe.not_run"
+    unprobed = trace(lab, f"{POD} --probe", "default/vm1")
+    assert unprobed["outcome"] == trace(lab, POD, "default/vm1")["outcome"]
+    assert "probe.not_run" in [finding["key"] for finding in unprobed["findings"]]
 
 
 @pytest.mark.parametrize(("pod", "chain"), [(CLIENT, "OUTPUT"), (SERVER, "PREROUTING")])

@@ -21,6 +21,7 @@ _PARTS: Mapping[str, str] = {
     "nat": N_("kernel NAT"),
     "proxy": N_("proxy"),
     "openflow": N_("OpenFlow"),
+    "meter": N_("meter"),
     "wire": N_("network"),
     "socket": N_("socket"),
     "hosts": N_("hosts"),

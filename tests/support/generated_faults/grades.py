@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any, Literal
 
+from tests.support.round_trip import json_hops
+
 Grade = Literal[
     "right",
     "not checked",  # where that is a valid answer
@@ -46,11 +48,11 @@ class Claim:
 
 def read_claim(document: dict[str, Any]) -> Claim:
     """Return what the JSON of a trace states. Only this function depends on its shape."""
-    steps = document.get("steps", ())
-    places = [step["place"] for step in steps if step["kind"] == "drop"]
+    steps = json_hops(document)
+    places = [step["place"] for step in steps if step["effect"] in ("stops", "blocks", "stops_some")]
     places += [f"OVN {end['stage']}" for end in document.get("outcomes", ()) if end["verdict"] == "dropped"]
-    parts = [document.get(key) for key in ("headline", "cause", "decided", "endpoints")]
-    parts.append(document.get("answer", {}).get("why"))
+    parts = [document.get(key) for key in ("headline", "cause", "decided")]
+    parts += [path["why"] for path in document.get("paths", ())]
     for finding in document.get("findings", ()):
         if finding.get("verdict") or finding["severity"] in ("critical", "warning"):
             parts += [finding.get(key) for key in ("title", "evidence", "object", "cause")]
@@ -62,7 +64,7 @@ def read_claim(document: dict[str, Any]) -> Claim:
         explanation="\n".join(str(part) for part in parts if part),
         loss_places="\n".join(places),
         is_ovn_only=document.get("outcome") == "allowed",
-        has_wire_row=any((step["part"], step["kind"]) == ("wire", "untested") for step in steps),
+        has_wire_row=any((step["part"], step["basis"]) == ("wire", "assumed") for step in steps),
         has_attempt=bool(document.get("attempt")),
     )
 

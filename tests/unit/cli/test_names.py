@@ -170,8 +170,8 @@ def test_a_field_selector_selects_pods(demo: Cluster) -> None:
 
 
 def test_a_reply_to_the_physical_network_is_not_a_duplicate_address(demo: Cluster) -> None:
-    answer = Why("kube-ovn-worker", ("web-0:8080",)).run(demo).answer
-    assert "to the physical network" in answer.why
+    answer = Why("kube-ovn-worker", ("web-0:8080",)).run(demo)
+    assert "to the physical network" in answer.headline
 
 
 @pytest.mark.parametrize(

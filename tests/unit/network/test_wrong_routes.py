@@ -5,13 +5,14 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.commands.ko.diagnose.checks import diagnose
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.gateways.routes import LogicalRouter, OwnHopOfRoute
 from ko_tui.backend.network.nodes.kernel import NodeKernel, UnderlayThroughOvn
 from ko_tui.backend.paths.connection.tracing import trace_request
+from ko_tui.backend.paths.diagnosis.places import visit_places
+from ko_tui.backend.paths.hops import obstacle
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.ovn.verdict import Verdict
 from tests.support.changed_rows import ChangedCluster
@@ -68,7 +69,7 @@ def test_address_in_the_vpc_of_another_nic_needs_a_route(cluster: ChangedCluster
     """Source: Kube-OVN issue 4680."""
     trace = trace_request(cluster.session, parse_line("vpc2/tenant-a default/dhcp-pod icmp")).leg.traced
     model = Model(cluster.session)
-    assert diagnose(trace, model).reason_key == "other_vpc"
+    assert obstacle(visit_places(trace, model)[0]).statement.key == "other_vpc"
     second = next(nic for nic in cluster.session.inventory().endpoints if nic.kind == "attachment")
     trace = replace(trace, source=replace(trace.source, attached=(second,)))
-    assert diagnose(trace, model).reason_key == "other_nic"
+    assert obstacle(visit_places(trace, model)[0]).statement.key == "other_nic"

@@ -168,7 +168,8 @@ def test_a_gateway_may_translate_only_some(model: Cluster, monkeypatch: pytest.M
     monkeypatch.setattr(nat_gateway, "read_nat_rules", lambda *_: rules)
     each = reached(model, "8.8.8.8 icmp")
     assert (
-        each["default/server"].key == "leaves" and "no SNAT rule for 10.16.0.20" in each["prod/api-6b9f7"].why
+        each["default/server"].key == "gateway_unread"
+        and "no SNAT rule for 10.16.0.20" in each["prod/api-6b9f7"].why
     )
     monkeypatch.setattr(tracing, "MIN_SOURCES_TO_GROUP", 0)
     assert reached(model, "8.8.8.8 icmp") == each

@@ -96,7 +96,7 @@ def test_the_probe_of_an_address_is_not_that_of_a_host_name(demo: Cluster) -> No
 def test_a_replay_that_differs_from_the_live_trace_is_not_checked(demo: Cluster) -> None:
     recorded = uncached(demo).recorded
     for key in (PING, FIREWALLED):
-        recorded[key] = replace(recorded[key], works=None)
+        recorded[key] = replace(recorded[key], works=None, has_gap=True)
         for probe in (False, True):
             report = trace(demo, f"{key.client} {key.target} {key.protocol}", probe=probe)
             assert (report.ok, report.reason) == (None, "recorded.differs")

@@ -193,7 +193,7 @@ def replays(file: Path, every: int) -> list[Any]:
             query = TraceQuery((key.client, key.target, key.protocol), probe=bool(connection.packets.probe))
             trace = query.run(cluster).trace
             assert trace.works is connection.works
-            steps = [(step.part, step.kind) for step in trace.whole.steps]
+            steps = [(step.part, step.effect) for step in trace.explained.steps]
             counts = [(point.kind, point.requests, point.replies) for point in trace.counts]
             facts.append((trace.outcome, trace.diagnosis.reason_key, steps, counts, trace.attempt))
     return facts

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.paths.connection.tracing import trace_request
+from ko_tui.backend.paths.diagnosis.places import table_hops
 from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.replay import replay_trace
@@ -66,7 +67,7 @@ def test_the_endpoint_that_was_traced_is_explained(session: Cluster) -> None:
 
 def test_a_drop_that_has_gone_since_is_told(session: Cluster) -> None:
     allowed = traced(session, 0)
-    allowed = replace(allowed, hops=traced(session, 1).hops)
+    allowed = replace(allowed, hops=tuple(table_hops(traced(session, 1).traced)))
     with replay_trace(session, allowed) as replay:
         (line,) = why_not_lines(replay.why_not())
     assert plain(line).startswith("The cluster has changed since the trace")

@@ -233,7 +233,7 @@ def _other_steps(target: Target | Purpose, followed: Sequence[_Followed]) -> Ite
         if (
             each.needed.is_physical
             and target == "gateway"
-            and summary.outcome is not Outcome.DELIVERED
+            and summary.outcome is Outcome.NOT_CHECKED
             and summary.reason != PATH_UNREAD
         ):
             yield _unverified(target, tr("The gateway is on the physical network."))

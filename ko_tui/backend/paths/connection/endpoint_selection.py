@@ -22,6 +22,7 @@ from ko_tui.backend.paths.diagnosis.model import SOURCE_HASH
 from ko_tui.backend.paths.diagnosis.service_rules import served_port
 from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.i18n import tr
+from ko_tui.ovn.explain.trace.locality import uses_local_backends
 from ko_tui.ovn.output.listings import OpenFlowGroup
 from ko_tui.util.regex import regex
 
@@ -59,6 +60,11 @@ def _omitted_endpoints(cluster: Cluster, leg: Leg) -> Iterator[Finding]:
     ready = read_or((), ready_endpoints, cluster, service, port.name, leg.plan.packet.family) if port else ()
     omitted = [endpoint.address for endpoint in ready if host_of(endpoint.address) not in used]
     if len(omitted) in (0, len(ready)):
+        return
+    if uses_local_backends(leg.flows.trace):
+        yield info_note(
+            "local_endpoints", tr("The load balancer prefers the local endpoints, on the client's node.")
+        )
         return
     pods = backend_pods(cluster, service)
     names = endpoint_names({address: pods.get(host_of(address), "") for address in omitted})

@@ -10,6 +10,7 @@ from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.hosts import Host
 from ko_tui.backend.paths.connection.kernel import Routed
+from ko_tui.backend.paths.connection.meters import meter_hops
 from ko_tui.backend.paths.connection.record import PathEnds, PathRecord
 from ko_tui.backend.paths.connection.reply import REPLY_STATE, TCP_SYN_ACK, lost_reply
 from ko_tui.backend.paths.diagnosis.next_steps import next_step
@@ -18,7 +19,7 @@ from ko_tui.backend.paths.hops import Hop, obstacle
 from ko_tui.backend.paths.trace.address_resolution import Resolution, resolve_address
 from ko_tui.backend.paths.trace.local import simulate_verdict
 from ko_tui.backend.paths.trace.model import Leg, TracePlan
-from ko_tui.backend.paths.trace.next_hop import choose_mac
+from ko_tui.backend.paths.trace.next_hop import ProbeNotAllowedError, choose_mac
 from ko_tui.backend.paths.trace.plan import NEW_CONNECTION, UNKNOWN_MAC
 from ko_tui.backend.paths.trace.run import trace_leg
 from ko_tui.ovn.explain.model import Basis, Effect
@@ -76,6 +77,7 @@ class Legs:
             record.reply += [*(hop for hop in hops if hop.passes), lost_reply(leg, why)]
             raise PathEnds
         continues = end is None or (leg.flows.arrives and end.effect is Effect.MAY_STOP)
+        hops += meter_hops(leg) if continues else ()
         record.current.extend(
             hop.in_reply() if record.is_reply else hop for hop in hops if continues or hop is not end
         )
@@ -190,7 +192,14 @@ class Legs:
             return predicted.eth_dst
         if plan.source.kind == "address" and self.last_request:
             return self.last_request.traced.last_packet.get("eth.src", predicted.eth_src)
-        return choose_mac(self._cluster, plan.request, plan.source, plan.destination, plan.packet.ip_dst).mac
+        try:
+            return choose_mac(
+                self._cluster, plan.request, plan.source, plan.destination, plan.packet.ip_dst
+            ).mac
+        except ProbeNotAllowedError:
+            if self._record.is_reply and self._predicted.plan.client.kind == "address":
+                raise PathEnds from None  # it leaves for the router that the request came from
+            raise
 
 
 def ack_plan(syn: TracePlan) -> TracePlan:

@@ -40,7 +40,11 @@ def no_gateway_node(trace: TracedPacket, model: Model) -> Finding | None:
 
 def diverted_from_node(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a policy route that outranks Kube-OVN's own route to a node, and leads to a physical network."""
-    if not trace.goes_to_physical_network or trace.source.lsp in trace.outputs:
+    if (
+        not trace.goes_to_physical_network
+        or trace.source.lsp in trace.outputs
+        or _stays_on_underlay(trace, model)
+    ):
         return None
     router, port = _external_router_port(trace, model)
     policy = rerouting_policy(trace, router) if port else None
@@ -87,7 +91,9 @@ def leaves_untranslated(trace: TracedPacket, model: Model) -> Finding | None:
     if not port or not keeps_address or trace.source.lsp in trace.outputs:
         return None
     policy = rerouting_policy(trace, router)
-    is_for_cluster = trace.destination.kind in ("node", *WORKLOAD_KINDS)
+    is_for_cluster = trace.destination.kind in ("node", *WORKLOAD_KINDS) and not (
+        trace.is_to_node and _stays_on_underlay(trace, model)
+    )
     if policy is not None and is_for_cluster:
         return _rerouted_out(router, policy)
     if trace.is_reply and is_for_cluster:
@@ -106,8 +112,12 @@ def leaves_untranslated(trace: TracedPacket, model: Model) -> Finding | None:
                 address=packet.ip_dst,
             ),
         )
-    is_underlay = known_bindings(model).localnet_of(trace.source.lsp) in trace.outputs
-    return None if is_underlay else _without_snat(trace, model, router, port)
+    return None if _stays_on_underlay(trace, model) else _without_snat(trace, model, router, port)
+
+
+def _stays_on_underlay(trace: TracedPacket, model: Model) -> bool:
+    """Return whether an underlay pod's packet leaves by its own network, where its address is routed."""
+    return known_bindings(model).localnet_of(trace.source.lsp) in trace.outputs
 
 
 def _without_snat(trace: TracedPacket, model: Model, router: str, port: str) -> Finding:

@@ -36,6 +36,7 @@ from ko_tui.backend.paths.diagnosis import (
     service_rules,
     subject_rules,
 )
+from ko_tui.backend.paths.diagnosis.lossy_hops import action_hops
 from ko_tui.backend.paths.diagnosis.model import unconfirmed_drop
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, obstacle, swapped
@@ -54,7 +55,7 @@ T = TypeVar("T")
 class Place(NamedTuple):
     """A part of the path. Its effect is the worst that its ``checks`` find, whatever their order.
 
-    If it stops the packet, the first of its ``causes`` that applies gives the texts, but cannot change the effect.
+    Unless it passes the packet, the first of its ``causes`` that applies gives the texts, but cannot change the effect.
     An assumed place is a guess about a kernel. It is left out where that kernel is read.
     """
 
@@ -119,6 +120,7 @@ BEFORE_TABLES = (
 """What must hold for the end of the logical tables to be that of the packet. The leg ends where it does not."""
 
 AFTER_TABLES = (
+    Place("action", [action_hops]),
     Place("uplink", [node_rules.no_physical_network, exit_rules.no_gateway_node]),
     Place("neighbour", [route_rules.unclaimed_virtual_address, route_rules.next_hop_without_port]),
     Place("receiver", [route_rules.diverted_request, endpoint_rules.other_port]),
@@ -222,7 +224,7 @@ def table_hops(trace: TracedPacket) -> list[Hop]:
 
 
 def _effect_of(stage: ExplainedStage) -> Effect:
-    if stage.effect.key == "mirror":
+    if stage.stage.mirror_port:
         return Effect.COPIES
     return Effect.REWRITES if stage.effect.kind == "rewrite" else Effect.PASSES
 
@@ -264,10 +266,10 @@ class _Visit:
                 yield self._explained(obstacle(found) or found[0], place)
 
     def _explained(self, hop: Hop, place: Place) -> Hop:
-        cause = next(self.results(place.causes), None) if hop.stops else None
+        cause = next(self.results(place.causes), None) if not hop.passes else None
         if cause is None:
             return hop
-        return Hop.of(hop.part, cause.object, replace(cause, verdict=Verdict.DROPPED), basis=hop.basis)
+        return Hop.of(hop.part, cause.object, replace(cause, verdict=hop.statement.verdict), basis=hop.basis)
 
     def results(self, checks: Iterable[Callable[[TracedPacket, Model], T | None]]) -> Iterator[T]:
         """Yield what the checks find, apart from notes."""

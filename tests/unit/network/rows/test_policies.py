@@ -14,6 +14,7 @@ from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.network.endpoint_problems import EndpointProblems
 from ko_tui.backend.paths.connection.tracing import trace_one_path
+from ko_tui.backend.paths.diagnosis.wording import worded
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.reach.result import ReachState
 from ko_tui.backend.paths.trace.plan import make_plan
@@ -270,7 +271,10 @@ def test_traces_name_a_stale_peer_and_a_missing_one(cluster: ChangedCluster) -> 
     assert (stale.verdict, missing.verdict) == (Verdict.DELIVERED, Verdict.DROPPED)
     assert [note.key for note in stale.notes] == ["drift.policy_too_open"]
     flows = ExplainedTrace(Trace(""), Verdict.DELIVERED, "")
-    assert [verdict_line(result.applied_to(flows))[0][1] for result in (stale, allowed)] == ["warn", "accent"]
+    assert [verdict_line(worded(flows, result, result.hop))[0][1] for result in (stale, allowed)] == [
+        "warn",
+        "accent",
+    ]
     assert [cause.key for cause in missing.causes] == ["drift.policy_too_closed"]
     assert (allowed.notes, [cause.key for cause in blocked.causes]) == ([], ["network_policy"])
     to_dns = check_request(parse_words(["9lives/cat", "svc/kube-system/kube-dns", "udp", "53"]))
