@@ -11,6 +11,7 @@ import pytest
 
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
+from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.meters import MeterDrops, meter_drops, meter_owner
 from ko_tui.backend.model.unread import UnreadError
@@ -39,12 +40,20 @@ def test_the_drops_rise_only_during_traffic(running_lab: RunningLab, flow: str) 
         with closing(open_session(options)) as session:
             return meter_drops(current_model(session), "kube-ovn-worker", uuid)
 
+    def trace() -> tuple[bool | None, str]:
+        with closing(open_session(options)) as session:
+            report = TraceQuery(("default/server", "default/client", "icmp")).run(session)
+        assert "meter" in {hop.part for hop in report.paths[0].reply}
+        return report.ok, report.reason
+
     assert read().dropped == 0
+    assert trace() == (True, "")
     with ThreadPoolExecutor() as pool:
         pool.submit(running_lab.cluster.shell, "default/client", "ping -i 0.1 -w 6 10.16.0.11")
         until(lambda: read().is_rising, "the meter drops")
     after = read()
     assert 0 < after.dropped <= after.packets and not after.is_rising
+    assert trace() == (None, "meter")
     with pytest.raises(UnreadError):
         read("00000001")
     with closing(open_session(options)) as session:

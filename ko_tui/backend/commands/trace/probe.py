@@ -109,7 +109,7 @@ def _probed(result: Connection, source: ProbeSource, on_failure: OnFailure) -> C
     probed = _Probe(result, source, on_failure).run()
     record = replace(source.record, has_failed=probed.works is False, path_works=result.works)
     probed = replace(probed, packets=RecordedPackets(record, record.capture))
-    if lookup is None or (lookup.verdict is Verdict.DELIVERED and _misses_some_servers(result)):
+    if lookup is None or (lookup.verdict is not Verdict.DROPPED and _misses_some_servers(result)):
         return probed
     hop = Hop.of("dns", result.plan.client.display_key, lookup, lookup.title, Basis.OBSERVED)
     return replace(probed, shared=(hop, *(other for other in probed.shared if other.part != "dns")))
@@ -197,7 +197,9 @@ class _Probe:
             return None
         failing = {address for address, path in result.endpoints.items() if path.end.is_loss}
         misses_loss = failing.intersection(self._missed_endpoints()) and len(failing) < len(result.paths)
-        if misses_loss or _misses_some_servers(result):
+        hop = result.diagnosis.hop
+        is_metered = hop.part == "meter" and hop.is_loss  # a few small packets do not refute its counter
+        if misses_loss or is_metered or _misses_some_servers(result):
             return None
         return verdict_finding("delivered", Verdict.DELIVERED, tr("{text}.", text=self._summary()))
 

@@ -93,7 +93,7 @@ class LiveProbe(ProbeSource):
         self.record = replace(self.record, responses=self._send(count))
 
     def endpoints(self) -> Mapping[int, str]:
-        tracked = self._prober.endpoints or read_or(None, tracked_endpoints, self._cluster, self._plan) or {}
+        tracked = self._prober.endpoints or read_or({}, tracked_endpoints, self._cluster, self._plan)
         ports = {response.source_port for response in self.responses}
         self.record = replace(self.record, endpoints={port: tracked[port] for port in ports & tracked.keys()})
         return self.record.endpoints

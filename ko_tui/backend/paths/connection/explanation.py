@@ -65,6 +65,18 @@ def headline(connection: Connection) -> str:
 def _notes(connection: Connection, deciding: Hop) -> list[Finding]:
     """Return the notes of the shown path, and the doubts that neither decide nor have a row."""
     path = connection.path
+    hidden = _superseded_notes(connection, deciding)
+    notes = [note for leg in path.legs for note in leg.notes if note.key not in hidden]
+    problems = (hop for hop in path.request if hop.finding and is_of_problem(hop.finding))
+    others = (hop.statement for hop in (*problems, *connection.shared) if not (hop.passes or hop.text))
+    notes += (replace(other, verdict=None) for other in others if deciding.basis is not Basis.OBSERVED)
+    stated = deciding.statement.title
+    return [note for note in dict.fromkeys((*notes, *connection.notes)) if note.title not in stated]
+
+
+def _superseded_notes(connection: Connection, deciding: Hop) -> set[str]:
+    """Return the keys of the notes on a leg that later hops have settled."""
+    path = connection.path
     hidden: set[str] = set(KERNEL_ROUTES) if path.is_read else set()
     if any(hop.text and (hop.stops or hop.effect is Effect.REWRITES) for hop in path.hops):
         hidden |= {PROXY_NOTE, PAST_PROXY}  # the rows show what the node really does
@@ -72,12 +84,7 @@ def _notes(connection: Connection, deciding: Hop) -> list[Finding]:
         hidden |= ENDPOINT_NOTES
     if any(note.key == SOURCE_HASH for note in connection.notes):
         hidden.add("random_endpoint")
-    notes = [note for leg in path.legs for note in leg.notes if note.key not in hidden]
-    problems = (hop for hop in path.request if hop.finding and is_of_problem(hop.finding))
-    others = (hop.statement for hop in (*problems, *connection.shared) if not (hop.passes or hop.text))
-    notes += (replace(other, verdict=None) for other in others if deciding.basis is not Basis.OBSERVED)
-    stated = deciding.statement.title
-    return [note for note in dict.fromkeys((*notes, *connection.notes)) if note.title not in stated]
+    return hidden
 
 
 def _next_steps(connection: Connection, hop: Hop) -> list[NextStep]:

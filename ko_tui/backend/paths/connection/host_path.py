@@ -68,7 +68,7 @@ def _completed(path: Path, logical: Path, *, has_entered: bool) -> Path:
     """Return a path with what the databases show beyond the last hop that was read."""
     expected = logical.end
     end = obstacle(path.request)
-    if end and end.finding == expected.finding:
+    if end and end.statement == expected.statement:
         return replace(path, brief=logical.brief)
     if end and end.is_loss and end.stops:
         if not _explains(expected, end) or logical.ends_in_reply:
@@ -108,7 +108,9 @@ def _sends_other_packet(walk: Walk, predicted: Leg) -> bool:
 def _shown_leg(walk: Walk, predicted: Leg) -> Leg:
     """Return the last part of the request in OVN, with what the user has asked for in its plan."""
     leg = walk.legs.last_request
-    if leg is None or (leg.end.finding == predicted.end.finding and not _sends_other_packet(walk, predicted)):
+    if leg is None or (
+        leg.end.statement == predicted.end.statement and not _sends_other_packet(walk, predicted)
+    ):
         return predicted
     old = predicted.plan
     plan = replace(

@@ -96,7 +96,7 @@ def walk_hosts(cluster: Cluster, logical: Connection) -> Connection:
     predicted = replace(logical.leg, model=current_model(cluster))
     first = _first_walk(logical, predicted)
     path = path_of_walk(first, logical.path, predicted)
-    if logical.path.end.is_loss and path.end.finding == logical.path.end.finding:
+    if logical.path.end.is_loss and path.end.statement == logical.path.end.statement:
         doubt = None if path.ends_in_reply else unconfirmed_by_openflow(cluster, predicted)
         return logical.showing(path).doubting_tables(doubt) if doubt else logical.showing(path)
     endpoints = () if logical.plan.request.backend else first.record.endpoints
@@ -139,7 +139,13 @@ def _from_walks(
             return read.showing(replace(read.path, endpoint=None))
         # It ends before an endpoint is selected.
         return replace(
-            logical, paths=tuple(replace(read.path, endpoint=path.endpoint) for path in logical.paths)
+            logical,
+            paths=tuple(
+                path
+                if path.end.is_loss and not read.path.end.is_loss
+                else replace(read.path, endpoint=path.endpoint)
+                for path in logical.paths
+            ),
         )
     worst = read.path if logical.is_pinned else worst_path(read)
     shown = next(address for address, path in paths.items() if path is worst)

@@ -72,9 +72,7 @@ class Legs:
         )
         end = obstacle(hops)
         if record.is_reply and (leg.flows.verdict is Verdict.REPLIED or (end and end.stops)):
-            self.lost_reply = leg
-            why = next((cause.title for cause in leg.end.causes), leg.end.statement.title)
-            record.reply += [*(hop for hop in hops if hop.passes), lost_reply(leg, why)]
+            self._lose_reply(leg, hops)
             raise PathEnds
         continues = end is None or (leg.flows.arrives and end.effect is Effect.MAY_STOP)
         hops += meter_hops(leg) if continues else ()
@@ -84,6 +82,11 @@ class Legs:
         self.exit = self.exit if record.is_reply else len(record.request)
         if not continues:
             raise PathEnds(end)
+
+    def _lose_reply(self, leg: Leg, hops: list[Hop]) -> None:
+        self.lost_reply = leg
+        why = next((cause.title for cause in leg.end.causes), leg.end.statement.title)
+        self._record.reply += [*(hop for hop in hops if hop.passes), lost_reply(leg, why)]
 
     def pass_ack(self) -> None:
         """Raise PathEnds if an ACL on TCP flags or on the conntrack state drops the third packet of the connection."""

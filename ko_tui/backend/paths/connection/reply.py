@@ -55,7 +55,7 @@ def walk_reply(
     if (
         len(path.legs) > 1
         or path.end.stops
-        or request.end.part == "sender"
+        or request.end.part == "bypass"
         or not has_traceable_reply(request)
     ):
         return path

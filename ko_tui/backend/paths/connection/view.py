@@ -25,9 +25,9 @@ def shown_trace(connection: Connection) -> ExplainedTrace:
     if connection.failed_reply:
         end = path.legs[-1].end
     flows = worded(reduce(_joined, (leg.flows for leg in path.legs)), diagnosis, end)
-    if path.skips_ovn or path.end.part == "sender":
+    if path.skips_ovn or path.end.part == "bypass":
         flows = replace(flows, hops=flows.hops[:1], nodes=flows.nodes[:1])
-    unusual = (hop for hop in path.reply if not hop.passes or hop.basis is Basis.ASSUMED)
+    unusual = (hop for hop in path.reply if not (hop.is_routine or hop.effect is Effect.REWRITES))
     wires = (hop for other in connection.paths for hop in other.hops if hop.part == "wire" and hop.passes)
     before = _rows(connection, (*connection.shared, *path.request[: path.entry]))
     after = _rows(connection, (*path.request[path.entry :], *unusual, *wires, *connection.attempts))

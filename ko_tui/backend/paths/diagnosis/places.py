@@ -1,8 +1,10 @@
 """The places that a packet passes on one leg through OVN, and the hops that they give.
 
 To add a kind of hop, write a check and add a ``Place`` for it where the packet passes it. A check takes the traced
-packet and the model. It returns a finding with a verdict, or hops with a text for their rows, or None. A finding
-without a verdict is a note. tests/unit/diagnosis/test_places.py shows how to test one.
+packet and the model. It returns None, a finding for the headline, or a list of hops that get rows, such as
+``[Hop("toll", node, "paid", Effect.PASSES)]``. A finding without a verdict is a note. Choose a new name for the part:
+``bypass`` ends a leg before its tables, and ``table``, ``socket``, ``wire``, ``dns`` and ``proxy`` have meanings too.
+tests/unit/diagnosis/test_places.py shows how to test one.
 """
 
 from __future__ import annotations
@@ -104,8 +106,8 @@ BEFORE_TABLES = (
             endpoint_rules.other_vpc,
         ],
     ),
-    Place("sender", [endpoint_rules.to_itself, kernel_rules.node_route_problem]),
-    Place("sender", [kernel_rules.node_bypasses_ovn], basis=Basis.ASSUMED),
+    Place("bypass", [endpoint_rules.to_itself, kernel_rules.node_route_problem]),
+    Place("bypass", [kernel_rules.node_bypasses_ovn], basis=Basis.ASSUMED),
     Place("proxy", [install_rules.proxy_elsewhere]),
     Place(
         "service",
@@ -241,14 +243,15 @@ class _Visit:
     def hops(self) -> Iterator[Hop]:
         for hop in self._hops_at(BEFORE_TABLES):
             yield hop
-            if hop.part == "sender" or not (hop.passes or is_up_to_guest(hop.statement)):
+            if hop.part == "bypass" or not (hop.passes or is_up_to_guest(hop.statement)):
                 return
         list(self.results(_TABLE_NOTES))
         *tables, end = table_hops(self._trace)
         later = self._hops_at(AFTER_TABLES)
         yield from tables
         # A packet that waits for ovn-controller does so after all else.
-        for hop in chain(later, [end]) if end.effect is Effect.MAY_STOP else chain([end], later):
+        rest = chain(later, [end]) if end.effect is Effect.MAY_STOP else chain([end], later)
+        for hop in rest:
             yield hop
             if hop.stops:
                 return

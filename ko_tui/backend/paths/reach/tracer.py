@@ -130,7 +130,8 @@ class DestinationTracer:
         if not leg.service_endpoints or self.request.backend or leg.diagnosis.kernel_route:
             return Example(self._reach(source, first, check), self._destination)
         results = {}
-        for each in [backend] if backend else sorted({*leg.service_endpoints}):
+        backends = [backend] if backend else sorted({*leg.service_endpoints})
+        for each in backends:
             check_cancelled()
             path = first if leg.went_to(each) else walk_to_endpoint(plan, each, check.trace, first)
             results[each] = self._reach(source, path, check)
