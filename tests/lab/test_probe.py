@@ -117,10 +117,10 @@ def test_refused_read_is_not_checked_until_the_probe_connects(lab: RunningLab) -
         assert trace(lab, f"{POD} --probe")["outcome"] == "delivered"
 
 
-def test_probe_that_cannot_run_is_not_checked(lab: RunningLab) -> None:
+def test_probe_that_cannot_run_leaves_the_outcome(lab: RunningLab) -> None:
     with lab.faults.active("http_status", command="threading", code=403):
         refused = trace(lab, f"{POD} --probe")
-    assert refused["outcome"] == "not_checked" and "rbac --probe" in refused["next_steps"][0]
+    assert refused["outcome"] == "delivered" and "rbac --probe" in refused["notes"][-1]
     unprobed = trace(lab, f"{POD} --probe", "default/vm1")
     assert unprobed["outcome"] == trace(lab, POD, "default/vm1")["outcome"]
     assert "probe.not_run" in [finding["key"] for finding in unprobed["findings"]]
