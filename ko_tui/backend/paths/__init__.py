@@ -1,6 +1,6 @@
 """What happens to one connection, and to many.
 
-A connection is plain data: for each endpoint, the hops of the request and of the reply (``connection.model``).
+A connection is plain data: for each endpoint, the hops of the request and of the reply (``connection.data``).
 A hop (``hops``) is one decision about a packet. It has an effect, such as "passes" or "stops", and a basis:
 read, assumed, or observed with real packets. Data flows once through five steps.
 

@@ -25,7 +25,8 @@ from ko_tui.render.trace.verdict import (
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.paths.connection.model import Connection, Path, ServiceEndpoint
+    from ko_tui.backend.paths.connection.data import Path, ServiceEndpoint
+    from ko_tui.backend.paths.connection.model import Connection
 
 MAX_WARNINGS = 3
 INDENT = 3  # cells before the text, after the sign of a line

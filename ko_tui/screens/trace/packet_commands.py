@@ -5,7 +5,8 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.paths.connection.model import Connection, Path
+from ko_tui.backend.paths.connection.data import Path
+from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.tracing import trace_request, trace_whole_reply
 from ko_tui.backend.paths.trace.request import parse_other
 from ko_tui.i18n import tr

@@ -10,7 +10,6 @@ import weakref
 from pathlib import Path
 
 import pytest
-from ko_tui.render.trace.leg.commands import shell_commands, trace_command
 
 from ko_tui.backend.access import progress
 from ko_tui.backend.access.source import ApiUnavailableError, Cancel
@@ -19,6 +18,7 @@ from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.config import Settings
 from ko_tui.render.glyphs import glyphs
+from ko_tui.render.trace.commands import shell_commands, trace_command
 from ko_tui.render.trace.export import as_text
 from ko_tui.screens.frame.tasks import TaskResult
 from ko_tui.screens.trace.builder import BuilderScreen

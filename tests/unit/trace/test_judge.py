@@ -3,7 +3,8 @@
 import pytest
 
 from ko_tui.backend.model.outcome import Outcome
-from ko_tui.backend.paths.connection.model import Connection, Path
+from ko_tui.backend.paths.connection.data import Path
+from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.ovn.explain.model import Basis, Effect
 

@@ -13,7 +13,8 @@ from ko_tui.backend.commands.follow.model import PLACEHOLDER_MAC, PathCapture, c
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.network.nodes.daemons import Disconnected, Stuck
-from ko_tui.backend.paths.connection.model import Connection, Path
+from ko_tui.backend.paths.connection.data import Path
+from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.reply import walk_reply
 from ko_tui.backend.paths.connection.tracing import trace_one_path
 from ko_tui.backend.paths.diagnosis.exit_rules import BEHIND_NODES

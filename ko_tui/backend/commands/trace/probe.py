@@ -25,9 +25,10 @@ from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.finding import Finding, quiet
 from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
 from ko_tui.backend.model.unread import UnreadError, read_or
+from ko_tui.backend.paths.connection.data import Attempt
 from ko_tui.backend.paths.connection.hosts import stack_of
 from ko_tui.backend.paths.connection.judge import deciding_hop
-from ko_tui.backend.paths.connection.model import Attempt, Connection
+from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.recording import as_recorded, unless_outdated
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.recorded import packets_not_recorded, recorded_packets

@@ -21,9 +21,10 @@ from ko_tui.backend.commands.trace.reports import (
     TraceOrigin,
     TraceReport,
 )
+from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.explanation import why_not
 from ko_tui.backend.paths.connection.judge import path_outcome
-from ko_tui.backend.paths.connection.model import Connection, Path
+from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
 from ko_tui.ovn.explain.model import ExplainedTrace

@@ -13,7 +13,8 @@ from ko_tui.backend.model.finding import Finding
 if TYPE_CHECKING:  # ``trace --help`` does not load the code that traces
     from ko_tui.backend.access.recorded import PointCounts
     from ko_tui.backend.model.outcome import Outcome
-    from ko_tui.backend.paths.connection.model import Attempt, Connection, ServiceEndpoint
+    from ko_tui.backend.paths.connection.data import Attempt, ServiceEndpoint
+    from ko_tui.backend.paths.connection.model import Connection
     from ko_tui.backend.paths.trace.model import TracePlan
     from ko_tui.backend.paths.trace.replay import WhyNot
     from ko_tui.ovn.explain.model import Basis, Effect, ExplainedTrace

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -15,6 +14,8 @@ from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.packet_findings import info_note, verdict_finding
 from ko_tui.backend.model.unread import SkippedError
+from ko_tui.backend.paths.connection import judge
+from ko_tui.backend.paths.connection.data import ConnectionData, Path
 from ko_tui.backend.paths.connection.judge import deciding_hop, worst_path
 from ko_tui.backend.paths.diagnosis.install_rules import PAST_PROXY, PROXY_NOTE
 from ko_tui.backend.paths.diagnosis.model import (
@@ -31,14 +32,10 @@ from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.model import Basis, Effect
 from ko_tui.ovn.verdict import combined_verdict
 
-if TYPE_CHECKING:
-    from ko_tui.backend.paths.connection.model import Connection, Path
-
-
 MAX_NAMED = 3  # endpoints in one sentence
 
 
-def diagnosis(connection: Connection) -> Diagnosis:
+def diagnosis(connection: ConnectionData) -> Diagnosis:
     """Return the explanation of the hop that decides, with a summary if the endpoints of a Service differ."""
     hop = deciding_hop(connection)
     notes = _notes(connection, hop)
@@ -51,10 +48,9 @@ def diagnosis(connection: Connection) -> Diagnosis:
     return Diagnosis(hop, notes, _endpoint_causes(connection), steps, _summary(connection))
 
 
-def headline(connection: Connection) -> str:
+def headline(connection: ConnectionData, found: Diagnosis) -> str:
     """Return the outcome and its reason in one line."""
-    outcome = connection.outcome
-    found = connection.diagnosis
+    outcome = judge.outcome(connection)
     if outcome is Outcome.BLOCKED and found.cause_object and not found.summary:
         return tr("Blocked by {kind} {name}.", kind=found.cause_object.kind, name=found.cause_object.path)
     if outcome is Outcome.ALLOWED and connection.path.reply_leg and not connection.path.is_read:
@@ -62,7 +58,7 @@ def headline(connection: Connection) -> str:
     return outcome.headline(found.headline)
 
 
-def _notes(connection: Connection, deciding: Hop) -> list[Finding]:
+def _notes(connection: ConnectionData, deciding: Hop) -> list[Finding]:
     """Return the notes of the shown path, and the doubts that neither decide nor have a row."""
     path = connection.path
     hidden = _superseded_notes(connection, deciding)
@@ -74,7 +70,7 @@ def _notes(connection: Connection, deciding: Hop) -> list[Finding]:
     return [note for note in dict.fromkeys((*notes, *connection.notes)) if note.title not in stated]
 
 
-def _superseded_notes(connection: Connection, deciding: Hop) -> set[str]:
+def _superseded_notes(connection: ConnectionData, deciding: Hop) -> set[str]:
     """Return the keys of the notes on a leg that later hops have settled."""
     path = connection.path
     hidden: set[str] = set(KERNEL_ROUTES) if path.is_read else set()
@@ -87,12 +83,12 @@ def _superseded_notes(connection: Connection, deciding: Hop) -> set[str]:
     return hidden
 
 
-def _next_steps(connection: Connection, hop: Hop) -> list[NextStep]:
+def _next_steps(connection: ConnectionData, hop: Hop) -> list[NextStep]:
     path = connection.path
     steps = (
         path.next_steps if hop is path.end and hop.passes and path.next_steps is not None else hop.next_steps
     )
-    if connection.offers_probe and connection.works is None:
+    if connection.offers_probe and not (hop.passes or hop.is_loss):
         steps = (NextStep(OFFER_PROBE, tr("Try it for real with --probe.")), *steps)
     with suppress(SkippedError):  # a preview has no cluster
         add_options = connection.leg.model.cluster.options.add_cluster_flags_to_advice
@@ -100,7 +96,7 @@ def _next_steps(connection: Connection, hop: Hop) -> list[NextStep]:
     return []
 
 
-def _needs_summary(connection: Connection) -> bool:
+def _needs_summary(connection: ConnectionData) -> bool:
     """Return whether the endpoints add something to the explanation of the shown path."""
     paths = connection.endpoints.values()
     states = {path.responds for path in paths}
@@ -108,7 +104,7 @@ def _needs_summary(connection: Connection) -> bool:
     return True in states or len(states) > 1 or (not has_stages and len(set(map(why_not, paths))) > 1)
 
 
-def _summary(connection: Connection) -> Finding:
+def _summary(connection: ConnectionData) -> Finding:
     plan = connection.plan
     paths = connection.paths
     states = Counter(path.responds for path in paths)
@@ -127,7 +123,7 @@ def _summary(connection: Connection) -> Finding:
     )
 
 
-def _endpoint_causes(connection: Connection) -> list[Finding]:
+def _endpoint_causes(connection: ConnectionData) -> list[Finding]:
     """Return a line for each way in which endpoints fail. The finding of a host names its place itself."""
     alike: dict[str, list[Path]] = {}
     for path in sorted(connection.paths, key=lambda path: not path.end.is_loss):

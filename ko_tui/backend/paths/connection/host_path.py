@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ko_tui.backend.model.packet_findings import verdict_finding
-from ko_tui.backend.paths.connection.model import Path
+from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.service import notes_for_any_endpoint
 from ko_tui.backend.paths.connection.walk import Walk
 from ko_tui.backend.paths.diagnosis.next_steps import next_step

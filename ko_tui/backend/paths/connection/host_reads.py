@@ -24,10 +24,11 @@ from ko_tui.backend.network.nodes.pinger import Isolated, PodUnreached
 from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.network.services.endpoints import backend_pods
 from ko_tui.backend.paths.connection.crashed_checks import trace_check
+from ko_tui.backend.paths.connection.data import Path, ServiceEndpoint
 from ko_tui.backend.paths.connection.host_path import path_of_walk
 from ko_tui.backend.paths.connection.hosts import stack_reads
 from ko_tui.backend.paths.connection.judge import worst_path
-from ko_tui.backend.paths.connection.model import Connection, Path, ServiceEndpoint
+from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.service import CHECK_ONE_ENDPOINT
 from ko_tui.backend.paths.connection.switches import check_switches, unconfirmed_by_openflow
 from ko_tui.backend.paths.connection.tunnels import tunnel_port

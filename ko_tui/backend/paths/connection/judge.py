@@ -2,20 +2,15 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.paths.connection.data import ConnectionData, Path
 from ko_tui.backend.paths.hops import Hop, obstacle
 from ko_tui.ovn.explain.model import Basis, Effect
-
-if TYPE_CHECKING:
-    from ko_tui.backend.paths.connection.model import Connection, Path
-
 
 _WORST_FIRST = (Outcome.FAILS, Outcome.BLOCKED, Outcome.NOT_CHECKED, Outcome.ALLOWED, Outcome.DELIVERED)
 
 
-def outcome(connection: Connection) -> Outcome:
+def outcome(connection: ConnectionData) -> Outcome:
     """Return what happens to a connection. It is delivered only if it was tried, or read from socket to socket."""
     hop = deciding_hop(connection)
     is_read = all(path.is_read for path in connection.paths) and all(
@@ -24,7 +19,7 @@ def outcome(connection: Connection) -> Outcome:
     return _outcome_at(hop, is_whole=is_read or hop.basis is Basis.OBSERVED)
 
 
-def deciding_hop(connection: Connection) -> Hop:
+def deciding_hop(connection: ConnectionData) -> Hop:
     """Return the hop that gives the outcome: that of real packets, else the worst that was read.
 
     A loss that was read explains why real packets fail, so it decides then.
@@ -40,7 +35,7 @@ def deciding_hop(connection: Connection) -> Hop:
     return read if read.is_loss and obstacle(attempts) else seen
 
 
-def worst_path(connection: Connection) -> Path:
+def worst_path(connection: ConnectionData) -> Path:
     """Return the path with the worst outcome; the shown one if no other is worse."""
     return min((connection.path, *connection.paths), key=lambda path: _WORST_FIRST.index(path_outcome(path)))
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ko_tui.backend.model.packet_findings import verdict_finding
-from ko_tui.backend.paths.connection.model import Path
+from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.hops import Hop, obstacle
 from ko_tui.backend.paths.trace.address_resolution import usual_resolutions
 from ko_tui.backend.paths.trace.gateway import trace_past_gateway

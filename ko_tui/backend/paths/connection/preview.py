@@ -11,7 +11,8 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import cached_names
 from ko_tui.backend.model.simulator import has_current_simulator
 from ko_tui.backend.paths.connection.crashed_checks import crash_hops
-from ko_tui.backend.paths.connection.model import Connection, Path
+from ko_tui.backend.paths.connection.data import Path
+from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.diagnosis.bindings import stop_at_unbound_ports
 from ko_tui.backend.paths.trace.deciding_packet import trace_deciding_packet, trace_worst_next_hop
 from ko_tui.backend.paths.trace.local import check_simulation, simulator_options

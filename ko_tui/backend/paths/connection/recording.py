@@ -6,7 +6,8 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.recorded import RecordedConnection
 from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
-from ko_tui.backend.paths.connection.model import Connection, Path
+from ko_tui.backend.paths.connection.data import Path
+from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.recorded import time_text
 from ko_tui.i18n import tr

@@ -22,7 +22,7 @@ from ko_tui.backend.model.names.lookup import (
 )
 from ko_tui.backend.model.outcome import LOST_REPLY
 from ko_tui.backend.model.packet_findings import verdict_finding
-from ko_tui.backend.paths.connection.model import Path
+from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.diagnosis.endpoint_rules import receiver_has_address
 from ko_tui.backend.paths.diagnosis.next_steps import capture_step, next_step
 from ko_tui.backend.paths.diagnosis.route_rules import diverting_route

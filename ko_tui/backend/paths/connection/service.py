@@ -21,10 +21,11 @@ from ko_tui.backend.model.simulator import update_simulator
 from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.network.services.endpoints import backend_pods
 from ko_tui.backend.paths.connection.crashed_checks import trace_check
+from ko_tui.backend.paths.connection.data import Path, ServiceEndpoint
 from ko_tui.backend.paths.connection.endpoint_selection import selection_notes
 from ko_tui.backend.paths.connection.explanation import why_not
 from ko_tui.backend.paths.connection.logical_walk import walk_neighbours, walk_request, walk_to_endpoint
-from ko_tui.backend.paths.connection.model import Connection, Path, ServiceEndpoint
+from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.reply import walk_reply
 from ko_tui.backend.paths.diagnosis.model import ENDPOINT_NOTES
 from ko_tui.backend.paths.hops import Hop, obstacle

@@ -13,8 +13,9 @@ from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.paths.connection.crashed_checks import crash_hops, trace_check
+from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.logical_walk import walk_neighbours, walk_request
-from ko_tui.backend.paths.connection.model import Connection, Path
+from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.reply import ignored_reply, reply_request, walk_reply
 from ko_tui.backend.paths.connection.service import walk_endpoints
 from ko_tui.backend.paths.diagnosis.traced_packet import NO_OBSERVATIONS

@@ -5,24 +5,22 @@ from __future__ import annotations
 from collections.abc import Iterable
 from functools import reduce
 from itertools import groupby
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
+from ko_tui.backend.paths.connection.data import ConnectionData
+from ko_tui.backend.paths.connection.judge import deciding_hop
+from ko_tui.backend.paths.diagnosis.model import Diagnosis
 from ko_tui.backend.paths.diagnosis.wording import worded
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.ovn.explain.model import Basis, Effect, ExplainedTrace, PathStep
 
-if TYPE_CHECKING:
-    from ko_tui.backend.paths.connection.model import Connection
 
-
-def shown_trace(connection: Connection) -> ExplainedTrace:
+def shown_trace(connection: ConnectionData, diagnosis: Diagnosis) -> ExplainedTrace:
     """Return the stages of the shown path, between the rows of the hops before and after them."""
     path = connection.path
-    diagnosis = connection.diagnosis
     end = path.end if diagnosis.summary else diagnosis.hop
-    if connection.failed_reply:
+    if path.reply_leg and path.ends_in_reply and path.end.is_loss and diagnosis.hop.is_loss:
         end = path.legs[-1].end
     flows = worded(reduce(_joined, (leg.flows for leg in path.legs)), diagnosis, end)
     if path.skips_ovn or path.end.part == "bypass":
@@ -41,10 +39,11 @@ def shown_trace(connection: Connection) -> ExplainedTrace:
     )
 
 
-def _rows(connection: Connection, hops: Iterable[Hop]) -> list[PathStep]:
+def _rows(connection: ConnectionData, hops: Iterable[Hop]) -> list[PathStep]:
     """Return each row once. Real packets replace the assumptions, and cast doubt on a loss that they refute."""
     is_tried = any(hop.basis is Basis.OBSERVED for hop in connection.attempts)
-    is_decided = connection.diagnosis.hop.basis is Basis.OBSERVED and connection.works is not None
+    deciding = deciding_hop(connection)
+    is_decided = deciding.basis is Basis.OBSERVED and (deciding.passes or deciding.is_loss)
     rows = []
     for hop in hops:
         is_replaced = (

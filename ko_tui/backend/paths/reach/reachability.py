@@ -27,7 +27,7 @@ from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.policies.peers import Peer
 from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.network.services.endpoints import backend_nodes, backend_pods
-from ko_tui.backend.paths.connection.model import Path
+from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.diagnosis.cause import Blocker, find_cause
 from ko_tui.backend.paths.reach.policy_rows import (
     PolicyDifferences,

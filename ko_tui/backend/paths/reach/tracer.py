@@ -24,8 +24,8 @@ from ko_tui.backend.model.crashes import (
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.names.lookup import NotTraceableError
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.logical_walk import walk_neighbours, walk_request, walk_to_endpoint
-from ko_tui.backend.paths.connection.model import Path
 from ko_tui.backend.paths.connection.reply import walk_reply
 from ko_tui.backend.paths.diagnosis.endpoint_rules import check_pod_runs
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
