@@ -255,7 +255,7 @@ async def test_the_engine_is_proposed_and_switched(running: Running, running_lab
 async def test_a_big_cluster_is_traced_here(
     running: Running, running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("ko_tui.backend.paths.trace.leg.engine.SECONDS_PER_CELL", 1.0)
+    monkeypatch.setattr("ko_tui.backend.paths.trace.engine.SECONDS_PER_CELL", 1.0)
     async with running((160, 48), open_session=opening(running_lab), settings=START) as driven:
         builder = driven.app.screen
         await driven.until(lambda: builder.engine.proposal is not None)

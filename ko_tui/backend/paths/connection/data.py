@@ -79,7 +79,7 @@ class Path(Struct, frozen=True, dict=True):
     def is_read(self) -> bool:
         """Whether it was followed to the server's socket, and back to that of the client."""
         sockets = {hop.basis for hop in self.hops if hop.part == "socket"}
-        return sockets == {Basis.READ} and any(hop.part == "socket" for hop in self.reply)
+        return sockets == {Basis.READ} and any(hop.part == "socket" and hop.passes for hop in self.reply)
 
     @property
     def responds(self) -> bool | None:
