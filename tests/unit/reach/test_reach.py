@@ -162,7 +162,7 @@ def test_sources_that_are_alike_are_told_as_if_traced(
 
 
 def test_a_gateway_may_translate_only_some(model: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
-    pod = model.source.get(PODS, "default", "client")
+    pod = model.source.get(PODS, "default", "host-agent")  # a gateway is not one of its own clients
     rules = [NatRule("POSTROUTING", {"-s": "10.16.0.0/28"}, "SNAT", ("203.0.113.9",))]
     monkeypatch.setattr(gateway, "gateway_behind", lambda *_: ("VpcNatGateway", pod))
     monkeypatch.setattr(nat_gateway, "read_nat_rules", lambda *_: rules)
