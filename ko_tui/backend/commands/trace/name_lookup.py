@@ -60,7 +60,9 @@ def add_name_lookup(
         return result.depending_on(
             Hop("dns", client, f"{lookup.plan.dialled}: {tr('reachable')}", basis=basis)
         )
-    is_beyond_cluster = lookup.works if lookup else lookup_request(cluster, result.plan) is None
+    is_beyond_cluster = (
+        lookup.works if lookup else read_or(False, lambda: lookup_request(cluster, result.plan) is None)
+    )
     if is_beyond_cluster or not result.explained.steps:
         frontend.note(tr(DNS_NOT_CHECKED))
         return result.depending_on(Hop("dns", client, basis=Basis.ASSUMED))

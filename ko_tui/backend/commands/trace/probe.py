@@ -23,6 +23,7 @@ from ko_tui.backend.commands.trace.probe_sources import LiveProbe, ProbeSource
 from ko_tui.backend.model.facts.iptables import read_iptables
 from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.finding import Finding, quiet
+from ko_tui.backend.model.findings import unread_finding
 from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.paths.connection.data import Attempt
@@ -61,10 +62,14 @@ def with_probe(cluster: Cluster, result: Connection, cancel: Cancel, on_failure:
         )
     if not cluster.live:
         return _replayed(result, recorded_packets(cluster, plan))
+    source = None
     try:
-        return _probed(result, LiveProbe(cluster, plan, cancel), on_failure)
+        source = LiveProbe(cluster, plan, cancel)
+        return _probed(result, source, on_failure)
     except KoError as failure:
         error = UnreadError.of(failure, N_("probe"))
+        if source and source.has_seen_failure:
+            return result.depending_on(Hop.unread("probe", "", unread_finding(error)))
         title = tr("The probe did not run. {why}", why=error.what)
         return result.noting(warning_note("probe.not_run", join(" ", filter(None, (title, error.advice)))))
 

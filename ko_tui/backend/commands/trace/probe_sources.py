@@ -47,6 +47,12 @@ class ProbeSource:
         """Whether only replies to empty datagrams are missing, which most servers ignore."""
         return self.protocol == "udp" and all(response.error == TIMED_OUT for response in self.responses)
 
+    @property
+    def has_seen_failure(self) -> bool:
+        """Whether the lookup or an attempt has failed so far."""
+        lookup = self.record.lookup
+        return bool(lookup and lookup.works is False) or any(response.error for response in self.responses)
+
     def look_up(self) -> Finding | None:
         """Return the verdict on the DNS lookup of the host name."""
         lookup = self.record.lookup

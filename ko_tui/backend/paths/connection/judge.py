@@ -1,4 +1,4 @@
-"""Decide the outcome of a connection from the effect and the basis of its hops. No other module does."""
+"""Decide the outcome of a connection from the effect and the basis of its hops."""
 
 from __future__ import annotations
 
