@@ -15,6 +15,7 @@ from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.meters import MeterDrops, meter_drops, meter_owner
 from ko_tui.backend.model.unread import UnreadError
+from tests.support.generated_faults.states import run_json
 from tests.support.lab.cluster import Lab
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
@@ -59,3 +60,11 @@ def test_the_drops_rise_only_during_traffic(running_lab: RunningLab, flow: str) 
     with closing(open_session(options)) as session:
         owner = meter_owner(current_model(session), flow)
     assert owner is not None and (owner.kind, owner.name) == ("QoS", "100")
+
+
+@pytest.mark.usefixtures("flow")
+def test_reach_names_the_meters_that_it_does_not_read(running_lab: RunningLab) -> None:
+    findings = run_json(running_lab, "reach", "default/server", "icmp", "--from", "default/client").document[
+        "findings"
+    ]
+    assert "meters_unread" in {finding["key"] for finding in findings}

@@ -77,6 +77,17 @@ def test_loss_on_the_wire_is_untested_until_the_probe_locates_it(lab: RunningLab
     assert probed["findings"][0]["facts"]["last_seen"] == {"kind": "tunnel", "node": NODE, "name": "tunnel"}
 
 
+def test_one_failing_endpoint_does_not_explain_why_all_attempts_fail(lab: RunningLab) -> None:
+    with (
+        changed(lab, f"{SERVER}: iptables -A INPUT -p tcp -j DROP", f"{SERVER}: iptables -F"),
+        changed(
+            lab, f"{CLIENT}: iptables -A OUTPUT -p tcp {FIRST_PACKETS} -j DROP", f"{CLIENT}: iptables -F"
+        ),
+    ):
+        probed = trace(lab, f"{WEB} --probe")
+    assert probed["findings"][0]["facts"]["rule"].startswith("-A OUTPUT")
+
+
 def test_rule_that_is_not_understood_is_named_by_its_counter(lab: RunningLab) -> None:
     rule = "INPUT -p tcp -m connbytes --connbytes 0:9 --connbytes-dir both --connbytes-mode packets -j DROP"
     with changed(lab, f"{SERVER}: iptables -A {rule}", f"{SERVER}: iptables -F"):

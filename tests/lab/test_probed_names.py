@@ -108,3 +108,13 @@ def test_snapshot_replays_an_outside_name(lab: RunningLab, tmp_path: Path) -> No
     file, line = str(tmp_path / "name.kosnap"), f"{CLIENT} example.com:7070"
     main(["--kubeconfig", str(lab.kubeconfig), "snapshot", "save", file, "--connection", line, "--probe"])
     assert main(["--snapshot", file, "trace", line, "--probe"]) == 0
+
+
+def test_probe_that_breaks_off_after_a_failure_is_not_checked(
+    lab: RunningLab, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    words = ("trace", CLIENT, "web.default.svc.cluster.local:80", "--probe")
+    with lab.faults.active("http_status", command="tcp 10.96.0.100 80", code=403):
+        assert run_json(lab, *words).document["outcome"] == "delivered"
+        monkeypatch.delitem(RECORDS, b"web")
+        assert run_json(lab, *words).document["outcome"] == "not_checked"

@@ -152,8 +152,8 @@ class FlowTable:
         self._uuids: list[str] = []
         self._loaded: dict[str, CompiledFlow] = {}
         self.scope = index.scope(datapath)
-        self.missing_sets: dict[str, None] = {}
-        """The matches compiled so far that name an unknown address set. OVN skips such flows."""
+        self.missing_sets: dict[str, Test] = {}
+        """The matches compiled so far that name an unknown address set, each with a test whether it might match."""
         self._deferred: list[str] = []
         self._classifier = Classifier(self.scope, index.groups_of(datapath), self._load)
         self.compares_connection = False  # whether any of its flows does
@@ -266,7 +266,8 @@ class FlowTable:
         except (LanguageError, UnknownName) as error:
             flow.broken = f"{error}"
             if isinstance(error, UnknownName) and flow.broken.startswith("$"):
-                self.missing_sets[flow.match] = None
+                tree = parse_match(flow.match, version=self.scope.version)
+                self.missing_sets[flow.match] = compile_match(tree, self.scope.partial(None)[1])
             southbound.warnings.append(f"flow {flow.uuid[:8]} is left out: {error}")
             flow.test = self._compile_template(flow) if "^" in f"{flow.match}{flow.actions_text}" else never
         flow.trivial = (

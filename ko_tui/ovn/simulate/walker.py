@@ -174,7 +174,9 @@ class Walker:
             stage = self.index.stage(datapath, pipeline, table)
             if not stage.is_trivial:
                 flow = self.choose(stage.matching(state))
-                self.missing_sets.update(stage.missing_sets)
+                for match, may_match in stage.missing_sets.items():
+                    if may_match(state):
+                        self.missing_sets[match] = None
                 if flow is None or not flow.trivial:
                     break
             table += 1

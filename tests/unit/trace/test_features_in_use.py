@@ -42,3 +42,11 @@ def test_an_eip_needs_an_interface_in_its_subnet() -> None:
         report = TraceQuery(("203.0.113.1", "203.0.113.50", "tcp", "80")).run(cluster)
     assert report.outcome is Outcome.FAILS
     assert report.findings[0].facts["subnet"] == "out-2"
+
+
+@pytest.mark.parametrize(("target", "is_noted"), [("shop/web-1", False), ("10.96.9.9", True)])
+def test_a_missing_address_set_is_noted_only_if_its_rule_may_match(target: str, is_noted: bool) -> None:
+    with closing(open_session(SessionOptions(snapshot=str(FOLDER / "lb-off.kosnap")))) as cluster:
+        TraceQuery(("shop/client", "10.96.9.9", "icmp")).run(cluster)  # compiles the rule
+        report = TraceQuery(("node/node1", target, "icmp")).run(cluster)
+    assert ("missing_address_set" in {finding.key for finding in report.findings}) is is_noted

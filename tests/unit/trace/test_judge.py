@@ -4,6 +4,7 @@ import pytest
 
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.connection.data import Path
+from ko_tui.backend.paths.connection.judge import deciding_hop
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.ovn.explain.model import Basis, Effect
@@ -46,3 +47,12 @@ def test_the_first_loss_of_the_worst_path_decides(paths: list[Path], outcome: Ou
 )
 def test_real_packets_come_first(read: Effect, attempt: Hop, outcome: Outcome) -> None:
     assert Connection((path(hop(read)),), attempts=(attempt,)).outcome is outcome
+
+
+@pytest.mark.parametrize("paths", [(path(hop(Effect.STOPS_SOME)),), (path(hop(Effect.BLOCKS)), path())])
+@pytest.mark.parametrize(("effect", "part"), [(Effect.STOPS, "probe"), (Effect.STOPS_SOME, "any")])
+def test_a_partial_loss_does_not_explain_a_total_one(
+    paths: tuple[Path, ...], effect: Effect, part: str
+) -> None:
+    probe = Hop("probe", "", effect=effect, basis=Basis.OBSERVED)
+    assert deciding_hop(Connection(paths, attempts=(probe,))).part == part

@@ -7,11 +7,14 @@ from unittest.mock import Mock
 
 import pytest
 
+from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.progress import current_cancel
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import Cancel, ClusterError
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.paths.diagnosis import cause
 from ko_tui.cli.entry import main
+from tests.support.folders import FIXTURES
 from tests.support.saved import ON_MODEL, open_model
 
 PING = ("default/client", "default/server", "icmp")
@@ -48,3 +51,14 @@ def test_a_recreated_peer_has_its_own_labels(monkeypatch: pytest.MonkeyPatch) ->
     with closing(open_model()) as cluster:
         client = next(end for end in cluster.inventory().endpoints if end.key == "default/client")
         assert cause._labels(cluster, client, cause.CauseDetail.RULE)["role"] == "client"
+
+
+def test_an_unreadable_resolver_is_not_taken_for_one_outside(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(
+        "ko_tui.backend.commands.trace.name_lookup.named_sender", Mock(side_effect=ClusterError("Timed out."))
+    )
+    with closing(
+        open_session(SessionOptions(snapshot=str(FIXTURES / "features" / "lb-off.kosnap")))
+    ) as cluster:
+        report = TraceQuery(("shop/client", "web.shop", "tcp", "80")).run(cluster)
+    assert (report.ok, report.trace.diagnosis.hop.part) == (None, "dns")

@@ -21,13 +21,12 @@ from ko_tui.backend.model.facts.switch_ports import BRIDGE, switch_ports
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.network.nodes.daemons import Disconnected
 from ko_tui.backend.paths.diagnosis.kube_ovn_policies import acl_match
+from ko_tui.ovn.explain.trace.lossy_actions import Meter, lossy_actions
 from ko_tui.ovn.packet import Protocol
-from ko_tui.util.regex import regex
 
 # Open vSwitch updates its flow counters with a delay, so they are read more than once.
 _COUNTER_READS = 2
 COUNTER_DELAY_SECONDS = 0.4
-_METER = regex(r"\bset_meter\((\d+)")
 
 
 def explain_switch_loss(leg: Leg, evidence: LossEvidence) -> Finding:
@@ -189,9 +188,9 @@ def _check_reassembly(leg: Leg, evidence: LossEvidence) -> Finding | None:
 
 
 def _check_qos(leg: Leg, _evidence: LossEvidence) -> Finding | None:
-    for action in leg.path.result.explained.trace.actions:
-        if meter := _METER.search(action):
-            return cause("qos", node=leg.start.node, rate=meter[1])
+    for action in lossy_actions(leg.path.result.explained.stages):
+        if isinstance(action, Meter):
+            return cause("qos", node=leg.start.node, rate=action.rate)
     return None
 
 

@@ -18,11 +18,15 @@ from ko_tui.backend.commands.ping_note import note_ping
 from ko_tui.backend.commands.query import Frontend, Query, Result, all_ok, connection_argument, option
 from ko_tui.backend.commands.query_fields import query_words
 from ko_tui.backend.commands.workloads import with_chosen_pods
+from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import inventory_findings
 from ko_tui.backend.model.names.lookup import find_destination
 from ko_tui.backend.model.names.selection import check_filter, endpoint_filter, pod_filter
 from ko_tui.backend.model.node_limit import MAX_NODES, NodeLimit
+from ko_tui.backend.model.packet_findings import warning_note
+from ko_tui.backend.model.rows import northbound_rows
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.reach.grid import (
     GridColumn,
     Grouping,
@@ -39,7 +43,7 @@ from ko_tui.backend.paths.reach.result import Reach, ReachState
 from ko_tui.backend.paths.reach.virtual_ips import unchecked_virtual_ips
 from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest, check_request, parse_words
 from ko_tui.errors import UsageError
-from ko_tui.i18n import N_, tr
+from ko_tui.i18n import N_, abbreviate, tr
 from ko_tui.util.arguments import OUTPUT
 
 _GRID = N_("table of all Services")
@@ -130,9 +134,10 @@ class ReachQuery(Query[ReachResult], frozen=True):
                 result = trace(cluster, nodes, cancel, frontend)
         uncompared = [] if cancel.cancelled else failed_comparison(cluster)
         unlisted = inventory_findings(cluster.inventory()) if cluster.live else []
-        for note in (*nodes.notes, *(finding.title for finding in (*uncompared, *unlisted))):
+        meters = [] if cancel.cancelled else _unread_meters(cluster)
+        for note in (*nodes.notes, *(finding.title for finding in (*uncompared, *unlisted, *meters))):
             frontend.note(note)
-        findings = [*result.findings, *nodes.findings, *uncompared, *unlisted]
+        findings = [*result.findings, *nodes.findings, *uncompared, *unlisted, *meters]
         return replace(result, ok=None if result.ok and unlisted else result.ok, findings=findings)
 
     def subject(self, cluster: Cluster, frontend: Frontend) -> Endpoint | None:
@@ -260,6 +265,17 @@ class ReachQuery(Query[ReachResult], frozen=True):
     @property
     def _grouping(self) -> Grouping:
         return self.by or ("pod" if self.sources else "namespace")
+
+
+def _unread_meters(cluster: Cluster) -> list[Finding]:
+    """Return a note if a QoS rule limits a rate. The sets of connections do not show which of them pass it."""
+    rules = read_or((), northbound_rows, current_model(cluster), "QoS", "match", "bandwidth")
+    matches = sorted({rule["match"] for rule in rules if rule["bandwidth"]})
+    title = tr(
+        "Not checked: drops by the QoS meters for {matches}. Trace these connections.",
+        matches=abbreviate(matches, 3),
+    )
+    return [warning_note("meters_unread", title, matches=matches)] if matches else []
 
 
 def _verdicts(results: Iterable[Reach]) -> list[bool | None]:

@@ -63,7 +63,7 @@ def add_name_lookup(
     is_beyond_cluster = (
         lookup.works if lookup else read_or(False, lambda: lookup_request(cluster, result.plan) is None)
     )
-    if is_beyond_cluster or not result.explained.steps:
+    if is_beyond_cluster or not any(hop.part == "socket" for hop in result.path.hops):
         frontend.note(tr(DNS_NOT_CHECKED))
         return result.depending_on(Hop("dns", client, basis=Basis.ASSUMED))
     title = tr("The DNS lookup was not read to its end. The address is reachable.")

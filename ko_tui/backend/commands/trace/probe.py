@@ -28,7 +28,7 @@ from ko_tui.backend.model.packet_findings import info_note, verdict_finding, war
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.paths.connection.data import Attempt
 from ko_tui.backend.paths.connection.hosts import stack_of
-from ko_tui.backend.paths.connection.judge import deciding_hop
+from ko_tui.backend.paths.connection.judge import deciding_hop, loses_all
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.recording import as_recorded, unless_outdated
 from ko_tui.backend.paths.hops import Hop
@@ -219,7 +219,9 @@ class _Probe:
         may_be_local = client.kind == "node" or not set(targets).isdisjoint(client.ips)
         may_be_local |= ip_address(self._source.address).is_loopback
         is_local = any(response.result == "local" for response in self._source.responses)
-        return (is_local and not may_be_local) or any(step.part == "proxy" for step in result.explained.steps)
+        return (is_local and not may_be_local) or any(
+            (hop.part, hop.effect) == ("proxy", Effect.NOT_READ) for hop in result.path.hops
+        )
 
     def _depends_on_user(self) -> bool:
         """Return whether the probe does not confirm the trace, and a rule on a socket's owner may be why."""
@@ -259,7 +261,9 @@ class _Probe:
     def _after_failure(self) -> Finding | None:
         is_silent = self._source.is_silent
         result = self._result = self._result if is_silent else _confirmed(self._result)
-        record, loss = (None if result.works is False else self._capture(result)) or (None, None)
+        is_total = len(self._errors) == len(self._source.responses) and not self._met_only_faults()
+        is_explained = result.works is False and (is_silent or not is_total or loses_all(result))
+        record, loss = (None if is_explained else self._capture(result)) or (None, None)
         self._result = replace(result, counts=record.points) if record else result
         if is_silent and (loss is None or (record and record.ends_outside)):
             if result.works is not False:
@@ -267,11 +271,18 @@ class _Probe:
                     tr("UDP was silent, which proves nothing: most servers ignore an empty datagram.")
                 )
             return None
-        verdict = Verdict.DROPPED if len(self._errors) == len(self._source.responses) else Verdict.PARTLY
+        verdict = Verdict.DROPPED if is_total else Verdict.PARTLY
         loss = loss or verdict_finding("probe.failed", verdict, tr("The cause was not found."))
         return replace(
             loss, title=join(" ", (tr("{text}.", text=self._summary()), loss.title)), verdict=verdict
         )
+
+    def _met_only_faults(self) -> bool:
+        """Return whether only some endpoints fail, and all attempts went to these, as with session affinity."""
+        paths = self._result.endpoints
+        failing = {address for address, path in paths.items() if path.end.is_loss and path.end.stops}
+        hit = set(self._source.endpoints().values()) if 0 < len(failing) < len(paths) else set()
+        return bool(hit) and hit <= failing
 
     def _capture(self, result: Connection) -> Captured | None:
         """Repeat the attempt under captures. Return None if they fail or are cancelled."""

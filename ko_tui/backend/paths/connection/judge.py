@@ -22,7 +22,8 @@ def outcome(connection: ConnectionData) -> Outcome:
 def deciding_hop(connection: ConnectionData) -> Hop:
     """Return the hop that gives the outcome: that of real packets, else the worst that was read.
 
-    A loss that was read explains why real packets fail, so it decides then.
+    A loss that was read explains why real packets fail, so it decides then. One of only some packets or endpoints does
+    not explain why all attempts of a probe fail.
     """
     end = worst_path(connection).end
     read = obstacle((end, *connection.shared)) or end
@@ -32,7 +33,13 @@ def deciding_hop(connection: ConnectionData) -> Hop:
     seen = obstacle(hop for hop in (*attempts, *connection.shared) if hop.basis is Basis.OBSERVED)
     if seen is None:
         return attempts[-1]
-    return read if read.is_loss and obstacle(attempts) else seen
+    is_worse = seen.part == "probe" and seen.stops and read is end and not loses_all(connection)
+    return read if read.is_loss and obstacle(attempts) and not is_worse else seen
+
+
+def loses_all(connection: ConnectionData) -> bool:
+    """Return whether each path was read to stop all packets."""
+    return all(path.end.is_loss and path.end.stops for path in connection.paths)
 
 
 def worst_path(connection: ConnectionData) -> Path:

@@ -73,7 +73,7 @@ class Entrance(Struct, frozen=True):
     why: str
     mac: str = ""
     port: int = 0
-    dialled: str = ""  # ADDRESS:PORT before a node or an lb-svc pod translates it
+    dialled: str = ""  # ADDRESS:PORT before a node, a NAT gateway or an lb-svc pod translates it
     gateway_addresses: tuple[tuple[str, str], ...] = ()  # each port of its NAT gateway, with the EIP
 
 
@@ -307,6 +307,7 @@ class _EntranceSearch:
             internal,
             why,
             port=int(port or 0),
+            dialled=flow.target,
             gateway_addresses=tuple((nic.lsp, address) for nic in pod_endpoints(pod)),
         )
 
