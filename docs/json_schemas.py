@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import sys
 from collections.abc import Collection, Mapping
-from functools import cache
+from functools import cache, reduce
 from importlib import import_module
 from pkgutil import walk_packages
 from types import UnionType
@@ -69,13 +69,19 @@ def _struct_schema(struct: type[msgspec.Struct], definitions: dict[str, Schema])
 
 
 def _hint(struct: type, name: str) -> Any:
-    """Return the annotation of a field or a property."""
+    """Return the annotation of a field or a property, which may have a dotted name."""
+    if "." in name:
+        return reduce(_hint, name.split("."), struct)
     owner = next(
         base for base in struct.__mro__ if name in vars(base) or name in inspect.get_annotations(base)
     )
     names = _classes() | vars(sys.modules[owner.__module__])
     attribute = getattr(struct, name)
-    if getter := getattr(attribute, "fget", None) or getattr(attribute, "func", None):
+    if (
+        getter := getattr(attribute, "fget", None)
+        or getattr(attribute, "func", None)
+        or (inspect.isfunction(attribute) and attribute)
+    ):
         return get_type_hints(getter, localns=names)["return"]
     return get_type_hints(owner, localns=names)[name]
 

@@ -115,7 +115,7 @@ def _lookup_row(lookup: TableLookup) -> list[Line]:
             "{match}, priority {priority}", match=rule.match or tr("any packet"), priority=rule.priority
         )
     row: Line = [
-        (f"   {'  ' * min(lookup.depth, 4)}{rule.table:>3} ", "dim"),
+        (f"   {'  ' * min(lookup.rule.depth, 4)}{rule.table:>3} ", "dim"),
         (f"{one_line(lookup.stage or lookup.bridge):<25} ", "name"),
         (visible(flow), _ROW_TONES.get(lookup.fit, "")),
         (f"  {lookup.uuid}", "dim"),

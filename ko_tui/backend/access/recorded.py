@@ -48,6 +48,11 @@ class RecordedResponse(Struct, frozen=True):
     milliseconds: Annotated[float, Meta(ge=0, le=1e6)]
     source_port: _Port
 
+    @property
+    def error(self) -> str:
+        """The name of the errno; "" for a success."""
+        return self.result if self.result.isupper() else ""
+
 
 class RecordedLookup(Struct, frozen=True):
     """The DNS lookup of a probe. ``text`` is a sentence."""

@@ -43,8 +43,12 @@ class PodRef(Struct, frozen=True):
     name: str
     container: str = ""
 
+    @property
+    def key(self) -> str:
+        return f"{self.namespace}/{self.name}"
+
     def __str__(self) -> str:
-        return f"{self.namespace}/{self.name}" + (f"[{self.container}]" if self.container else "")
+        return self.key + (f"[{self.container}]" if self.container else "")
 
 
 def program_name(argv: Sequence[str]) -> str:

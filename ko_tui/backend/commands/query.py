@@ -53,6 +53,7 @@ import io
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
+from operator import attrgetter
 from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, Self, TextIO, TypeVar
 
 from msgspec import UNSET, Struct, to_builtins
@@ -268,7 +269,8 @@ def to_json(value: object) -> Any:
 
     A struct, at any depth, can have two class variables with names of its attributes. ``not_in_json`` are fields to
     leave out, such as rich objects for the renderer. ``also_in_json`` are properties to add, which are then computed
-    only for JSON; as a dict, it gives each of them another key. A value of ``msgspec.UNSET`` is left out too.
+    only for JSON; as a dict, it gives each of them another key, and takes dotted names and methods. A value of
+    ``msgspec.UNSET`` is left out too.
     """
     if isinstance(value, str):
         return str(english(value))
@@ -293,8 +295,12 @@ def json_keys(struct: type[Struct]) -> dict[str, str]:
 
 
 def _struct_to_json(struct: Struct) -> dict[str, Any]:
-    values = {key: getattr(struct, name) for name, key in json_keys(type(struct)).items()}
-    return {key: to_json(value) for key, value in values.items() if value is not UNSET}
+    values = {key: attrgetter(name)(struct) for name, key in json_keys(type(struct)).items()}
+    return {
+        key: to_json(value() if callable(value) else value)
+        for key, value in values.items()
+        if value is not UNSET
+    }
 
 
 R = TypeVar("R", bound=Result)

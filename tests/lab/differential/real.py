@@ -275,7 +275,9 @@ def _compare(simulator: Simulator, request: Request, real: Fate, seed: int) -> W
     for simulation in islice(simulations(simulator, request), CHOICES):
         verdict, headline = told(simulation, _inport(request), bindings)
         # With flows of equal priority the switch may take either, and the trace says so.
-        if verdict == real or (verdict.kind == real.kind and equal_priority_notes(simulator, simulation)):
+        if verdict == real or (
+            verdict.kind == real.kind and any(equal_priority_notes(simulator, simulation))
+        ):
             return None
         verdicts.setdefault(verdict, headline)
     first, *others = verdicts

@@ -19,7 +19,7 @@ from ko_tui.backend.paths.diagnosis import endpoint_rules, exit_rules, places, r
 from ko_tui.backend.paths.diagnosis.details import TUNNEL_NOT_SHOWN
 from ko_tui.backend.paths.diagnosis.model import Diagnosis, flow_notes
 from ko_tui.backend.paths.diagnosis.places import Place, Rule, visit_places
-from ko_tui.backend.paths.diagnosis.traced_packet import EcmpSplit, Observations, TracedPacket
+from ko_tui.backend.paths.diagnosis.traced_packet import Observations, TracedPacket
 from ko_tui.backend.paths.hops import last_described, obstacle
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
@@ -91,7 +91,9 @@ CASES = {
     "leaves": (exit_rules.leaves_ovn, delivered(OUTSIDE, to="node-node1"), Verdict.LEFT),
     "next_hops": (
         route_rules.unequal_next_hops,
-        replace(delivered(), observed=Observations(ecmp=EcmpSplit(1, 2, Verdict.DROPPED, "no route"))),
+        replace(
+            delivered(), observed=Observations(ecmp=verdict_finding("next_hops", Verdict.PARTLY, "No route."))
+        ),
         Verdict.PARTLY,
     ),
     "not_served": (

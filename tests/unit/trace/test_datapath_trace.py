@@ -104,7 +104,7 @@ def test_the_same_way() -> None:
         by_stage["ls_in_apply_port_sec"].fit == "quiet" and by_stage["ls_in_apply_port_sec"].stage_index == -1
     )
     assert by_stage["phy_to_log"].fit == "" and not by_stage["phy_to_log"].logical
-    assert by_stage["in_port_sec"].depth == 1
+    assert by_stage["in_port_sec"].rule.depth == 1
     assert [by_stage[s].stage_index for s in ("ls_in_check_port_sec", "ls_in_pre_acl", "ls_in_l2_lkup")] == [
         0,
         1,

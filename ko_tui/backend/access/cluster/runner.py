@@ -42,6 +42,9 @@ class RunOptions(ExecOptions, total=False):
 class CommandRun(Struct, frozen=True):
     """A command and its output, as text. ``exit_code`` is None if it did not end, and ``error`` is then the reason."""
 
+    not_in_json = ("pod", "stdout", "stderr", "error")
+    also_in_json = {"tool": "tool", "pod.key": "pod", "pod.container": "container", "kubectl": "kubectl"}
+
     argv: tuple[str, ...]
     pod: PodRef
     stdout: str = ""
@@ -218,7 +221,12 @@ class CommandRunner:
             self._record(CommandRun(argv, pod, _decode(stdout), _decode(stderr), None, duration_ms, problem))
             return result
         run = CommandRun(
-            argv, pod, _decode(result.stdout), _decode(result.stderr), result.exit_code, result.duration_ms
+            argv,
+            pod,
+            _decode(result.stdout),
+            _decode(result.stderr),
+            result.exit_code,
+            round(result.duration_ms, 1),
         )
         self._record(run)
         return run

@@ -26,7 +26,6 @@ from ko_tui.backend.paths.trace.outdated import why_outdated
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.run import trace_leg
 from ko_tui.i18n import join, tr
-from ko_tui.ovn.explain.trace.verdict import main_outcome, next_hop
 from ko_tui.ovn.output.trace_model import NOT_IN_TEXT
 from ko_tui.ovn.verdict import Verdict
 
@@ -128,10 +127,9 @@ def find_openflow_difference(cluster: Cluster, path: PathCapture, cancel: Cancel
 
 def unresolved_next_hop(result: Connection) -> str:
     """Return the next hop whose MAC address a gateway has yet to resolve; "" if there is none."""
-    outcome = main_outcome(result.explained.trace)
-    if outcome is None or result.explained.verdict is not Verdict.CONTROLLER:
-        return ""
-    return next_hop(outcome, result.explained.stages)
+    return (
+        result.path.legs[-1].traced.unresolved_hop if result.explained.verdict is Verdict.CONTROLLER else ""
+    )
 
 
 def _check_destination_mac(cluster: Cluster, plan: TracePlan) -> Finding | None:

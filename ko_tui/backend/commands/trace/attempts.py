@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from ipaddress import ip_address
-from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
@@ -12,6 +11,7 @@ from ko_tui.backend.access.cluster.long_running import long_command, run_long
 from ko_tui.backend.access.cluster.pods import rbac_command
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.guard.probe import PROGRAM
+from ko_tui.backend.access.recorded import RecordedResponse
 from ko_tui.backend.access.source import Cancel, ExecCancelledError, ForbiddenError
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.routes import in_netns
@@ -40,18 +40,10 @@ _ERRORS = {
 }
 
 
-class Response(NamedTuple):
-    """How one attempt ended; see ``guard/probe.py``."""
+class Response(RecordedResponse, frozen=True):
+    """How one attempt ended, with the reply that a snapshot does not keep."""
 
-    result: str
-    milliseconds: float
-    source_port: int
     dns_reply: bytes
-
-    @property
-    def error(self) -> str:
-        """The name of the errno; "" for a success."""
-        return self.result if self.result.isupper() else ""
 
 
 def describe_error(error: str) -> str:

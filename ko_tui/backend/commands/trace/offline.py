@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import json
 import time
-from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
-from typing import Any, TextIO
+from typing import Annotated, TextIO
 
-from msgspec import UNSET, Struct, UnsetType
+from msgspec import UNSET, DecodeError, Meta, Struct, UnsetType, json
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -22,6 +20,7 @@ from ko_tui.backend.model.flows.owners import NorthboundRows
 from ko_tui.backend.paths.diagnosis.wording import note_text
 from ko_tui.backend.paths.trace.local import simulation_notes
 from ko_tui.backend.paths.trace.replay import Replay
+from ko_tui.backend.paths.trace.request import TraceRequest, with_settings
 from ko_tui.errors import KoError, UsageError, reason_of
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.trace.explain import explain_trace
@@ -30,7 +29,14 @@ from ko_tui.ovn.simulate.flow_names import FlowNames
 from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator, simulate_in_network
 from ko_tui.ovn.verdict import Verdict
-from ko_tui.util.escaping import check_nesting_depth
+
+
+class _BatchRequest(Struct, frozen=True):
+    microflow: str
+    datapath: str | None = None
+    ct: tuple[str, ...] | str | None = None
+    lb_dst: str | None = None
+    select_id: Annotated[int, Meta(ge=0, le=0xFFFF)] | None = None
 
 
 class BatchAnswer(Struct, frozen=True):
@@ -49,7 +55,8 @@ def trace_offline(
     query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend: Frontend
 ) -> FlowsReport | SimulatorOutput:
     """Trace the ``--microflow`` or the ``--batch`` of a query. The database of a live cluster is fetched whole."""
-    options = SimulationOptions(query.ct, query.backend, _select_id(query.select_id or None))
+    request = with_settings(TraceRequest("", ""), {"select_id": query.select_id.lstrip("0")})
+    options = SimulationOptions(query.ct, query.backend, request.select_id)
     simulator = Simulator(cluster.database("sb", cancel=cancel))
     if query.microflow is None or query.batch:
         return _run_batch(simulator, query.batch, cancel, frontend)
@@ -101,19 +108,15 @@ def _run_batch(simulator: Simulator, path: str, cancel: Cancel, frontend: Fronte
     return SimulatorOutput(ok=all_valid)
 
 
-@contextmanager
-def _open_lines(path: str, frontend: Frontend) -> Iterator[TextIO]:
+def _open_lines(path: str, frontend: Frontend) -> AbstractContextManager[TextIO]:
     if path == "-":
-        yield frontend.stdin
-        return
+        return nullcontext(frontend.stdin)
     try:
-        stream = Path(path).open(encoding="utf-8", errors="replace")  # noqa: SIM115
+        return Path(path).open(encoding="utf-8", errors="replace")
     except OSError as error:
         raise UsageError(
             tr("{path} cannot be read: {strerror}.", path=path, strerror=error.strerror)
         ) from None
-    with stream:
-        yield stream
 
 
 def answer_line(simulator: Simulator, line: str) -> BatchAnswer:
@@ -138,35 +141,9 @@ def answer_line(simulator: Simulator, line: str) -> BatchAnswer:
 def _parse_request(line: str) -> tuple[str | None, str, SimulationOptions]:
     """Return datapath, microflow and options of a line. Raises UsageError."""
     try:
-        request = check_nesting_depth(json.loads(line))
-    except (ValueError, RecursionError) as error:
-        raise UsageError(tr("not JSON: {error}", error=reason_of(error))) from None
-    if not isinstance(request, dict) or not isinstance(request.get("microflow"), str):
-        raise UsageError(tr('a request must be an object with a string "microflow"'))
-    states = _conntrack_states(request.get("ct") or [])
-    datapath = request.get("datapath") or None
-    backend = request.get("lb_dst") or ""
-    if not isinstance(datapath, str | None) or not isinstance(backend, str):
-        raise UsageError(tr('"datapath" and "lb_dst" must be strings'))
-    return (
-        datapath,
-        request["microflow"],
-        SimulationOptions(states, backend, _select_id(request.get("select_id"))),
-    )
-
-
-def _conntrack_states(value: Any) -> tuple[str, ...]:
-    states = [value] if isinstance(value, str) else value
-    if not isinstance(states, list) or not all(isinstance(state, str) for state in states):
-        raise UsageError(tr('"ct" must be a list of states, such as ["new", "est,rpl"]'))
-    return tuple(states)
-
-
-def _select_id(value: Any) -> int:
-    if value is None:
-        return 0
-    if isinstance(value, str) and value.isdecimal():
-        value = int(value)
-    if isinstance(value, bool) or not isinstance(value, int) or not 0 <= value <= 0xFFFF:
-        raise UsageError(tr("select_id must be a number from 0 to 65535"))
-    return value
+        request = json.decode(line, type=_BatchRequest, strict=False)
+    except (DecodeError, UnicodeError, RecursionError) as error:
+        raise UsageError(tr("Invalid request: {error}", error=reason_of(error))) from None
+    states = (request.ct,) if isinstance(request.ct, str) else request.ct or ()
+    options = SimulationOptions(tuple(filter(None, states)), request.lb_dst or "", request.select_id or 0)
+    return request.datapath or None, request.microflow, options

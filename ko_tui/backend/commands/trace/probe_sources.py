@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 
 from msgspec.structs import replace
 
@@ -12,7 +12,7 @@ from ko_tui.backend.access.source import Cancel, NotInSnapshotError
 from ko_tui.backend.commands.follow.conntrack import tracked_endpoints
 from ko_tui.backend.commands.follow.model import PathCapture
 from ko_tui.backend.commands.follow.packets import follow
-from ko_tui.backend.commands.trace.attempts import TIMED_OUT, Prober, Response
+from ko_tui.backend.commands.trace.attempts import TIMED_OUT, Prober
 from ko_tui.backend.commands.trace.captures import Captured, captured, replayed_capture
 from ko_tui.backend.commands.trace.name_lookup import DNS_LOOKUP
 from ko_tui.backend.commands.trace.resolver import look_up
@@ -36,7 +36,7 @@ class ProbeSource:
 
     def __init__(self, plan: TracePlan, record: RecordedProbe) -> None:
         self.record = record
-        self.responses: list[Response] = []
+        self.responses: list[RecordedResponse] = []
         self.address, port = split_port(plan.dialled)
         self.port = int(port or 0)
         protocol = plan.packet.protocol
@@ -60,7 +60,7 @@ class ProbeSource:
 
     def send(self, count: int) -> None:
         """Make the first attempts."""
-        self._replay(self.record.responses)
+        self.responses += self.record.responses
 
     def endpoints(self) -> Mapping[int, str]:
         """Return the endpoint of a Service that each source port was sent to."""
@@ -68,15 +68,10 @@ class ProbeSource:
 
     def capture(self, result: Connection, count: int) -> Captured | None:
         """Repeat the attempts under captures. Return None if that is cancelled."""
-        self._replay(self.record.repeated)
+        self.responses += self.record.repeated
         if self.record.capture is None:
             raise NotInSnapshotError(tr("This snapshot has no packets of this connection."))
         return replayed_capture(self.record.capture)
-
-    def _replay(self, responses: Iterable[RecordedResponse]) -> None:
-        self.responses += (
-            Response(item.result, item.milliseconds, item.source_port, b"") for item in responses
-        )
 
 
 class LiveProbe(ProbeSource):

@@ -2,21 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from datetime import UTC, datetime
 from typing import Any
 
-from msgspec import UNSET, UnsetType
+from msgspec import UNSET
 from msgspec.structs import replace
 
-from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.source import SourceInfo
 from ko_tui.backend.commands.trace.reports import (
-    CommandRecord,
     HopRecord,
-    LookupRecord,
-    OpenFlowRecord,
-    PassRecord,
     PathReport,
     TraceOrigin,
     TraceReport,
@@ -26,9 +19,9 @@ from ko_tui.backend.paths.connection.explanation import why_not
 from ko_tui.backend.paths.connection.judge import path_outcome
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.hops import Hop
-from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.to_json import to_json
+from ko_tui.util.escaping import utc_time
 
 
 def trace_report(result: Connection, info: SourceInfo | None, taken_at: float) -> TraceReport:
@@ -39,7 +32,7 @@ def trace_report(result: Connection, info: SourceInfo | None, taken_at: float) -
     parts = filter(None, (*result.path.legs, result.path.reply_leg))
     fields = explained_fields(result.explained)
     fields["flow"] = result.leg.flows.trace.flow
-    fields["commands"] = _commands(run for part in parts for run in part.commands)
+    fields["commands"] = [run for part in parts for run in part.commands]
     fields["headline"] = result.headline
     return TraceReport(
         ok=result.works,
@@ -51,7 +44,7 @@ def trace_report(result: Connection, info: SourceInfo | None, taken_at: float) -
         paths=[_path(path, is_shown=path is result.path) for path in result.paths],
         shared=list(map(_hop, (*result.shared, *result.attempts))),
         traced=_origin(result, info, taken_at),
-        openflow=_openflow(result.datapath),
+        openflow=result.datapath or UNSET,
         trace=result,
         **fields,
     )
@@ -69,7 +62,7 @@ def _origin(result: Connection, info: SourceInfo | None, taken_at: float) -> Tra
         line=result.plan.request.line(),
         cluster=info.label if info is not None else "",
         saved_at=info.taken_at if info is not None else "",
-        at=datetime.fromtimestamp(taken_at, UTC).strftime("%Y-%m-%dT%H:%M:%SZ"),
+        at=utc_time(taken_at),
         engine=result.leg.engine,
         duration_ms=round(result.leg.duration_ms, 1),
         datapath=result.plan.packet.datapath,
@@ -96,68 +89,3 @@ def _hop(hop: Hop) -> HopRecord:
         UNSET if hop.passes else hop.statement.key,
     )
     return replace(record, text=hop.stage.stage.name, flow=hop.stage.stage.uuid) if hop.stage else record
-
-
-def _openflow(trace: DatapathTrace | None) -> OpenFlowRecord | UnsetType:
-    if trace is None:
-        return UNSET
-    return OpenFlowRecord(
-        agrees=trace.agrees,
-        summary=trace.summary,
-        stages=trace.stages,
-        notes=trace.notes,
-        stages_met=trace.compared,
-        findings=trace.findings,
-        passes=[_node_pass(node_pass) for node_pass in trace.passes],
-        commands=_commands(trace.commands),
-    )
-
-
-def _node_pass(node_pass: NodePass) -> PassRecord:
-    return PassRecord(
-        node=node_pass.node,
-        in_port=node_pass.in_port,
-        port=node_pass.port,
-        flow=node_pass.flow,
-        why=node_pass.continuation,
-        end=node_pass.end,
-        ends=node_pass.end_text,
-        actions=node_pass.actions,
-        slow_path=node_pass.slow_path,
-        lookups=[_lookup(lookup) for lookup in node_pass.lookups],
-    )
-
-
-def _lookup(lookup: TableLookup) -> LookupRecord:
-    return LookupRecord(
-        bridge=lookup.bridge,
-        depth=lookup.depth,
-        stage=lookup.stage,
-        logical=lookup.logical,
-        fit=lookup.fit,
-        why=lookup.fit_reason,
-        table=lookup.rule.table,
-        priority=lookup.rule.priority,
-        match=lookup.rule.match,
-        no_match=lookup.rule.no_match,
-        actions=lookup.rule.actions,
-        switch_pass=lookup.block_index,
-        logical_match=lookup.match,
-        cookie=lookup.uuid,
-        trace_stage=lookup.stage_index,
-    )
-
-
-def _commands(runs: Iterable[CommandRun]) -> list[CommandRecord]:
-    return [
-        CommandRecord(
-            tool=run.tool,
-            argv=run.argv,
-            exit_code=run.exit_code,
-            pod=f"{run.pod.namespace}/{run.pod.name}",
-            container=run.pod.container,
-            kubectl=run.kubectl(),
-            duration_ms=round(run.duration_ms, 1),
-        )
-        for run in runs
-    ]

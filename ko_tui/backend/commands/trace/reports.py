@@ -5,34 +5,23 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from msgspec import UNSET, Struct, UnsetType, field
+from msgspec import UNSET, Struct, UnsetType
 
 from ko_tui.backend.commands.query import Result
-from ko_tui.backend.model.finding import Finding
 
 if TYPE_CHECKING:  # ``trace --help`` does not load the code that traces
+    from ko_tui.backend.access.cluster.runner import CommandRun
     from ko_tui.backend.access.recorded import PointCounts
     from ko_tui.backend.model.outcome import Outcome
     from ko_tui.backend.paths.connection.data import Attempt, ServiceEndpoint
     from ko_tui.backend.paths.connection.model import Connection
     from ko_tui.backend.paths.trace.model import TracePlan
+    from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
     from ko_tui.backend.paths.trace.replay import WhyNot
     from ko_tui.ovn.explain.model import Basis, Effect, ExplainedTrace
     from ko_tui.ovn.explain.trace.comparison import StageDifference, TraceComparison
 
 Record = Mapping[str, Any]
-
-
-class CommandRecord(Struct, frozen=True):
-    """A command that ran in a pod. ``kubectl`` is the line that runs it again."""
-
-    tool: str
-    argv: Sequence[str]
-    exit_code: int | None
-    pod: str
-    container: str
-    kubectl: str
-    duration_ms: float
 
 
 class TraceOrigin(Struct, frozen=True):
@@ -75,54 +64,6 @@ class PathReport(Struct, frozen=True):
     reply: Sequence[HopRecord]
 
 
-class LookupRecord(Struct, frozen=True):
-    """The lookup of the packet in one OpenFlow table."""
-
-    bridge: str
-    depth: int
-    stage: str
-    logical: bool
-    fit: str
-    why: str
-    table: int
-    priority: int | None
-    match: str
-    no_match: bool
-    actions: Sequence[str]
-    switch_pass: int = field(name="pass")
-    logical_match: str
-    cookie: str
-    trace_stage: int
-
-
-class PassRecord(Struct, frozen=True):
-    """One run of ofproto/trace on one node."""
-
-    node: str
-    in_port: int
-    port: str
-    flow: str
-    why: str
-    end: str
-    ends: str
-    actions: Sequence[str]
-    slow_path: Sequence[str]
-    lookups: Sequence[LookupRecord]
-
-
-class OpenFlowRecord(Struct, frozen=True):
-    """What the nodes' switches do with the packet, compared with the logical trace."""
-
-    agrees: bool | None
-    summary: str
-    stages: int
-    notes: Sequence[str]
-    stages_met: int
-    findings: Sequence[Finding]
-    passes: Sequence[PassRecord]
-    commands: Sequence[CommandRecord]
-
-
 class FlowsReport(Result, frozen=True, kw_only=True):
     """A packet's path through the logical flows. It is the result of ``--microflow``."""
 
@@ -141,7 +82,7 @@ class FlowsReport(Result, frozen=True, kw_only=True):
     errors: Sequence[str]
     flow: str
     stages: Sequence[Record]
-    commands: Sequence[CommandRecord]
+    commands: Sequence[CommandRun]
     why_not: WhyNot | UnsetType = UNSET
     explained: ExplainedTrace
 
@@ -158,7 +99,7 @@ class TraceReport(FlowsReport, frozen=True, kw_only=True):
     paths: Sequence[PathReport]
     shared: Sequence[HopRecord]
     traced: TraceOrigin
-    openflow: OpenFlowRecord | UnsetType = UNSET
+    openflow: DatapathTrace | UnsetType = UNSET
     trace: Connection
 
     not_in_json: ClassVar[tuple[str, ...]] = ("explained", "trace")

@@ -28,7 +28,7 @@ from ko_tui.backend.paths.diagnosis.model import (
 )
 from ko_tui.backend.paths.hops import Hop, NextStep
 from ko_tui.catalog import text_for
-from ko_tui.i18n import join, tr
+from ko_tui.i18n import abbreviate, join, tr
 from ko_tui.ovn.explain.model import Basis, Effect
 from ko_tui.ovn.verdict import combined_verdict
 
@@ -156,9 +156,6 @@ def _names(paths: Iterable[Path]) -> str:
 def endpoint_names(pods: Mapping[str, str]) -> str:
     """Return the first few endpoints, each with its pod. ``pods`` are by ``ADDRESS:PORT``."""
     names = [
-        f"{host_of(address)} ({pod})" if pod else host_of(address)
-        for address, pod in sorted(pods.items())[:MAX_NAMED]
+        f"{host_of(address)} ({pod})" if pod else host_of(address) for address, pod in sorted(pods.items())
     ]
-    if len(pods) > MAX_NAMED:
-        names.append(tr("and {count} more", count=len(pods) - MAX_NAMED))
-    return text_for("join.list").join(names)
+    return abbreviate(names, MAX_NAMED, text_for("join.list"))

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from ipaddress import ip_address
 
 from msgspec.structs import replace
 
@@ -39,7 +38,6 @@ from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, NextStep
 from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.backend.paths.trace.recorded import has_whole_path
 from ko_tui.i18n import tr
-from ko_tui.ovn.packet import BROADCAST, IP_PROTOCOLS
 from ko_tui.ovn.verdict import Verdict
 
 _TUNNEL_PROBLEMS = (Isolated.key, PodUnreached.key)
@@ -48,14 +46,9 @@ MAX_ENDPOINTS = 20  # that are followed to their sockets; those on one node shar
 
 def can_read_path(cluster: Cluster, plan: TracePlan) -> bool:
     """Return whether kernels can be read, and the packet is the usual first one of a connection."""
-    packet = plan.packet
     if not cluster.live:
         return has_whole_path(cluster, plan)
-    if cluster.options.mode == STRICT or packet.protocol not in IP_PROTOCOLS:
-        return False
-    if ip_address(packet.ip_dst).is_multicast or packet.eth_dst == BROADCAST:
-        return False
-    return plan.request.is_ordinary
+    return cluster.options.mode != STRICT and plan.is_from_socket
 
 
 def prefetch_connections(cluster: Cluster, plans: Sequence[TracePlan]) -> None:

@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from contextlib import suppress
 
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint
-from ko_tui.backend.access.source import NotFoundError
-from ko_tui.backend.model.facts.ports import known_bindings
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.facts.ports import nic_of_port
 from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.names.lookup import (
-    endpoint_of_port,
     find_endpoint,
     find_source,
     known_port,
@@ -22,7 +20,9 @@ from ko_tui.backend.model.names.lookup import (
 )
 from ko_tui.backend.model.outcome import LOST_REPLY
 from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.connection.data import Path
+from ko_tui.backend.paths.diagnosis.bindings import exit_port
 from ko_tui.backend.paths.diagnosis.endpoint_rules import receiver_has_address
 from ko_tui.backend.paths.diagnosis.next_steps import capture_step, next_step
 from ko_tui.backend.paths.diagnosis.route_rules import diverting_route
@@ -148,9 +148,8 @@ def _depends_on_masquerade(reply: Leg, request: Leg) -> bool:
 
 def _waits_for_router_outside(reply: Leg, client: Endpoint) -> bool:
     """Return whether the reply to a client outside waits for the MAC address of a next hop on a physical network."""
-    if reply.diagnosis.verdict is not Verdict.CONTROLLER or client.kind != "address":
-        return False
-    return any(port in known_bindings(reply.model).networks for _, port, _ in reply.flows.trace.passed)
+    waits = reply.diagnosis.verdict is Verdict.CONTROLLER and client.kind == "address"
+    return waits and bool(exit_port(reply.traced, reply.model))
 
 
 def _steps_after_reply(request: Leg, responder: Endpoint) -> tuple[NextStep, ...]:
@@ -285,10 +284,7 @@ def _possible_responders(
     yield from known.values()
     if address:
         yield owner_of_address(cluster, address)
-    yield endpoint_of_port(cluster, port)
-    if port.startswith(NODE_PORT):
-        with suppress(NotFoundError):
-            yield find_endpoint(cluster, f"node//{port.removeprefix(NODE_PORT)}", "")
+    yield read_or(None, nic_of_port, current_model(cluster), port)
     yield from cluster.inventory().endpoints  # only for a port whose name does not show its owner
 
 

@@ -16,11 +16,11 @@ from ko_tui.backend.model.facts.port_bindings import PortBinding, PortBindings
 from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.facts.services import host_of, load_balancer_backends
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.catalog import text_for
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, Waypoint
+from ko_tui.ovn.explain.model import ExplainedTrace, Waypoint
 from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.output.outcomes import overall_verdict
 from ko_tui.ovn.output.trace_model import MISROUTED, REMOTE, UNBOUND, UNCONNECTED, Block, Outcome, Trace
@@ -30,24 +30,18 @@ from ko_tui.ovn.versions import KNOWN
 
 def known_chassis(model: Model) -> Mapping[str, str] | None:
     """Return the node of each chassis by its UUID; None if they cannot be read. The checks of a node report that."""
-    try:
-        return chassis_table(model).hostnames
-    except UnreadError:
-        return None
+    table = read_or(None, chassis_table, model)
+    return table.hostnames if table else None
 
 
-def stopped_node(source: Endpoint, destination: Endpoint, model: Model) -> str:
-    """Return the node of the source or destination if it has no chassis; otherwise "".
+def is_on_stopped_node(source: Endpoint, destination: Endpoint, model: Model) -> bool:
+    """Return whether both ends are on one node, and that has no chassis.
 
     ovn-controller removes its chassis when it is stopped. The node keeps its flows, so its pods still reach each other.
     """
-    nodes = [
-        end.node for end in (source, destination) if end.node and known_bindings(model).is_unbound(end.lsp)
-    ]
-    names = known_chassis(model) if nodes else None
-    if names is None:
-        return ""
-    return next((node for node in nodes if node not in names.values()), "")
+    is_unbound = any(end.node and known_bindings(model).is_unbound(end.lsp) for end in (source, destination))
+    names = known_chassis(model) if source.node == destination.node and is_unbound else None
+    return names is not None and source.node not in names.values()
 
 
 def stop_at_unbound_ports(trace: Trace, inport: str, bindings: PortBindings) -> None:
@@ -173,7 +167,7 @@ def place_on_nodes(trace: TracedPacket, model: Model) -> ExplainedTrace:
     names = known_chassis(model)
     if names is None:
         return flows
-    _place_stages(flows.stages, trace.packet.inport, known_bindings(model), names)
+    place_stages(trace, model)
     nodes = nodes_passed(trace, model)
     receiver = (
         known_bindings(model).ports.get(_last_ports(trace)[0]) if nodes and _last_ports(trace) else None
@@ -191,16 +185,21 @@ def _with_copies(hops: list[Waypoint], nodes: Sequence[str]) -> list[Waypoint]:
     return [*hops[:-1], replace(hops[-1], note=note)]
 
 
-def _place_stages(
-    stages: Sequence[ExplainedStage], inport: str, bindings: PortBindings, names: Mapping[str, str]
-) -> None:
+def place_stages(trace: TracedPacket, model: Model) -> None:
     """Set the node of each stage. For the egress pipeline, a packet moves to the node of its output port."""
+    stages = trace.flows.stages
+    ports = known_bindings(model).ports
+    names = known_chassis(model) or {}
+    gateways = {
+        port.removeprefix("cr-"): port for _, port, is_gateway in trace.flows.trace.passed if is_gateway
+    }
 
     def node_of(port: str) -> str:
-        return names.get(bindings.ports[port].chassis, "") if port in bindings.ports else ""
+        return names.get(ports[port].chassis, "") if port in ports else ""
 
     for index, stage in enumerate(stages):
         previous = stages[index - stage.distance] if index >= stage.distance else None
-        stage.node = previous.node if previous is not None else node_of(inport)
-        if previous is not None and (previous.pipeline, stage.pipeline) == ("ingress", "egress"):
-            stage.node = node_of(previous.packet.get("outport", "")) or stage.node
+        stage.node = previous.node if previous is not None else node_of(trace.packet.inport)
+        if previous and stage.block and (previous.pipeline, stage.pipeline) == ("ingress", "egress"):
+            port = previous.packet.get("outport") or gateways.get(stage.block.outport, stage.block.outport)
+            stage.node = node_of(port) or stage.node

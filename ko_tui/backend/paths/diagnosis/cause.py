@@ -41,6 +41,7 @@ from ko_tui.backend.network.policies.explanations import (
 )
 from ko_tui.backend.network.policies.peers import Peer
 from ko_tui.backend.network.policies.policy import Policy
+from ko_tui.backend.paths.diagnosis.deciding_route import ROUTE_PREFIX, route_name
 from ko_tui.backend.paths.diagnosis.kube_ovn_policies import (
     acl_match,
     explain_policy_route,
@@ -63,11 +64,9 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Stage
 from ko_tui.ovn.row_names import PolicyNames, port_group_of
 from ko_tui.ovn.verdict import Verdict
-from ko_tui.util.regex import regex
 
 UNNAMED_CAUSES = frozenset({"network_policy", "cluster_policy", "unused_route", "acl_removed"})
 """The keys of causes whose title does not name their object."""
-_ROUTE = regex(r"ip[46]\.(src|dst) == ([0-9a-fA-F.:/]+)")
 
 
 class CauseDetail(Enum):
@@ -157,12 +156,12 @@ class _CauseSearch(Struct, frozen=True):
         )
 
     def _discard_route(self, stage: Stage) -> Finding | None:
-        route = _ROUTE.search(stage.match)
-        if route is None:
+        if not ROUTE_PREFIX.search(stage.match):
             return None
         router = self.outcome.datapath
-        prefix = route[2] if route[1] == "dst" else f"src-ip {route[2]}"
-        text = tr("Static route {prefix} on {router} discards the packet.", prefix=prefix, router=router)
+        text = tr(
+            "Static route {prefix} on {router} discards the packet.", prefix=route_name(stage), router=router
+        )
         return _cause("discard_route", text, self._route_object(stage, router))
 
     def _unused_route(self) -> Finding | None:
@@ -346,10 +345,10 @@ class _CauseSearch(Struct, frozen=True):
         return None
 
     def _describe_route(self, stage: Stage, router: str, hop: str, *, is_misrouted: bool) -> str:
-        route = _ROUTE.search(stage.match)
+        route = ROUTE_PREFIX.search(stage.match)
         if route is None:
             return ""
-        side, prefix = route.groups()
+        side, prefix = route.group(1, 2)
         if side == "dst" and is_misrouted:
             return tr(
                 "Static route {prefix} → {hop} on {router} takes precedence over the receiver's subnet.",

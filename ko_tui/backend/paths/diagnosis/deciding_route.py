@@ -11,7 +11,7 @@ from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket, chosen_hop
+from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket, chosen_hop, has_several_hops
 from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.explain.objects import owner_label
@@ -19,8 +19,7 @@ from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
-_REROUTES = regex(r"reg0 = [\da-f]*[.:]|\bselect\(")
-_PREFIX = regex(r"ip[46]\.(src|dst) == ([\da-f.:]+/(\d+))")
+ROUTE_PREFIX = regex(r"ip[46]\.(src|dst) == ([\da-f.:]+/(\d+))")
 _ALLOW = N_(
     "Add an entry to spec.policyRoutes with action allow, match {match} and a priority above {priority}: kubectl "
     "edit vpc {router}"
@@ -35,12 +34,12 @@ def rerouting_policy(trace: TracedPacket, router: str) -> Stage | None:
     """Return the stage in which a policy of a router gives the packet its next hop."""
     stages = (step.stage for step in trace.flows.stages if step.datapath == router)
     policies = (stage for stage in stages if stage.name == "lr_in_policy")
-    return next((stage for stage in policies if any(map(_REROUTES.search, stage.actions))), None)
+    return next((stage for stage in policies if chosen_hop(stage) or has_several_hops(stage)), None)
 
 
 def is_specific_route(stage: Stage) -> bool:
     """Return whether a stage has a route by destination, other than a default route."""
-    prefix = _PREFIX.search(stage.match) if stage.name == "lr_in_ip_routing" else None
+    prefix = ROUTE_PREFIX.search(stage.match) if stage.name == "lr_in_ip_routing" else None
     return prefix is not None and prefix[1] == "dst" and prefix[3] != "0"
 
 
@@ -105,7 +104,7 @@ def _describe_override(model: Model, policy: Stage, route: Stage) -> str:
 
 def route_name(route: Stage) -> str:
     """Return the route of a flow as ``10.0.0.0/8 → 10.16.0.9``."""
-    prefix = _PREFIX.search(route.match)
+    prefix = ROUTE_PREFIX.search(route.match)
     if prefix is None:
         return route.match
     name = prefix[2] if prefix[1] == "dst" else f"src-ip {prefix[2]}"

@@ -25,11 +25,7 @@ _DHCP_PORTS = ((68, 67), (546, 547))  # client and server, for IPv4 and IPv6
 
 def ended_pod(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a destination pod that has ended."""
-    return check_pod_runs(trace.destination)
-
-
-def check_pod_runs(pod: Endpoint) -> Finding | None:
-    """Return a finding if a pod has ended."""
+    pod = trace.destination
     if pod.phase not in ("Succeeded", "Failed"):
         return None
     return verdict_finding(

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
-
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT
@@ -14,7 +12,7 @@ from ko_tui.backend.model.facts.static_routes import NODE_PRIORITY
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import verdict_finding
-from ko_tui.backend.model.unread import UnreadError, read_or
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.deciding_route import diversion, rerouting_policy
 from ko_tui.backend.paths.diagnosis.endpoint_rules import is_on_physical_network, misses_destination
 from ko_tui.backend.paths.diagnosis.node_rules import too_many_recirculations
@@ -171,8 +169,6 @@ def hidden_behind_nodes(trace: TracedPacket, model: Model) -> Finding | None:
     if not trace.goes_to_physical_network or trace.destination.vpc not in ("", source.vpc):
         return None
     address = trace.last_address()
-    if not address:
-        return None
     for subnet in model.objects(Subnet):
         if subnet.vpc == source.vpc and _is_hidden(subnet) and in_networks(address, subnet.spec.cidr_block):
             return _needs_route(trace, subnet, address)
@@ -245,10 +241,8 @@ def is_up_to_nat_outgoing(trace: TracedPacket, model: Model) -> bool:
 
 def has_nat_outgoing(model: Model, name: str) -> bool | None:
     """Return whether nodes masquerade a subnet's traffic; None if unread, or if the subnet has exceptions."""
-    with suppress(UnreadError):
-        if (subnet := model.object(Subnet, name)) and not subnet.has_nat_exceptions:
-            return subnet.spec.nat_outgoing
-    return None
+    subnet = read_or(None, model.object, Subnet, name)
+    return subnet.spec.nat_outgoing if subnet and not subnet.has_nat_exceptions else None
 
 
 def _service_request_leaves(trace: TracedPacket) -> Finding | None:

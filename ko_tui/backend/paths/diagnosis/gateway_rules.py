@@ -113,7 +113,7 @@ def _no_dnat_rule(gateway: GatewayPass) -> Finding:
         gateway=gateway.name,
         target=gateway.flow.destination,
     )
-    return _dropped("gateway_no_dnat", gateway, title, missing_rule_advice(None))
+    return verdict_finding("gateway_no_dnat", Verdict.DROPPED, title, missing_rule_advice(None))
 
 
 def missing_rule_advice(requested_by: tuple[str, str] | None) -> str:
@@ -143,7 +143,7 @@ def _forwarding_off(gateway: GatewayPass) -> Finding:
             "Find out what turned it off. The events of {gateway} show whether its setup failed.",
             gateway=gateway.name,
         )
-    return _dropped(NO_FORWARDING, gateway, title, advice)
+    return verdict_finding(NO_FORWARDING, Verdict.DROPPED, title, advice)
 
 
 def _no_route(gateway: GatewayPass) -> Finding:
@@ -156,7 +156,7 @@ def _no_route(gateway: GatewayPass) -> Finding:
         "In {gateway}, check ip route, and that its interface to the physical network is up.",
         gateway=gateway.name,
     )
-    return _dropped("kernel.no_route", gateway, title, advice)
+    return verdict_finding("kernel.no_route", Verdict.DROPPED, title, advice)
 
 
 def _no_address(gateway: GatewayPass) -> Finding:
@@ -165,7 +165,7 @@ def _no_address(gateway: GatewayPass) -> Finding:
         gateway=gateway.name,
         address=gateway.missing_address,
     )
-    return _dropped("gateway_no_address", gateway, title, missing_address_advice(gateway.name))
+    return verdict_finding("gateway_no_address", Verdict.DROPPED, title, missing_address_advice(gateway.name))
 
 
 def missing_address_advice(pod: str) -> str:
@@ -196,7 +196,7 @@ def _no_hairpin_snat(gateway: GatewayPass, backend: str) -> Finding:
         address=backend,
     )
     advice = tr("Inside the VPC, connect to {address} directly.", address=backend)
-    return _dropped("gateway_no_hairpin", gateway, title, advice)
+    return verdict_finding("gateway_no_hairpin", Verdict.DROPPED, title, advice)
 
 
 def _no_snat_rule(gateway: GatewayPass) -> Finding:
@@ -207,11 +207,7 @@ def _no_snat_rule(gateway: GatewayPass) -> Finding:
         source=source,
     )
     advice = tr("Add an IptablesSnatRule for {source}.", source=source)
-    return _dropped("gateway_no_snat", gateway, title, advice)
-
-
-def _dropped(key: str, gateway: GatewayPass, title: str, advice: str) -> Finding:
-    return verdict_finding(key, Verdict.DROPPED, title, advice, gateway=gateway.name)
+    return verdict_finding("gateway_no_snat", Verdict.DROPPED, title, advice)
 
 
 def passes_gateway(trace: TracedPacket, model: Model) -> Finding | None:

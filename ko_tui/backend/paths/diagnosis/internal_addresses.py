@@ -10,6 +10,7 @@ from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.paths.diagnosis.bindings import exit_port
 from ko_tui.backend.paths.diagnosis.deciding_route import route_name
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.i18n import join, tr
@@ -60,7 +61,7 @@ def link_local_leaves(trace: TracedPacket, model: Model) -> Finding | None:
     address = trace.packet.ip_dst
     if source.kind not in WORKLOAD_KINDS or trace.is_reply or not in_networks(address, _LINK_LOCAL):
         return None
-    if trace.last_address() not in ("", address) or not _goes_to_physical_gateway(trace):
+    if trace.last_address() not in ("", address) or not _goes_to_physical_gateway(trace, model):
         return None
     if read_or(False, Stack(model, source.node, "", 4).is_local, address):
         verdict = Verdict.DROPPED
@@ -78,15 +79,10 @@ def link_local_leaves(trace: TracedPacket, model: Model) -> Finding | None:
     return verdict_finding("link_local_leaves", verdict, title, advice, address=address)
 
 
-def _goes_to_physical_gateway(trace: TracedPacket) -> bool:
+def _goes_to_physical_gateway(trace: TracedPacket, model: Model) -> bool:
     if trace.stays_on_switch:
         return trace.goes_to_physical_network and not in_networks(trace.packet.ip_dst, trace.source.cidr)
-    if trace.last_hop in ("", trace.packet.ip_dst):
-        return False
-    if not trace.unresolved_hop:
-        return trace.goes_to_physical_network
-    lines = (line for _, stage in trace.flows.trace.stages() for line in stage.lines)
-    return any(line.output is not None and line.output.type == "localnet" for line in lines)
+    return trace.last_hop not in ("", trace.packet.ip_dst) and bool(exit_port(trace, model))
 
 
 def _describe_exit(trace: TracedPacket, model: Model) -> str:

@@ -9,6 +9,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.paths.diagnosis.bindings import exit_port
 from ko_tui.backend.paths.diagnosis.endpoint_rules import NEIGHBOUR_REQUESTS
 from ko_tui.backend.paths.diagnosis.exit_rules import has_nat_outgoing
 from ko_tui.backend.paths.diagnosis.route_rules import router_with_own_next_hop
@@ -95,8 +96,7 @@ def _at_node(trace: TracedPacket, node: str, model: Model) -> NextStep:
 def _while_resolving(trace: TracedPacket, model: Model) -> NextStep:
     if router := router_with_own_next_hop(trace, model):
         return next_step("own_hop", ip=trace.unresolved_hop, target=trace.packet.ip_dst, router=router)
-    lines = (line for _, stage in trace.flows.trace.stages() for line in stage.lines)
-    if any(line.output is not None and line.output.type == "localnet" for line in lines):
+    if exit_port(trace, model):
         return next_step("resolve", ip=trace.unresolved_hop, node=gateway_node(trace))
     return next_step("unowned_address", target=trace.unresolved_hop)  # only a logical port could reply
 

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from itertools import groupby
+
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.subnets import Subnet, Vlan
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.facts.nodes import in_userspace, ovs_release
-from ko_tui.backend.model.facts.port_bindings import PortBindings
 from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
@@ -15,11 +16,11 @@ from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.devices import NicDown, missing_mappings
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.backend.paths.diagnosis.bindings import exit_port, known_chassis, nodes_passed
+from ko_tui.backend.paths.diagnosis.bindings import exit_port, nodes_passed, place_stages
 from ko_tui.backend.paths.diagnosis.subject_rules import deciding_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.i18n import tr
-from ko_tui.ovn.output.trace_model import Stage, recirculations
+from ko_tui.ovn.output.trace_model import recirculations
 from ko_tui.ovn.verdict import Verdict
 
 # The limits of the userspace datapath before Open vSwitch 3.3, and since then (lib/dpif-netdev.c).
@@ -82,11 +83,12 @@ def too_many_recirculations(trace: TracedPacket, model: Model) -> Finding | None
     if trace.flows.verdict is Verdict.DROPPED:
         return None
     old_limit, new_limit = MAX_RECIRCULATIONS
-    for position, (chassis, stages) in enumerate(_stages_by_chassis(trace, known_bindings(model))):
-        node = (known_chassis(model) or {}).get(chassis)
+    place_stages(trace, model)
+    for position, (node, steps) in enumerate(groupby(trace.flows.stages, lambda step: step.node)):
         if not node or not in_userspace(model, node):
             continue
-        count = recirculations(stages) + (position > 0)  # a packet from a tunnel recirculates once more
+        # A packet from a tunnel recirculates once more.
+        count = recirculations(step.stage for step in steps) + (position > 0)
         if count <= old_limit:
             continue
         release = read_or(None, ovs_release, model, node)
@@ -121,18 +123,3 @@ def too_many_recirculations(trace: TracedPacket, model: Model) -> Finding | None
                 ),
             )
     return None
-
-
-def _stages_by_chassis(trace: TracedPacket, bindings: PortBindings) -> list[tuple[str, list[Stage]]]:
-    """Return each chassis on the path, in order, with the stages that run on it."""
-    gateway_ports = {port for _, port, is_gateway in trace.flows.trace.passed if is_gateway}
-    first_port = bindings.ports.get(trace.packet.inport)
-    segments = [(first_port.chassis if first_port else "", list[Stage]())]
-    for step in trace.flows.stages:
-        if step.block is not None and step.pipeline == "egress":
-            redirect = f"cr-{step.block.outport}"
-            port = bindings.ports.get(redirect if redirect in gateway_ports else step.block.outport)
-            if port is not None and port.chassis not in ("", segments[-1][0]):
-                segments.append((port.chassis, []))
-        segments[-1][1].append(step.stage)
-    return segments

@@ -172,7 +172,6 @@ AFTER_TABLES = (
 
 _TABLE_NOTES = (
     endpoint_rules.reply,
-    service_rules.from_node,
     service_rules.ping,
     service_rules.known_connection,
     service_rules.requested_backend,

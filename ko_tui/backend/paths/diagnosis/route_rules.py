@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import re
-
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
@@ -14,7 +12,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.rows import address_set
 from ko_tui.backend.model.unread import read_if_available, read_or
-from ko_tui.backend.paths.diagnosis.deciding_route import diversion, rerouting_policy
+from ko_tui.backend.paths.diagnosis.deciding_route import ROUTE_PREFIX, diversion, rerouting_policy
 from ko_tui.backend.paths.diagnosis.endpoint_rules import (
     is_on_physical_network,
     misses_destination,
@@ -35,20 +33,7 @@ from ko_tui.ovn.verdict import Verdict
 
 def unequal_next_hops(trace: TracedPacket, model: Model) -> Finding | None:
     """Report an ECMP route by which the packet arrives through some next hops, but not through all."""
-    ecmp = trace.observed.ecmp
-    if ecmp is None:
-        return None
-    verdict = Verdict.PARTLY if ecmp.worst is Verdict.DROPPED else Verdict.UNKNOWN
-    return verdict_finding(
-        "next_hops",
-        verdict,
-        tr(
-            "Arrives via only {arriving} of {count} ECMP next hops: {why}.",
-            arriving=ecmp.arriving,
-            count=ecmp.count,
-            why=ecmp.why,
-        ),
-    )
+    return trace.observed.ecmp
 
 
 def no_router(trace: TracedPacket, model: Model) -> Finding | None:
@@ -149,10 +134,15 @@ def learned_route(trace: TracedPacket, model: Model) -> Finding | None:
     from ko_tui.backend.network.gateways.routes import LogicalRouter
 
     for step in trace.flows.stages:
-        prefix = re.search(r"ip[46]\.dst == ([\da-f.:]+/\d+)", step.stage.match)
-        if step.stage.name != "lr_in_ip_routing" or not prefix or rerouting_policy(trace, step.datapath):
+        prefix = ROUTE_PREFIX.search(step.stage.match)
+        if (
+            step.stage.name != "lr_in_ip_routing"
+            or not prefix
+            or prefix[1] != "dst"
+            or rerouting_policy(trace, step.datapath)
+        ):
             continue
-        route = prefix[1], trace.last_address()
+        route = prefix[2], trace.last_address()
         subjects = [LogicalRouter(step.datapath, "")]
         if competing_routes(model) and (finding := end_finding(trace, model, subjects, route=route)):
             return finding

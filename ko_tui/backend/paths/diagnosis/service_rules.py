@@ -41,7 +41,7 @@ STATELESS_ACTION = (
 def stale_endpoint(trace: TracedPacket, model: Model) -> Finding | None:
     """Report that a load balancer chose an endpoint that the Service no longer has."""
     service = trace.destination
-    if service.kind != "service" or not _is_served(trace):
+    if service.kind != "service" or not served_port(trace):
         return None
     address = trace.last_address()
     backends = load_balancer_backends(trace.flows.trace)
@@ -130,7 +130,7 @@ def port_not_served(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     # Conntrack translates the second packet, so that passes no load balancer.
     is_translated = trace.last_address() not in ("", packet.ip_dst)
-    if _is_served(trace) or is_translated or load_balancer_backends(trace.flows.trace):
+    if served_port(trace) or is_translated or load_balancer_backends(trace.flows.trace):
         return None
     port = f"{packet.protocol} {packet.dst_port}"
     finding = verdict_finding(
@@ -214,21 +214,6 @@ def left_to_kube_proxy(trace: TracedPacket, model: Model) -> Finding | None:
     return _not_balanced(_left_if_handed_over(trace), trace)
 
 
-def from_node(trace: TracedPacket, model: Model) -> Finding | None:
-    """Note that a node translates the address of a Service before OVN gets the packet."""
-    if not trace.is_service_request or trace.source.kind != "node":
-        return None
-    return verdict_finding(
-        "node_service",
-        None,
-        tr(
-            "A node translates the address of {end} itself (kube-proxy) before OVN sees the packet: trace "
-            "from the node to one of the Service's pods.",
-            end=trace.destination.key,
-        ),
-    )
-
-
 def ping(trace: TracedPacket, model: Model) -> Finding | None:
     """Report that a Service does not reply to ping."""
     if (
@@ -296,10 +281,6 @@ def first_connection_lost(trace: TracedPacket, model: Model) -> Finding | None:
         ),
         tr("Connect again, or set sessionAffinity: None on the Service."),
     )
-
-
-def _is_served(trace: TracedPacket) -> bool:
-    return served_port(trace) is not None
 
 
 def served_port(trace: TracedPacket) -> ServedPort | None:

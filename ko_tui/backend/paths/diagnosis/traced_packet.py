@@ -22,27 +22,15 @@ from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
 WORKLOAD_KINDS = ("pod", "vm", "attachment")
-_NEXT_HOP = regex(r"reg0 = ([0-9a-fA-F.:]+);")
+SETS_NEXT_HOP = regex(r"\bx{0,2}reg0 = ([0-9a-fA-F.:]+);")
 _LOAD_BALANCER_STAGES = ("ls_in_lb", "lr_in_dnat")
-
-
-class EcmpSplit(Struct, frozen=True):
-    """An ECMP route whose next hops differ: the packet is ``arriving`` by only some of ``count``.
-
-    ``worst`` is the verdict by the worst next hop, and ``why`` its reason.
-    """
-
-    arriving: int
-    count: int
-    worst: Verdict
-    why: str
 
 
 class Observations(Struct, frozen=True):
     """What was learned about a packet apart from its own flows: by the engine, or by tracing related packets."""
 
     notes: tuple[Finding, ...] = ()
-    ecmp: EcmpSplit | None = None
+    ecmp: Finding | None = None  # the verdict if it arrives by only some next hops
     gateway: GatewayPass | None = None
     unread: tuple[UnreadError, ...] = ()
     is_affinity_repeat: bool = False  # the first packet only selected an endpoint; this is its retransmission
@@ -115,7 +103,7 @@ class TracedPacket(Struct, frozen=True, dict=True):
         for step in reversed(self.flows.stages):
             if chosen_hop(step.stage):
                 return step
-            if step.stage.name == "lr_in_ip_routing" or _has_several_hops(step.stage):
+            if step.stage.name == "lr_in_ip_routing" or has_several_hops(step.stage):
                 break
         return None
 
@@ -213,7 +201,7 @@ class TracedPacket(Struct, frozen=True, dict=True):
         return self.is_direct_request or (self.needs_load_balancer and not self.misses_load_balancer)
 
 
-def _has_several_hops(stage: Stage) -> bool:
+def has_several_hops(stage: Stage) -> bool:
     return stage.name == "lr_in_policy" and any("select(" in action for action in stage.actions)
 
 
@@ -221,7 +209,7 @@ def chosen_hop(stage: Stage) -> str:
     """Return the next hop that a route or a router policy sets; "" for other flows."""
     if stage.name not in ("lr_in_ip_routing", "lr_in_policy"):
         return ""
-    return next((match[1] for action in stage.actions if (match := _NEXT_HOP.search(action))), "")
+    return next((match[1] for action in stage.actions if (match := SETS_NEXT_HOP.search(action))), "")
 
 
 def translates_destination(stage: Stage) -> bool:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.endpoints import Endpoint, has_own_port
 from ko_tui.backend.access.progress import step
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.paths.reach.network_state import CONNECTED, LOST, Change, NetworkState, Outcomes
@@ -115,13 +115,7 @@ class NetworkComparison(Struct, frozen=True):
 def comparable_endpoints(endpoints: Sequence[Endpoint]) -> tuple[Endpoint, ...]:
     """Return the endpoints that have their own logical port and addresses."""
     return tuple(
-        endpoint
-        for endpoint in endpoints
-        if endpoint.lsp
-        and endpoint.ips
-        and endpoint.mac
-        and not endpoint.why_untraceable
-        and not endpoint.host_network
+        endpoint for endpoint in endpoints if has_own_port(endpoint) and endpoint.ips and endpoint.mac
     )
 
 

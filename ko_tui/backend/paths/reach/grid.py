@@ -102,7 +102,7 @@ class GridColumn(Struct, frozen=True):
         """Return the results by the names of their sources' groups."""
         groups: dict[str, list[Reach]] = {}
         for reach in self.results:
-            groups.setdefault(group_of(reach.source, by), []).append(reach)
+            groups.setdefault(_GROUP_OF[by](reach.source), []).append(reach)
         return groups
 
 
@@ -124,11 +124,6 @@ class ServiceSummary(Struct, frozen=True):
     port: int
     problem: str
     groups: dict[str, GroupSummary] = field(name="from")
-
-
-def group_of(source: Endpoint, by: Grouping) -> str:
-    """Return the name of the group that a source belongs to."""
-    return _GROUP_OF[by](source)
 
 
 def group_names(columns: Iterable[GridColumn], by: Grouping) -> list[str]:

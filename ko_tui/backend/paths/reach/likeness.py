@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Container, Hashable, Sequence
-from contextlib import suppress
 from functools import cache, partial
 from typing import NamedTuple
 
@@ -12,12 +11,11 @@ from ko_tui.backend.access.progress import check_cancelled
 from ko_tui.backend.model.checks import check_subjects, with_dependencies
 from ko_tui.backend.model.facts.nodes import chassis_of
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.unread import UnreadError, read_or
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.gateways.learned_routes import competing_routes
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.policies.unchecked import unchecked_policies
 from ko_tui.backend.network.ports.subject import Nic, needs_port
-from ko_tui.errors import ClusterError
 from ko_tui.util.bit_masks import masks_by_key
 
 
@@ -53,22 +51,19 @@ def kinds_of(model: Model, endpoints: Sequence[Endpoint], unusual: Container[str
         when_dropped.append((endpoint.vpc, other_vpcs, routes, state))
         switch = endpoint.vpc in contested and endpoint.switch  # only routed packets meet a learned route
         when_passed.append(
-            (when_dropped[-1], switch, settings(endpoint.node), _outside_policies(model, endpoint))
+            (
+                when_dropped[-1],
+                switch,
+                settings(endpoint.node),
+                read_or(None, unchecked_policies, model.cluster, endpoint),
+            )
         )
     return Kinds(list(masks_by_key(when_dropped).values()), list(masks_by_key(when_passed).values()))
 
 
 def _node_settings(model: Model, node: str) -> Hashable:
-    with suppress(UnreadError):  # each trace reports that
-        chassis = chassis_of(model, node)
-        return chassis and (chassis.tunnel_types, frozenset(chassis.bridges or ()), chassis.in_userspace)
-    return None
-
-
-def _outside_policies(model: Model, endpoint: Endpoint) -> Hashable:
-    with suppress(ClusterError):  # each trace reports that
-        return unchecked_policies(model.cluster, endpoint)
-    return None
+    chassis = read_or(None, chassis_of, model, node)  # each trace reports a failure
+    return chassis and (chassis.tunnel_types, frozenset(chassis.bridges or ()), chassis.in_userspace)
 
 
 def _conditions(model: Model, endpoints: Sequence[Endpoint]) -> dict[str, Hashable]:

@@ -30,14 +30,13 @@ from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.addresses import is_plain_address, parse_networks
+from ko_tui.ovn.addresses import ANY_NETWORK, is_plain_address, parse_networks
 from ko_tui.ovn.sets.endings import Fate
 from ko_tui.ovn.sets.evaluation import Evaluation, Extent
 from ko_tui.ovn.sets.space import PacketSet, Variable
 
 _Ports = tuple[PortRange, ...]
 _States = Mapping[OpeningState, PacketSet]
-_ANY_ADDRESS = {4: "0.0.0.0/0", 6: "::/0"}
 _EXAMPLE_PORT = 80
 _EXTERNAL = N_("external {network}")
 _TRANSLATED = N_("pods behind {network}")
@@ -235,7 +234,7 @@ class _Table:
                 networks = ports.networks(peers, every - peers)
                 excluded = ports.networks(every - peers, peers)
                 if len(excluded) < len(networks):
-                    networks = [_ANY_ADDRESS[ports.family]]
+                    networks = [ANY_NETWORK[ports.family]]
                 else:
                     excluded = []
                 example = ports.example(

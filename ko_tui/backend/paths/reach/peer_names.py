@@ -9,6 +9,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.source import NETWORK_POLICIES
 from ko_tui.backend.model.facts.pod_labels import PodLabels, pod_labels
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.i18n import N_, join, tr
 from ko_tui.util.bit_masks import merge_masks
@@ -113,17 +114,8 @@ def _title(group: _Group) -> str:
 def _peer_labels(cluster: Cluster) -> set[str]:
     """Return the labels by which NetworkPolicies select their peers, as ``KEY=VALUE``."""
     return {
-        label
+        f"{key}={value}"
         for policy in cluster.source.list(NETWORK_POLICIES).items
-        for key in ("ingress", "egress")
-        for label in _match_labels(policy.spec.get(key))
+        for pods in decode_policy("NetworkPolicy", policy).pod_peers
+        for key, value in pods.selector.get("matchLabels", {}).items()
     }
-
-
-def _match_labels(value: object, key: str = "") -> Iterator[str]:
-    if isinstance(value, list):
-        for item in value:
-            yield from _match_labels(item)
-    elif isinstance(value, dict):
-        for name, item in value.items():
-            yield from [f"{name}={item}"] if key == "matchLabels" else _match_labels(item, name)

@@ -44,7 +44,7 @@ from ko_tui.backend.paths.trace.request import TraceRequest, check_request
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, DEFAULT_TTL, IP_PROTOCOLS, TCP_SYN
+from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, IP_PROTOCOLS
 from ko_tui.util.bit_masks import lowest_bit
 
 if TYPE_CHECKING:
@@ -299,15 +299,10 @@ def _unsent(tracer: DestinationTracer, roster: Roster, sources: int) -> Iterator
 
 def _is_usual(request: TraceRequest, destination: Endpoint) -> bool:
     """Return whether a request is for the first packet of a connection as a client sends it, to a running target."""
-    is_custom = request.ct or request.src_ip or request.src_mac or request.dst_mac or request.select_id
-    if is_custom or request.backend or request.src_port not in (0, DEFAULT_SOURCE_PORT):
+    if not request.is_ordinary or request.backend or request.src_port not in (0, DEFAULT_SOURCE_PORT):
         return False
     is_unicast = destination.kind != "address" or not ip_address(destination.ips[0]).is_multicast
-    return (
-        is_unicast
-        and request.protocol in IP_PROTOCOLS
-        and (request.ttl, request.tcp_flags) == (DEFAULT_TTL, TCP_SYN)
-    )
+    return is_unicast and request.protocol in IP_PROTOCOLS
 
 
 def _prefetch_for_reasons(cluster: Cluster, cancel: Cancel | None) -> None:

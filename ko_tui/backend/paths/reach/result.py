@@ -62,8 +62,8 @@ class Reach(Struct, frozen=True):
 
     not_in_json = ("source", "finding", "reasons", "unknown", "intended")
     also_in_json = {
-        "source_key": "source",
-        "node": "node",
+        "source.key": "source",
+        "source.node": "node",
         "outcome": "outcome",
         "key": "reason",
         "why": "why",
@@ -88,14 +88,6 @@ class Reach(Struct, frozen=True):
     def undecided(cls, source: Endpoint, key: str, why: str, cause: ObjectRef | None = None) -> Reach:
         """Return the result of a source that may or may not connect."""
         return cls(source, None, Finding(Severity.UNKNOWN, key or "not_traced", why, cause=cause))
-
-    @property
-    def source_key(self) -> str:
-        return self.source.key
-
-    @property
-    def node(self) -> str:
-        return self.source.node
 
     @property
     def key(self) -> str:

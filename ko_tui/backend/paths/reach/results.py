@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
-from functools import cached_property
+from functools import cached_property, reduce
 from typing import NamedTuple
 
 from msgspec import Struct
@@ -14,7 +14,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.paths.reach.result import Reach, ReachState, for_sources, renamed, service_reach
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.i18n import english
-from ko_tui.util.bit_masks import lowest_bit
+from ko_tui.util.bit_masks import lowest_bit, overlay
 
 _WORST_FIRST = {False: 0, None: 1, True: 2}
 
@@ -100,11 +100,6 @@ class Results(Struct, frozen=True, dict=True):
             copies += (Example(replace(reach, source=source), self.destination) for reach in results)
         return self.with_examples(copies)
 
-    def parts(self) -> Iterator[Part]:
-        """Yield the connections that do not simply work."""
-        for sources, legs in self.pools:
-            yield from ((mask & sources, example) for leg in legs for mask, example in leg.parts)
-
     def reasons(self) -> Counter[tuple[ReachState, str]]:
         """Return how many of the sources that cannot connect have each state and reason."""
         counts = Counter[tuple[ReachState, str]]()
@@ -138,9 +133,17 @@ class Results(Struct, frozen=True, dict=True):
 
     def _blocks(self, *, is_named: bool = True) -> Iterator[tuple[int, Reach]]:
         for sources, legs in self.pools:
-            for mask, examples in _overlay(sources, legs):
+            parts = [
+                (mask & sources, (position, example))
+                for position, leg in enumerate(legs)
+                for mask, example in leg.parts
+            ]
+            connecting = sources & ~reduce(int.__or__, (mask for mask, _ in parts), 0)
+            for mask, examples in overlay(parts) + ([(connecting, ())] if connecting else []):
                 source = self.roster.senders[lowest_bit(mask)]
-                reach = self._reach(source, legs, examples, is_named=is_named)
+                reach = self._reach(
+                    source, legs, dict(sorted(examples, key=lambda pair: pair[0])), is_named=is_named
+                )
                 unchecked = mask & ~self.checked if reach.reached else 0
                 if mask != unchecked:
                     yield mask ^ unchecked, reach
@@ -170,18 +173,3 @@ def _by_state(parts: Iterable[Part]) -> list[Part]:
         state = example.state
         merged[state] = (merged[state][0] | mask if state in merged else mask), example
     return list(merged.values())
-
-
-def _overlay(sources: int, legs: Sequence[Leg]) -> list[tuple[int, dict[int, Example]]]:
-    """Divide sources so that each block is in at most one part of each leg. Return those parts by leg."""
-    blocks: list[tuple[int, dict[int, Example]]] = [(sources, {})] if sources else []
-    for position, leg in enumerate(legs):
-        divided = []
-        for rest, examples in blocks:
-            for mask, example in leg.parts:
-                if common := rest & mask:
-                    divided.append((common, {**examples, position: example}))
-                    rest ^= common
-            divided += [(rest, examples)] if rest else []
-        blocks = divided
-    return blocks

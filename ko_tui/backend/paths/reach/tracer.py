@@ -27,7 +27,6 @@ from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.logical_walk import walk_neighbours, walk_request, walk_to_endpoint
 from ko_tui.backend.paths.connection.reply import walk_reply
-from ko_tui.backend.paths.diagnosis.endpoint_rules import check_pod_runs
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
 from ko_tui.backend.paths.reach.intent import separate_vpcs
 from ko_tui.backend.paths.reach.result import Reach, ReachState, service_reach
@@ -73,7 +72,6 @@ class DestinationTracer:
         self.cluster = cluster
         self.request = request
         self.target = TargetPort(destination, request.protocol, request.dst_port)
-        self._destination = destination
         self._roster = roster
         self._names_rules = names_rules
         self._new_check = partial(QuickTracer, cluster, cancel, names_rules=names_rules)
@@ -91,9 +89,11 @@ class DestinationTracer:
         check_cancelled()
         check = self._new_check()
         with collecting_crashes() as crashes:
-            example = run_check(self._trace_source, source.nic_to(self._destination.ips), backend, check)
+            example = run_check(
+                self._trace_source, source.nic_to(self.target.destination.ips), backend, check
+            )
         if isinstance(example, Crash) or crashes:
-            return Example(Reach.undecided(source, CRASHED, crashes[0].title), self._destination), check
+            return Example(Reach.undecided(source, CRASHED, crashes[0].title), self.target.destination), check
         return replace(example, reach=replace(example.reach, source=source)), check
 
     def _trace_source(self, source: Endpoint, backend: str, check: QuickTracer) -> Example:
@@ -105,7 +105,7 @@ class DestinationTracer:
             reach = Reach.undecided(source, error.reason, tr("Its port is not in the southbound database."))
         except TraceFailedError as error:
             reach = Reach.undecided(source, "", error.what)
-        return Example(reach, self._destination)
+        return Example(reach, self.target.destination)
 
     def _completed(self, reach: Reach) -> Reach:
         """Return the result of a source that does not connect, with the state that is intended."""
@@ -119,16 +119,16 @@ class DestinationTracer:
 
     @cached_property
     def _separate_vpcs(self) -> set[str]:
-        return separate_vpcs(self.cluster, self._destination, self._roster.endpoints)
+        return separate_vpcs(self.cluster, self.target.destination, self._roster.endpoints)
 
     def _trace_nic(self, source: Endpoint, backend: str, check: QuickTracer) -> Example:
         plan = self._plan_or_result(source)
         if isinstance(plan, Reach):
-            return Example(self._completed(plan), self._destination)
+            return Example(self._completed(plan), self.target.destination)
         first = walk_request(replace(plan, lb_dst=backend or plan.lb_dst), check.trace)
         leg = first.legs[0]
         if not leg.service_endpoints or self.request.backend or leg.diagnosis.kernel_route:
-            return Example(self._reach(source, first, check), self._destination)
+            return Example(self._reach(source, first, check), self.target.destination)
         results = {}
         backends = [backend] if backend else sorted({*leg.service_endpoints})
         for each in backends:
@@ -136,13 +136,11 @@ class DestinationTracer:
             path = first if leg.went_to(each) else walk_to_endpoint(plan, each, check.trace, first)
             results[each] = self._reach(source, path, check)
         if backend:
-            return Example(results[backend], self._destination, self._roster.receiver(backend))
-        return Example(service_reach(source, results, len(results)), self._destination)
+            return Example(results[backend], self.target.destination, self._roster.receiver(backend))
+        return Example(service_reach(source, results, len(results)), self.target.destination)
 
     def _plan_or_result(self, source: Endpoint) -> TracePlan | Reach:
         """Return the plan for a source's packet, or else why there is none."""
-        if ended := check_pod_runs(self._destination):
-            return Reach.blocked(source, ended.key, ended.title)
         location = (source.node, source.switch)
         if location in self._lookup_failures and (source.switch, source.gateway) not in self._macs:
             return Reach.undecided(source, "", self._lookup_failures[location])
@@ -162,7 +160,7 @@ class DestinationTracer:
             raise mac
         request = replace(self.request, source=source.key, dst_mac=mac)
         try:
-            plan = plan_between(self.cluster, request, source, self._destination)
+            plan = plan_between(self.cluster, request, source, self.target.destination)
         except NoDestinationMacError as error:
             if not isinstance(error, WrongGatewayError):  # that names the source
                 self._macs[key] = error

@@ -8,8 +8,7 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.model.packet_findings import info_note, warning_note
-from ko_tui.backend.paths.diagnosis.traced_packet import EcmpSplit
+from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
 from ko_tui.backend.paths.trace.model import Leg, TraceLeg, TracePlan
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.trace.explain import explain_trace
@@ -41,7 +40,14 @@ def trace_worst_next_hop(result: Leg, trace: Callable[[TracePlan], Leg]) -> Leg:
         text = tr("The route has {count} ECMP next hops; the trace shows one.", count=len(hops))
         return worst.noting(last=[info_note("ecmp", text, count=len(hops))])
     why = ((worst.diagnosis.is_by_flows and worst.flows.reason) or worst.end.statement.title).rstrip(".")
-    return worst.observing(ecmp=EcmpSplit(arriving, len(hops), worst.diagnosis.verdict, why))
+    title = tr(
+        "Arrives via only {arriving} of {count} ECMP next hops: {why}.",
+        arriving=arriving,
+        count=len(hops),
+        why=why,
+    )
+    verdict = Verdict.PARTLY if worst.diagnosis.verdict is Verdict.DROPPED else Verdict.UNKNOWN
+    return worst.observing(ecmp=verdict_finding("next_hops", verdict, title))
 
 
 def _ecmp_members(trace: Trace) -> list[int]:

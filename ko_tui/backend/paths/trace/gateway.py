@@ -18,7 +18,7 @@ from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_
 from ko_tui.ovn.linux.packet import KernelPacket
-from ko_tui.ovn.packet import IP_PROTOCOLS, PORT_PROTOCOLS, split_port
+from ko_tui.ovn.packet import IP_PROTOCOLS, split_port
 
 
 def pass_gateway(cluster: Cluster, result: Leg) -> Leg:
@@ -35,8 +35,7 @@ def pass_gateway(cluster: Cluster, result: Leg) -> Leg:
         return result
     kind, pod = behind_port
     source = trace.last_address("src") or packet.ip_src
-    number = packet.dst_port if packet.protocol in PORT_PROTOCOLS else 0
-    flow = KernelPacket(source, target, str(packet.protocol), number, mark=FROM_VPC)
+    flow = KernelPacket(source, target, str(packet.protocol), packet.dst_port, mark=FROM_VPC)
     try:
         gateway = read_gateway_pass(cluster, kind, pod, flow)
     except KoError as error:

@@ -20,8 +20,13 @@ from ko_tui.backend.model.names.lookup import check_port, known_names
 from ko_tui.backend.model.packet_findings import info_note, warning_note
 from ko_tui.backend.model.simulator import SIMULATOR_LOCK, load_simulator
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.paths.diagnosis.bindings import stop_at_unbound_ports, stop_where_misrouted, stopped_node
+from ko_tui.backend.paths.diagnosis.bindings import (
+    is_on_stopped_node,
+    stop_at_unbound_ports,
+    stop_where_misrouted,
+)
 from ko_tui.backend.paths.diagnosis.model import TIE
+from ko_tui.backend.paths.diagnosis.traced_packet import SETS_NEXT_HOP
 from ko_tui.backend.paths.trace.model import Leg, TraceFailedError, TracePlan
 from ko_tui.backend.paths.trace.sender_port import sender_port_error
 from ko_tui.catalog import text_for
@@ -45,7 +50,6 @@ from ko_tui.util.regex import regex
 
 _OUTPORT = regex(r'outport = "([^"]+)"')
 _REFUSES = regex(r"\bdrop;|\breject\b|reg8\[1[78]\] = 1")  # the bits are the verdicts of ACLs (ovn-northd(8))
-_NEXT_HOP = regex(r"\bx{0,2}reg0 = ([0-9a-fA-F.:]+);")
 
 
 def run_local(
@@ -169,8 +173,7 @@ def _apply_bindings(plan: TracePlan, trace: Trace, model: Model) -> None:
     if plan.ignores_bindings:
         return
     source = plan.source
-    # On a node whose ovn-controller has stopped, the ports are unbound but still reach each other.
-    if source.node != plan.destination.node or not stopped_node(source, plan.destination, model):
+    if not is_on_stopped_node(source, plan.destination, model):
         stop_at_unbound_ports(trace, plan.packet.inport, known_bindings(model))
     stop_where_misrouted(trace, source, plan.packet.ip_dst, plan.lb_dst, known_bindings(model))
 
@@ -195,12 +198,10 @@ def simulate_like_ovn_trace(
 
 def simulator_options(plan: TracePlan, connections: Tracker | None = None) -> SimulationOptions:
     """Return the options for a plan. Give the simulator no datapath with them: a router may have the switch's name."""
-    select_id = plan.request.select_id
-    if connections is not None:
-        return SimulationOptions(
-            (), "", select_id, tracker=connections, next_hop_replies=plan.next_hop_replies
-        )
-    return SimulationOptions(plan.packet.ct, plan.lb_dst, select_id, next_hop_replies=plan.next_hop_replies)
+    options = SimulationOptions(
+        plan.packet.ct, plan.lb_dst, plan.request.select_id, next_hop_replies=plan.next_hop_replies
+    )
+    return options if connections is None else replace(options, ct=(), lb_dst="", tracker=connections)
 
 
 def check_simulation(simulation: Simulation) -> None:
@@ -220,15 +221,11 @@ def simulation_notes(simulator: Simulator, simulation: Simulation) -> list[Findi
     for match in simulation.missing_sets:
         text = tr("A rule has no effect, because its address set does not exist: {match}", match=match)
         notes.append(warning_note("missing_address_set", text, match=match))
-    return notes + equal_priority_notes(simulator, simulation)
+    return [*notes, *dict.fromkeys(equal_priority_notes(simulator, simulation))]
 
 
-def equal_priority_notes(simulator: Simulator, simulation: Simulation) -> list[Finding]:
-    """Return a note for each table where several flows match. Open vSwitch does not define which one it takes."""
-    return list(dict.fromkeys(_equal_priority_notes(simulator, simulation)))
-
-
-def _equal_priority_notes(simulator: Simulator, simulation: Simulation) -> Iterator[Finding]:
+def equal_priority_notes(simulator: Simulator, simulation: Simulation) -> Iterator[Finding]:
+    """Yield a note for each table where several flows match. Open vSwitch does not define which one it takes."""
     for step in simulation.steps:
         if step.flow is None:
             continue
@@ -248,11 +245,13 @@ def _equal_priority_notes(simulator: Simulator, simulation: Simulation) -> Itera
 
 def _result(flow: CompiledFlow) -> tuple[list[str], bool]:
     """Return the next hop or the switch port that a flow sets, and whether it refuses the packet."""
-    hops = _NEXT_HOP.findall(flow.actions_text) if flow.name in ("lr_in_ip_routing", "lr_in_policy") else []
+    hops = (
+        SETS_NEXT_HOP.findall(flow.actions_text) if flow.name in ("lr_in_ip_routing", "lr_in_policy") else []
+    )
     ports = _OUTPORT.findall(flow.actions_text) if flow.name == "ls_in_l2_lkup" else []
     return hops + ports, bool(_REFUSES.search(flow.actions_text))
 
 
 def _describe_choice(flow: CompiledFlow) -> str:
-    hop = _NEXT_HOP.search(flow.actions_text)
+    hop = SETS_NEXT_HOP.search(flow.actions_text)
     return tr("next hop {address} ({match})", address=hop[1], match=flow.match) if hop else flow.match

@@ -26,7 +26,7 @@ from ko_tui.backend.paths.trace.request import Engine, TraceRequest
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import N_
 from ko_tui.ovn.explain.model import ExplainedTrace
-from ko_tui.ovn.packet import BROADCAST, Packet, Protocol, split_port
+from ko_tui.ovn.packet import BROADCAST, IP_PROTOCOLS, Packet, Protocol, split_port
 from ko_tui.ovn.simulate.conntrack import Tracker
 from ko_tui.ovn.simulate.flow_index import Step as SimulatedStep
 from ko_tui.ovn.simulate.simulator import Simulation
@@ -86,14 +86,17 @@ class TracePlan(Struct, frozen=True):
         return self.proxied.service if self.proxied else self.destination
 
     @property
-    def can_be_probed(self) -> bool:
-        """Whether an ordinary TCP, UDP or ICMP socket sends this packet to a single host."""
-        request = self.request
+    def is_from_socket(self) -> bool:
+        """Whether an ordinary socket sends this packet to a single host."""
         packet = self.packet
-        if packet.protocol not in (Protocol.TCP, Protocol.UDP, Protocol.ICMP) or packet.eth_dst == BROADCAST:
-            return False
-        return request.is_ordinary and not (
-            request.backend or request.src_port or ip_address(packet.ip_dst).is_multicast
+        is_unicast = packet.eth_dst != BROADCAST and not ip_address(packet.ip_dst).is_multicast
+        return is_unicast and packet.protocol in IP_PROTOCOLS and self.request.is_ordinary
+
+    @property
+    def can_be_probed(self) -> bool:
+        """Whether a probe can send this packet. It cannot use SCTP, or choose its endpoint or source port."""
+        return self.is_from_socket and not (
+            self.packet.protocol is Protocol.SCTP or self.request.backend or self.request.src_port
         )
 
     @property

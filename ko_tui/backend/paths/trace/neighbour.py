@@ -11,13 +11,13 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.simulator import southbound_is_cached
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.bindings import place_on_nodes
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.paths.diagnosis.wording import worded
 from ko_tui.backend.paths.hops import swapped
 from ko_tui.backend.paths.trace.local import run_local
 from ko_tui.backend.paths.trace.model import Leg
-from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN
@@ -57,11 +57,12 @@ def resumed_after_reply(cluster: Cluster, result: Leg, cancel: Cancel | None) ->
 
 def _trace_with_reply(cluster: Cluster, result: Leg, cancel: Cancel | None) -> ExplainedTrace | None:
     plan = replace(result.plan, next_hop_replies=True)
-    try:
-        resumed = run_local(cluster, plan, cancel=cancel, real=lambda: result.flows.trace.text)
-    except KoError:
-        return None  # the trace up to the wait is complete without it
-    return worded(place_on_nodes(resumed.traced, resumed.model), resumed.diagnosis, resumed.end)
+    resumed = read_or(None, run_local, cluster, plan, cancel=cancel, real=lambda: result.flows.trace.text)
+    return (
+        worded(place_on_nodes(resumed.traced, resumed.model), resumed.diagnosis, resumed.end)
+        if resumed
+        else None
+    )
 
 
 def _is_independent_of_mac(outcome: Outcome) -> bool:

@@ -8,8 +8,6 @@ subnet's router port (kube-ovn dist/images/kubectl-ko).
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Iterable
-from contextlib import suppress
 
 from msgspec import Struct
 
@@ -33,13 +31,13 @@ from ko_tui.backend.model.facts.switch_ports import switch_ports
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.names.lookup import owner_of_address
 from ko_tui.backend.model.shared_facts import question_fact
-from ko_tui.backend.model.unread import UnreadError, read_or
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.node_rules import check_physical_network
 from ko_tui.backend.paths.diagnosis.second_address import SECOND_ADDRESS, may_be_second_address
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import N_, join, tr
-from ko_tui.ovn.addresses import in_networks, parse_networks
+from ko_tui.ovn.addresses import in_family, in_networks, parse_networks, split_list
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import BROADCAST, Protocol, link_local_mac, multicast_mac, solicited_mac
 from ko_tui.ovn.verdict import Verdict
@@ -325,7 +323,7 @@ def _check_gateway(cluster: Cluster, pod: Endpoint, gateway: str, router_port: s
         return
     router = current_bindings(cluster, [router_port]).ports.get(router_port)  # it may have changed back
     addresses = [address.partition("/")[0] for address in router.addresses] if router is not None else []
-    current = _of_same_family(addresses, gateway)
+    current = in_family(addresses, 6 if ":" in gateway else 4)
     if current and gateway not in addresses and not _is_underlay(cluster, pod):
         _check_router_port(cluster, pod.switch, router_port)
         raise WrongGatewayError(
@@ -334,7 +332,7 @@ def _check_gateway(cluster: Cluster, pod: Endpoint, gateway: str, router_port: s
                 source=pod.key,
                 gateway=gateway,
                 switch=pod.switch,
-                current=current,
+                current=current[0],
             ),
             tr("Recreate the pod ({interrupts_pod}): it gets the gateway when it starts."),
         )
@@ -357,11 +355,7 @@ def _check_router_port(cluster: Cluster, subnet: str, router_port: str) -> None:
 
 
 def _gateway_for(source: Endpoint, address: str) -> str:
-    return _of_same_family(filter(None, source.gateway.split(",")), address)
-
-
-def _of_same_family(candidates: Iterable[str], address: str) -> str:
-    return next((candidate for candidate in candidates if (":" in candidate) == (":" in address)), "")
+    return next(iter(in_family(split_list(source.gateway), ipaddress.ip_address(address).version)), "")
 
 
 def _has_router(cluster: Cluster, pod: Endpoint) -> bool:
@@ -403,10 +397,7 @@ def _probe(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
     """Find a MAC address by ARP or neighbour discovery from the sender's network namespace, as the sender would."""
     model = current_model(cluster)
     localnet = known_bindings(model).localnet_of(source.lsp)
-    fault = None
-    with suppress(UnreadError):  # the probe decides then
-        fault = check_physical_network(source, source.node, localnet, model)
-    if fault:
+    if fault := read_or(None, check_physical_network, source, source.node, localnet, model):
         raise PhysicalMacError(fault.title, fault.next_step)
     if cluster.live or not read_or(None, _recorded_probe, cluster, source, address):
         _check_probe_allowed(cluster, address)

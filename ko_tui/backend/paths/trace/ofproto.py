@@ -45,7 +45,7 @@ from ko_tui.ovn.output.ofproto_trace import OfTrace, parse
 from ko_tui.ovn.output.sent_packets import SentPacket, sent_packets
 from ko_tui.ovn.output.trace_model import MISROUTED, UNBOUND, UNCONNECTED
 from ko_tui.ovn.ovs_flow import connection_fields
-from ko_tui.ovn.packet import Packet
+from ko_tui.ovn.packet import Packet, with_port
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.ovn.versions import nearest
 from ko_tui.util.clock import now
@@ -63,10 +63,6 @@ class NoDatapathTrace(ClusterError):
     title = N_("No OpenFlow trace")
 
 
-class NoTraceInTime(NoDatapathTrace):
-    """The ovs-vswitchd of a node does not respond."""
-
-
 def trace_datapath(
     cluster: Cluster,
     result: Leg,
@@ -77,8 +73,7 @@ def trace_datapath(
 ) -> DatapathTrace:
     """Trace the packet of a logical trace through the nodes' OpenFlow, and compare both traces.
 
-    ``seconds`` is the timeout for each node. Raises NoTraceInTime if the first node does not respond, and other
-    ClusterErrors.
+    ``seconds`` is the timeout for each node. Raises ClusterError.
     """
     source = result.plan.source
     node = source.name if source.kind == "node" else source.node
@@ -124,7 +119,7 @@ class _Tracer:
 
     def run(self, ports: SwitchPorts, source_port: SwitchPort) -> DatapathTrace:
         """Return all passes from the source's port on, neither named nor compared."""
-        self._passes.append(self._trace(ports, source_port, self._result.plan.packet, self._next_ct_states()))
+        self._passes.append(self._trace(ports, source_port, self._result.plan.packet))
         obstacle = ""
         while (
             not obstacle and len(self._passes) < _MAX_PASSES and self._passes[-1].end in ("tunnel", "chosen")
@@ -163,7 +158,7 @@ class _Tracer:
                     "Node {node} has no tunnel port for packets from {source}.", node=node, source=source
                 )
             packet = replace(copy, tunnel=replace(copy.tunnel, src=source))
-            node_pass = self._trace(ports, port, packet, self._next_ct_states())
+            node_pass = self._trace(ports, port, packet)
         except ClusterError as error:
             return tr("Node {node} could not be queried: {problem}", node=node, problem=error.what)
         self._passes.append(
@@ -187,7 +182,7 @@ class _Tracer:
         try:
             ports = self.ports_of(node)
             patch = ports.of(Endpoint("address", localnet.name, lsp=localnet.name))
-            node_pass = self._trace(ports, patch, packet, self._next_ct_states())
+            node_pass = self._trace(ports, patch, packet)
         except ClusterError as error:
             return tr("Node {node} could not be queried: {problem}", node=node, problem=error.what)
         self._passes.append(replace(node_pass, continuation=tr("It arrives from the physical network.")))
@@ -199,7 +194,7 @@ class _Tracer:
         choosing = next((lookup for lookup in reversed(first.lookups) if lookup.uses_group), None)
         packet = None
         if choosing is not None and len(self._passes) == 1:
-            packet = packet_to_backend(self._cluster, self._result, choosing.uuid)
+            packet = packet_to_backend(self._result, choosing.uuid)
         if choosing is None or packet is None:
             return tr("The bucket of the group depends on a hash of real packets: not followed.")
         # The pass starts again at the source's port, and lacks the conntrack lookup that does the DNAT.
@@ -208,19 +203,27 @@ class _Tracer:
         self._ct_lookups = 1
         ports = self.ports_of(first.node)
         node_pass = self._trace(ports, ports.by_number[first.in_port], packet, states)
-        backend = f"{packet.ip_dst}:{packet.dst_port}" if packet.dst_port else packet.ip_dst
+        backend = with_port(packet.ip_dst, packet.dst_port or None)
         why = tr("The switch chooses by hash; continuing with the logical trace's choice, {to}.", to=backend)
         lookups = _after_choice(node_pass.lookups, first.lookups, choosing.rule.table)
         self._passes.append(replace(node_pass, continuation=why, assumed=True, lookups=lookups))
         return ""
 
     def _trace(
-        self, ports: SwitchPorts, port: SwitchPort, packet: Packet | SentPacket, ct_states: Sequence[str]
+        self,
+        ports: SwitchPorts,
+        port: SwitchPort,
+        packet: Packet | SentPacket,
+        ct_states: Sequence[str] | None = None,
     ) -> NodePass:
         flow = packet.openflow(port.number)
         if isinstance(packet, Packet):
             flow += _connection_fields(packet, self._result.flows)
-        states = [*ct_states, *["trk,est"] * _CT_STATES][:_CT_STATES]
+        # Beyond the given states ovn-trace assumes "est" (ovn-trace(8), --ct), and ofproto/trace "new".
+        states = [
+            *(self._ct_states(self._ct_lookups) if ct_states is None else ct_states),
+            *["trk,est"] * _CT_STATES,
+        ][:_CT_STATES]
         options = [word for state in states for word in ("--ct-next", state)]
         argv = ("ovs-appctl", f"--timeout={self._seconds}", "ofproto/trace", *options, BRIDGE, flow)
         traced, run = self._run(ports.node, argv)
@@ -256,13 +259,11 @@ class _Tracer:
         """Run and parse ofproto/trace. Raises NoDatapathTrace if it fails or has no lookups."""
         run = self._cluster.run(self._cluster.ovs(node), argv, timeout=self._seconds + 5, cancel=self._cancel)
         traced = parse(run.stdout)
-        error_type = NoDatapathTrace
         if run.exit_code == 0:
             if any(block.rules for block in traced.blocks):
                 return traced, run
             problem = traced.problem or tr("no table was looked up")
         elif tool_timed_out(run.stderr):
-            error_type = NoTraceInTime
             problem = tr(
                 "ovs-vswitchd did not respond within {seconds} s: {stuck}.",
                 seconds=self._seconds,
@@ -270,22 +271,17 @@ class _Tracer:
             )
         else:
             problem = " ".join((run.stderr or run.stdout).split())
-        raise error_type(
+        raise NoDatapathTrace(
             tr("ofproto/trace on node {node}: {problem}", node=node, problem=problem),
             tr("Try it manually: {run}", run=run.kubectl()),
         )
 
-    def _next_ct_states(self) -> list[str]:
-        return self._ct_states(self._ct_lookups)
-
     def _ct_states(self, used: int) -> list[str]:
-        """Return the states for the conntrack lookups after the first ``used`` ones.
-
-        Beyond the given states ovn-trace assumes "est" (ovn-trace(8), --ct), whereas ofproto/trace would assume "new".
-        """
-        states = (*self._result.plan.packet.ct, *("est",) * _CT_STATES)[:_CT_STATES]
-        remaining = states[used:] or states[-1:]
-        return [state if "trk" in state.split(",") else f"trk,{state}" for state in remaining]
+        """Return the given states for the conntrack lookups after the first ``used`` ones."""
+        return [
+            state if "trk" in state.split(",") else f"trk,{state}"
+            for state in self._result.plan.packet.ct[used:]
+        ]
 
 
 def _connection_fields(packet: Packet, logical: ExplainedTrace) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Literal
 
-from msgspec import Struct
+from msgspec import Struct, field
 
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.model.finding import Finding
@@ -44,17 +44,27 @@ PassEnd = Literal["delivered", "tunnel", "controller", "dropped", "chosen", "unf
 class TableLookup(Struct, frozen=True):
     """The lookup of a packet in one OpenFlow table."""
 
+    not_in_json = ("rule", "title", "tracking")
+    also_in_json = {
+        "rule.depth": "depth",
+        "rule.table": "table",
+        "rule.priority": "priority",
+        "rule.match": "match",
+        "rule.no_match": "no_match",
+        "rule.actions": "actions",
+        "uuid": "cookie",
+    }
+
     rule: OfRule
     bridge: str
-    block_index: int  # into OfTrace.blocks: within one NodePass, each recirculation starts a new block
-    depth: int
+    block_index: int = field(name="pass")  # into OfTrace.blocks; each recirculation starts a new block
     stage: str = ""  # the logical stage, or the table's own purpose, such as phy_to_log
     title: str = ""
-    match: str = ""  # of the logical flow
+    match: str = field(default="", name="logical_match")  # of the logical flow
     logical: bool = False  # the flow was made from a Logical_Flow
-    stage_index: int = -1  # of the corresponding stage in the logical trace; -1 for none
+    stage_index: int = field(default=-1, name="trace_stage")  # in the logical trace; -1 for none
     fit: Fit = ""
-    fit_reason: str = ""
+    fit_reason: str = field(default="", name="why")
     tracking: frozenset[str] = frozenset()  # the conntrack state at the lookup; empty if it is not tracked
 
     @property
@@ -71,16 +81,18 @@ class TableLookup(Struct, frozen=True):
 class NodePass(Struct, frozen=True):
     """One run of ofproto/trace on one node."""
 
+    not_in_json = ("text", "no_neighbour", "assumed", "outputs", "sent")
+
     node: str
     in_port: int
     port: str  # the name of ``in_port``
     flow: str  # the packet, as it was given to ofproto/trace
     text: str  # the output
-    continuation: str = ""  # a sentence on how it continues the previous pass
+    continuation: str = field(default="", name="why")  # a sentence on how it continues the previous pass
     lookups: Sequence[TableLookup] = ()
     actions: Sequence[str] = ()  # descriptions of the datapath actions
     end: PassEnd = "unknown"
-    end_text: str = ""
+    end_text: str = field(default="", name="ends")
     slow_path: Sequence[str] = ()
     no_neighbour: str = ""  # the tunnel's next hop, if it did not reply to ARP
     assumed: bool = False  # it continues with the logical trace's choice of a bucket, not with the switch's
@@ -91,10 +103,12 @@ class NodePass(Struct, frozen=True):
 class DatapathTrace(Struct, frozen=True):
     """All passes of a packet in order, compared with its logical trace."""
 
+    not_in_json = ("ended_at",)
+
     passes: Sequence[NodePass]
     summary: str = ""  # one sentence
     agrees: bool | None = None  # None if nothing could be compared
-    compared: int = 0  # the stages of the logical trace that were reached
+    compared: int = field(default=0, name="stages_met")  # the logical stages that were reached
     stages: int = 0  # all stages of the logical trace
     findings: Sequence[Finding] = ()  # the differences; the fact ``stage`` is an index into the logical trace
     notes: Sequence[str] = ()

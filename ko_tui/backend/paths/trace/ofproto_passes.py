@@ -108,8 +108,6 @@ def describe_end(
 
 def describe_drop(node_pass: NodePass) -> str:
     """Return in which stage or table a pass drops the packet."""
-    if not node_pass.lookups:
-        return tr("dropped")
     for lookup in node_pass.lookups:
         if lookup.bridge != BRIDGE and lookup.rule.actions[:1] == ["drop"]:
             return tr("dropped in {stage}", stage=lookup.bridge)
@@ -156,7 +154,7 @@ def _block_lookups(index: int, block: OfBlock) -> Iterator[TableLookup]:
         while entered and rule.depth <= entered[-1][0]:
             entered.pop()
         bridge = entered[-1][1] if entered else block.bridge or BRIDGE
-        yield TableLookup(rule, bridge, index, rule.depth, tracking=tracking)
+        yield TableLookup(rule, bridge, index, tracking=tracking)
         if any(action.startswith(("ct(", "ct_clear")) for action in rule.actions):
             tracking = frozenset()  # the switch clears the state when it sends the packet to conntrack
         entered += [(rule.depth, match[1]) for match in map(_BRIDGE_LINE.match, rule.lines) if match]

@@ -8,15 +8,11 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.replicas.followers import run_on_follower
-from ko_tui.backend.access.replicas.leader import DatabaseLeader
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.names.lookup import check_port
-from ko_tui.backend.paths.diagnosis.service_rules import STATELESS_ACTION
-from ko_tui.backend.paths.diagnosis.traced_packet import translates_destination
 from ko_tui.backend.paths.trace.model import TraceFailedError, TracePlan
 from ko_tui.i18n import tr
 from ko_tui.ovn.output.trace_model import Trace
-from ko_tui.ovn.verdict import Verdict
 
 TRACE_SECONDS = (
     120  # ovn-trace reads the whole southbound database each time, and has no time limit of its own
@@ -33,7 +29,6 @@ class OvnTraceRun(Struct, frozen=True):
 
     plan: TracePlan
     run: CommandRun
-    leader: DatabaseLeader
 
 
 def run_ovn_trace(cluster: Cluster, plan: TracePlan, cancel: Cancel | None) -> OvnTraceRun:
@@ -42,7 +37,7 @@ def run_ovn_trace(cluster: Cluster, plan: TracePlan, cancel: Cancel | None) -> O
     run = run_on_follower(cluster, "sb", argv, timeout=TRACE_SECONDS + MARGIN, cancel=cancel)
     if plan.packet.datapath and _OTHER_DATAPATH in run.stdout + run.stderr:
         return run_ovn_trace(cluster, replace(plan, packet=replace(plan.packet, datapath="")), cancel)
-    return OvnTraceRun(plan, run, cluster.leader("sb"))
+    return OvnTraceRun(plan, run)
 
 
 def check_trace(trace: Trace, run: CommandRun) -> None:
@@ -93,17 +88,3 @@ def _killed(run: CommandRun) -> TraceFailedError:
         ),
         tr("It loads the whole southbound database each time: on a large cluster use --engine local."),
     )
-
-
-def may_be_wrong(trace: Trace, source_address: str) -> bool:
-    """Return whether a trace has met something that ovn-trace is known to get wrong."""
-    actions = trace.actions
-    checks_port_security = any(outcome.reason == "port_security" for outcome in trace.outcomes)
-    skipped_template = any("^" in match for match, _ in trace.skipped)
-    may_hairpin = any(action.startswith("ct_lb") and source_address in action for action in actions)
-    stops_at_snat = trace.verdict is not Verdict.DELIVERED and "ct_snat;" in actions
-    # The conntrack state alone does not give the reply of a packet that is untracked, or that a router translates.
-    needs_conntrack = STATELESS_ACTION in actions or any(
-        translates_destination(stage) for _, stage in trace.stages()
-    )
-    return any((checks_port_security, skipped_template, may_hairpin, stops_at_snat, needs_conntrack))

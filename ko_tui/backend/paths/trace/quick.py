@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
-
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.gateways.pods import GatewayPass
 from ko_tui.backend.paths.diagnosis.cause import UNNAMED_CAUSES, CauseDetail, find_cause
 from ko_tui.backend.paths.diagnosis.details import attributed
@@ -17,7 +16,6 @@ from ko_tui.backend.paths.trace.deciding_packet import trace_deciding_packet, tr
 from ko_tui.backend.paths.trace.gateway import pass_gateway
 from ko_tui.backend.paths.trace.local import simulate_verdict
 from ko_tui.backend.paths.trace.model import Leg, TracePlan
-from ko_tui.errors import ClusterError
 from ko_tui.i18n import join
 from ko_tui.ovn.simulate.conntrack import Tracker
 
@@ -64,9 +62,9 @@ class QuickTracer:
         # A hairpin has the Service's address as its source, so the rule alone would mislead.
         is_hairpin = not leg.traced.is_reply and leg.traced.last_address() in leg.plan.source.ips
         detail = CauseDetail.PEER if is_hairpin else CauseDetail.RULE
-        cause = None
-        with suppress(ClusterError):  # the loss is then described by its flow
-            cause = find_cause(leg.traced, leg.model, detail if self.names_rules else CauseDetail.OBJECT)
+        cause = read_or(
+            None, find_cause, leg.traced, leg.model, detail if self.names_rules else CauseDetail.OBJECT
+        )
         if cause is not None and cause.cause is not None:
             self.causes.append(cause)
         return cause

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import time
-from contextlib import suppress
 
 from msgspec.structs import replace
 
@@ -11,23 +10,20 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.tool_errors import refused_by_follower
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.current import current_model
-from ko_tui.backend.model.facts.northd import northd_options
 from ko_tui.backend.model.facts.ports import known_bindings
-from ko_tui.backend.model.facts.services import load_balancer_backends
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import warning_note
 from ko_tui.backend.model.simulator import reload_simulator, update_bindings, update_simulator
-from ko_tui.backend.paths.trace.engine import EngineProposal, propose_engine
+from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.paths.trace.engine import propose_engine
 from ko_tui.backend.paths.trace.local import explain_flows, run_local, simulate_like_ovn_trace
 from ko_tui.backend.paths.trace.model import Leg, TracePlan
-from ko_tui.backend.paths.trace.ovn_trace import OvnTraceRun, check_trace, may_be_wrong, run_ovn_trace
-from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.backend.paths.trace.ovn_trace import OvnTraceRun, check_trace, run_ovn_trace
 from ko_tui.backend.paths.trace.sender_port import sender_port_error
 from ko_tui.backend.paths.trace.simulator_cache import copy_notes
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.output.ovn_trace import parse
-from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.simulate.conntrack import Tracker
 
 NO_QUORUM = "no_quorum"  # the key of the note that the simulator ran in place of ovn-trace
@@ -41,19 +37,12 @@ def trace_packet(
         return _simulate(cluster, plan, cancel, connections)
     copy_error = update_simulator(cluster, cancel)
     update_bindings(cluster)
-    engine, why = _choose_engine(cluster, plan.request)
+    engine, why = propose_engine(cluster) if plan.request.engine == "auto" else (plan.request.engine, "")
     if engine != "local":
         return _trace_in_cluster(cluster, plan, cancel, copy_error)
     if copy_error is not None:
         raise copy_error
     return _simulate(cluster, plan, cancel, why=why)
-
-
-def _choose_engine(cluster: Cluster, request: TraceRequest) -> EngineProposal:
-    """Return the engine of a request, with a reason if ko-tui chose it."""
-    if request.engine != "auto":
-        return EngineProposal(request.engine, "")
-    return propose_engine(cluster)
 
 
 def _simulate(
@@ -80,7 +69,7 @@ def _trace_in_cluster(
     if copy_error is None:
         simulated = simulate_like_ovn_trace(cluster, plan, lambda: running.result().run.stdout, model, cancel)
     real = running.result()
-    if refused_by_follower(real.run) and not real.leader.certain:
+    if refused_by_follower(real.run) and not cluster.leader("sb").certain:
         return _simulate_without_quorum(cluster, real.plan, cancel)
     if known_bindings(model).ports and plan.packet.inport not in known_bindings(model).ports:
         raise sender_port_error(cluster, plan)
@@ -93,9 +82,8 @@ def _trace_in_cluster(
 
 
 def _simulate_without_quorum(cluster: Cluster, plan: TracePlan, cancel: Cancel | None) -> Leg:
-    result = run_local(cluster, plan, cancel=cancel)
     text = tr("The remaining server has lost quorum and rejects ovn-trace, so ko-tui traced on its data.")
-    return result.noting(last=[*copy_notes(cluster), warning_note(NO_QUORUM, text)])
+    return _simulate(cluster, plan, cancel).noting(last=[warning_note(NO_QUORUM, text)])
 
 
 def _explain_output(
@@ -107,25 +95,14 @@ def _explain_output(
     trace = parse(real.run.stdout)
     check_trace(trace, real.run)
     if copy_error is None:
-        with suppress(KoError):  # the trace is then shown as not checked
-            reload_simulator(cluster, cancel)
+        read_or(None, reload_simulator, cluster, cancel)  # a failure leads to the note below
         if simulated := simulate_like_ovn_trace(cluster, plan, lambda: real.run.stdout, model, cancel):
             return simulated
-    notes = []
-    if may_be_wrong(trace, plan.packet.ip_src) or _compares_connections(trace, model):
-        why = copy_error.what if copy_error else tr("A trace on the SB copy gave a different result.")
-        text = tr("The result of ovn-trace may be wrong for this packet. {why}", why=why)
-        notes.append(warning_note("not_checked", text))
-    return Leg.of(plan, explain_flows(plan, trace, model, backend=plan.lb_dst), model, notes)
-
-
-def _compares_connections(trace: Trace, model: Model) -> bool:
-    """Return whether a load balancer changes the packet while ``acl_ct_translation`` is on, which ovn-trace ignores."""
-    if not load_balancer_backends(trace):
-        return False
-    with suppress(KoError):
-        return northd_options(model.cluster).get("acl_ct_translation") == "true"
-    return True
+    why = copy_error.what if copy_error else tr("A trace on the SB copy gave a different result.")
+    note = warning_note(
+        "not_checked", tr("The result of ovn-trace may be wrong for this packet. {why}", why=why)
+    )
+    return Leg.of(plan, explain_flows(plan, trace, model, backend=plan.lb_dst), model, [note])
 
 
 def _with_run(result: Leg, real: OvnTraceRun, started: float) -> Leg:
