@@ -117,6 +117,8 @@ def test_rule_that_counts_other_traffic_is_not_named(
     change = f"iptables -I {rule}; {policy}; iptables -t raw -A PREROUTING -d 127.0.0.9 -j DROP"
     undo = f"iptables -D {rule}; iptables -P INPUT ACCEPT; iptables -t raw -F"
     noise = Fault("", f"{place} 127.0.0.9 icmp")
+    # Half-open connections of an earlier test get resets, which a policy counts as other traffic.
+    until(lambda: not at(lab, f"{place}: ss -Hnt state syn-recv").strip(), "no half-open connection")
     with changed(lab, f"{place}: {change}", f"{place}: {undo}"), sending(lab, noise):
         loss = trace(lab, f"{target} --probe")["findings"][0]
     assert loss["key"] == "kernel.firewall" and loss["facts"]["rule"].startswith(named)
@@ -219,6 +221,13 @@ def test_second_address_of_a_pod_behind_a_router_needs_the_probe(lab: RunningLab
         assert trace(lab, target, source)["outcome"] == "not_checked"
         assert trace(lab, f"{target} --probe", source)["outcome"] == "delivered"
     assert trace(lab, "10.16.0.203 tcp 7070 --probe", source)["outcome"] == "fails"
+
+
+def test_unused_address_that_a_node_translates_to_is_not_a_second_address(lab: RunningLab) -> None:
+    rule = "OUTPUT -d 10.96.0.100 -p tcp -j DNAT --to-destination 10.16.0.172:8080"
+    with changed(lab, f"{NODE}: iptables -t nat -I {rule}", f"{NODE}: iptables -t nat -D {rule}"):
+        answer = trace(lab, WEB, f"node/{NODE}")
+    assert (answer["outcome"], answer["reason"]) == ("fails", "unowned_address")
 
 
 @pytest.mark.parametrize("address", ["172.18.0.3", "100.64.0.3"])

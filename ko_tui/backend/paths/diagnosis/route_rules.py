@@ -81,7 +81,8 @@ def next_hop_without_port(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     title = tr("No port has {target}, the next hop behind router port {port}.", target=hop, port=port)
     advice = text_for("next.unowned_address", target=hop)
-    if may_be_second_address(trace.destination, hop):
+    is_from_proxy = trace.source.kind == "node" and not trace.is_reply and hop != trace.requested
+    if may_be_second_address(trace.destination, hop) and not is_from_proxy:
         return verdict_finding(
             "unowned_address", Verdict.UNKNOWN, join(" ", (title, tr(SECOND_ADDRESS))), advice
         )

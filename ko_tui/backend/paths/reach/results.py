@@ -93,12 +93,11 @@ class Results(Struct, frozen=True, dict=True):
 
     def with_copies(self, originals: Mapping[int, int]) -> Results:
         """Return the results with further sources. The bit of each is mapped to that of one with the same result."""
-        copies: list[Example] = []
-        for copy, original in originals.items():
-            results = self.only(original)
-            source = self.roster.senders[lowest_bit(copy)]
-            copies += (Example(replace(reach, source=source), self.destination) for reach in results)
-        return self.with_examples(copies)
+        return self.with_results(
+            replace(reach, source=self.roster.senders[lowest_bit(copy)])
+            for copy, original in originals.items()
+            for reach in self.only(original)
+        )
 
     def reasons(self) -> Counter[tuple[ReachState, str]]:
         """Return how many of the sources that cannot connect have each state and reason."""

@@ -12,6 +12,7 @@ from ko_tui.backend.access.recorded import ConnectionKey, RecordedConnection, Re
 from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
+from ko_tui.ovn.packet import with_port
 
 
 def connection_key(plan: TracePlan) -> ConnectionKey:
@@ -31,7 +32,10 @@ def recorded_connections(cluster: Cluster) -> list[RecordedConnection]:
 def recorded_connection(cluster: Cluster, plan: TracePlan) -> RecordedConnection | None:
     """Return the recording of a connection. A live cluster, an earlier time and a changed copy have none."""
     connections: Mapping[ConnectionKey, RecordedConnection] = getattr(cluster.source, "recorded", {})
-    return connections.get(connection_key(plan)) if plan.request.is_ordinary else None
+    key = connection_key(plan)
+    if plan.gateway_addresses and key not in connections:  # 0.3.0 saved an EIP under the target of its DNAT
+        key = replace(key, target=with_port(plan.packet.ip_dst, plan.packet.dst_port or None))
+    return connections.get(key) if plan.request.is_ordinary else None
 
 
 def has_whole_path(cluster: Cluster, plan: TracePlan) -> bool:
