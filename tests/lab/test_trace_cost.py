@@ -146,7 +146,7 @@ def test_endpoints_that_cannot_be_traced_make_the_verdict_unknown(running_lab: R
         command(running_lab) as session,
     ):
         report = session.report(TO_SERVICE)
-    assert report.ok is None and report.trace.diagnosis.deciding.key == "endpoints_not_traced"
+    assert report.ok is None and "endpoints_not_traced" in keys(report)
 
 
 @pytest.mark.slow

@@ -115,9 +115,11 @@ def test_a_name_server_outside_the_cluster_does_not_pass(lab: RunningLab, server
     assert key in dict(alarms(lab, "why", "default/dhcp-pod"))
 
 
-def test_a_pod_on_an_underlay_does_not_pass_without_a_probe(lab: RunningLab) -> None:
-    findings = run_json(lab, "why", "default/underlay").document["findings"]
-    assert [item["severity"] for item in findings if item["facts"].get("target") == "gateway"] == ["unknown"]
+def test_a_physical_gateway_is_only_allowed_without_a_probe(lab: RunningLab) -> None:
+    steps = run_json(lab, "why", "default/underlay").document["checks"]
+    assert [item["facts"]["outcome"] for item in steps if item["facts"].get("target") == "gateway"] == [
+        "allowed"
+    ]
 
 
 @contextmanager

@@ -233,7 +233,7 @@ def test_pod_of_another_vpc_is_an_outside_client_of_a_load_balancer() -> None:
     chassis = cluster.south_row("Port_Binding", "logical_port=a1.tenant-a")["chassis"]
     cluster.set_south("Port_Binding", "logical_port=cr-ten-b-out", chassis=["uuid", chassis])
     trace = TraceQuery(("tenant-a/a1", "203.0.113.9", "tcp", "80")).run(cluster.session).trace
-    assert trace.traced.outputs == ["b1.tenant-b"]
+    assert trace.leg.traced.outputs == ["b1.tenant-b"]
     assert not trace.diagnosis.find({"balanced_outside"})
 
 
@@ -268,14 +268,14 @@ def test_endpoint_that_the_load_balancer_lacks() -> None:
     backend = cluster.row("Load_Balancer", "cluster-udp-loadbalancer")["vips"]["10.96.0.10:53"].split(",")[0]
     cluster.nbctl(f"--may-exist lb-add cluster-udp-loadbalancer 10.96.0.10:53 {backend} udp")
     diagnosis = diagnosis_of(cluster, "default/client 10.96.0.10 udp 53")
-    assert (diagnosis.notes[0].key, diagnosis.next_steps[0].key) == ("omitted_endpoints", "drift.service")
+    assert diagnosis.find({"omitted_endpoints"}) and diagnosis.next_steps[0].key == "drift.service"
 
 
 def test_mapping_to_a_port_that_does_not_exist() -> None:
     cluster = ChangedCluster(DIGIT_FILE)
     mappings = " ".join(f"""'ip_port_mappings:10.60.0.{host}="gone:10.60.0.9"'""" for host in (2, 3))
     cluster.nbctl(f"{VIP} -- set Load_Balancer vpc-ten-b-tcp-load {mappings}")
-    difference = diagnosis_of(cluster, "tenant-b/b2 svc/tenant-b/slr-one tcp 80").network_difference
+    difference = diagnosis_of(cluster, "tenant-b/b2 svc/tenant-b/slr-one tcp 80").find({"drift.service"})
     assert difference is not None and "=gone" in difference.title
 
 

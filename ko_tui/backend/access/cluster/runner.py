@@ -221,12 +221,7 @@ class CommandRunner:
             self._record(CommandRun(argv, pod, _decode(stdout), _decode(stderr), None, duration_ms, problem))
             return result
         run = CommandRun(
-            argv,
-            pod,
-            _decode(result.stdout),
-            _decode(result.stderr),
-            result.exit_code,
-            round(result.duration_ms, 1),
+            argv, pod, _decode(result.stdout), _decode(result.stderr), result.exit_code, result.duration_ms
         )
         self._record(run)
         return run

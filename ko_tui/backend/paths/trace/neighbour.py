@@ -47,11 +47,12 @@ def resumed_after_reply(cluster: Cluster, result: Leg, cancel: Cancel | None) ->
     rest = _stages_after_wait(waiting, resumed)
     if not rest:
         return result
-    assuming = replace(result.end.statement, title=_headline(waiting.unresolved_hop, resumed, outcome))
+    wait = next((hop for hop in reversed(result.hops) if hop.part == "table"), result.end)
+    assuming = replace(wait.statement, title=_headline(waiting.unresolved_hop, resumed, outcome))
     return replace(
         result,
         flows=replace(result.flows, resumed=replace(resumed, stages=rest)),
-        hops=swapped(result.hops, result.end, replace(result.end, finding=assuming)),
+        hops=swapped(result.hops, wait, replace(wait, finding=assuming)),
     )
 
 
