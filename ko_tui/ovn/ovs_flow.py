@@ -9,6 +9,7 @@ from ko_tui.util.regex import regex
 _PROTOCOLS = frozenset(
     {"arp", "ip", "ipv6", "icmp", "icmp6", "tcp", "tcp6", "udp", "udp6", "sctp", "sctp6", "rarp", "mpls"}
 )
+_TERM = regex(r"([^=,\s]+)=?(\([^)]*\)|[^,\s]*)")
 _HEADER_FIELD = regex(
     r"^(dl_src|dl_dst|dl_vlan|dl_vlan_pcp|nw_src|nw_dst|nw_tos|nw_ttl|ipv6_src|ipv6_dst|tp_src|tp_dst|tcp_flags|"
     r"icmp_type|icmp_code|arp_spa|arp_tpa|arp_sha|arp_tha|arp_op|nd_target|nd_sll|nd_tll)$"
@@ -32,20 +33,31 @@ def split_actions(text: str) -> list[str]:
     return [part for part in parts if part]
 
 
+def match_fields(match: str) -> dict[str, str]:
+    """Return the values of a match by field, in printed order. A protocol, such as ``tcp``, has an empty value."""
+    return dict(_TERM.findall(match))
+
+
+def matched_protocol(match: str) -> str | None:
+    """Return the protocol that a match requires, such as ``tcp6`` or ``ip``."""
+    return next((name for name in match_fields(match) if name in _PROTOCOLS), None)
+
+
+def matched_transport(match: str) -> str | None:
+    """Return "tcp", "udp", "sctp" or "icmp" if a match requires that protocol in either IP family."""
+    return next(
+        (name for name in (*TRANSPORTS, "icmp") if matched_protocol(match) in (name, f"{name}6")), None
+    )
+
+
 def read_flow(text: str) -> tuple[str, dict[str, str]]:
     """Return the protocol and the header fields of a ``Flow:`` line, in printed order.
 
     Ports are named after their protocol, because Open vSwitch prints ``tp_src`` but does not accept it for UDP.
     """
-    protocol = ""
-    fields = {}
-    for part in split_actions(text):
-        name, equals, value = part.partition("=")
-        if not equals and name in _PROTOCOLS:
-            protocol = name
-        elif equals and _HEADER_FIELD.match(name):
-            fields[_protocol_field_name(name, protocol)] = value
-    return protocol, fields
+    protocol = matched_protocol(text) or ""
+    headers = (field for field in match_fields(text).items() if _HEADER_FIELD.match(field[0]))
+    return protocol, {_protocol_field_name(name, protocol): value for name, value in headers}
 
 
 def summarize_flow(text: str, *, source_port: bool = True) -> str:

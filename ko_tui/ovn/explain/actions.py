@@ -73,7 +73,7 @@ def _describe(action: Action, context: MatchContext) -> str | None:
         case Next():
             return _describe_next(action, context)
         case Assign(field, value):
-            return _describe_assignment(str(field), value, context)
+            return describe_assignment(str(field), value, context)
         case Exchange(left, right):
             return tr(
                 "swap the {first} and the {second}",
@@ -104,7 +104,8 @@ def _describe_target_table(action: Next, context: MatchContext) -> str:
     return tr("{title} ({name})", title=action.table, name=stage) if stage else str(action.table)
 
 
-def _describe_assignment(name: str, value: Value | FieldRef, context: MatchContext) -> str:
+def describe_assignment(name: str, value: Value | FieldRef, context: MatchContext) -> str:
+    """Describe that the field ``name`` is set to a constant, or to another field."""
     if isinstance(value, FieldRef):
         return _describe_copy(name, str(value), context)
     if name == "outport" and isinstance(value, StringConstant):
@@ -252,7 +253,7 @@ def _describe_lookup(action: ResultCall, title: str, arguments: list[str], conte
 
 def _describe_commit(action: ActionCall, context: MatchContext) -> str:
     stored = [_describe_stored(inner, context) for inner in action.actions]
-    stored += [_describe_assignment(name, value, context) for name, value in action.arguments.items()]
+    stored += [describe_assignment(name, value, context) for name, value in action.arguments.items()]
     if not stored:
         return tr("commit the connection to conntrack")
     return tr("commit the connection to conntrack, with: {text}", text=join_list(stored))

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Self
 
 from msgspec import Struct, field
 from msgspec.structs import replace
@@ -85,9 +86,9 @@ class MatchContext(Struct):
     names: ObjectNames = field(default_factory=ObjectNames)
     is_read: bool = False
 
-    def for_reads(self) -> MatchContext:
+    def for_reads(self) -> Self:
         """Return the context for the registers that the stage reads, not those that it sets."""
-        return MatchContext(self.version, self.stage, self.names, is_read=True)
+        return replace(self, is_read=True)
 
     def register(self, name: str) -> RegisterField | None:
         """Return the register field that ``name`` refers to here, or None."""
@@ -146,7 +147,7 @@ def _explain(tree: Expression, context: MatchContext, *, negated: bool = False) 
         return _explain(tree.term, context, negated=not negated)
     source = str(Not(tree) if negated else tree)
     if isinstance(tree, And):
-        clauses = _explain_clauses(tree, context)
+        clauses = explain_clauses(tree, context)
         return (
             Sentence(tr("not all of these are true"), source, clauses)
             if negated
@@ -206,7 +207,7 @@ def _any_of(clauses: list[Sentence], source: str) -> Sentence:
     return Sentence(text, source, clauses, includes_children=True)
 
 
-def _explain_clauses(tree: And, context: MatchContext) -> list[Sentence]:
+def explain_clauses(tree: And, context: MatchContext) -> list[Sentence]:
     """Explain the clauses of a conjunction, without redundant ones. An address and its port become one clause."""
     tested_fields = {field_name_of(term) for term in tree.terms}
     terms = [term for term in tree.terms if not _is_implied(term, tested_fields)]

@@ -19,7 +19,7 @@ PROTOCOLS = {1: "ICMP", 2: "IGMP", 6: "TCP", 17: "UDP", 47: "GRE", 58: "ICMPv6",
 FLAG_NAMES = {"ct_state": CT_STATES, "tcp_flags": TCP_FLAGS}
 """The kinds of values that have one flag in each bit, with the names of the flags from the lowest bit."""
 
-_ADDRESS_KINDS = {"ipv4": (IPV4, 32), "ipv6": (IPV6, 128), "mac": (ETHERNET, 48)}  # format, and width in bits
+ADDRESS_KINDS = {"ipv4": (IPV4, 32), "ipv6": (IPV6, 128), "mac": (ETHERNET, 48)}  # format, and width in bits
 # A number of these kinds may have a name: KIND.NUMBER in texts/explain.toml.
 _NAMED_KINDS = (
     "port",
@@ -45,7 +45,7 @@ def value_kind(field: str) -> str:
 @cache
 def address_format(field: str) -> Format:
     """Return how the addresses of a field are written; DECIMAL for a field that holds no address."""
-    written_as, _ = _ADDRESS_KINDS.get(value_kind(field), (Format.DECIMAL, 0))
+    written_as, _ = ADDRESS_KINDS.get(value_kind(field), (Format.DECIMAL, 0))
     return written_as
 
 
@@ -58,8 +58,8 @@ def describe_value(kind: str, value: str) -> str:
 
 
 def _describe_number(kind: str, number: int) -> str | None:
-    if kind in _ADDRESS_KINDS:
-        written_as, width = _ADDRESS_KINDS[kind]
+    if kind in ADDRESS_KINDS:
+        written_as, width = ADDRESS_KINDS[kind]
         return format_value(number, written_as) if number.bit_length() <= width else None
     if kind in FLAG_NAMES:
         return _describe_flags(number, FLAG_NAMES[kind])

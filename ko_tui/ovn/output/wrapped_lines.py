@@ -23,7 +23,7 @@ _LONG_STARTS = {
     # of ofproto/trace and dump-flows
     "switch": any_of(
         r" *(?:Flow|Final flow|Megaflow|Datapath actions):(?: |$)",
-        r" *(?:cookie=0x|ufid:|(?:recirc_id|tunnel|ct_state|skb_priority)\()",
+        r" *(?:cookie=0x|table_id=\d+, |ufid:|(?:recirc_id|tunnel|ct_state|skb_priority)\()",
     ),
     # of lflow-list
     "heading": any_of(r" *Datapath: "),
@@ -32,7 +32,7 @@ _LONG_STARTS = {
     "header": any_of(r" *(?:(?:ingress|egress|multicast)\(dp=|ct_\w+\()"),
     # of ovs-vsctl show
     "options": any_of(r" {8,}(?:options|bfd_status): \{"),
-    "action": any_of(r" {4,}(?:/\*|(?!cookie=)[a-z][^ ({]*[ ({])"),
+    "action": any_of(r" {4,}(?:/\*|(?!cookie=|duration=)[a-z][^ ({]*[ ({])"),
 }
 
 # How they end, with all spaces removed. The kinds "packet" and "switch" have no recognisable end.

@@ -11,8 +11,7 @@ from ko_tui.backend.commands.explain.openflow import (
     OpenFlowRow,
     SwitchPass,
 )
-from ko_tui.i18n import tr
-from ko_tui.ovn.explain.wording import join_list
+from ko_tui.i18n import join, tr
 from ko_tui.ovn.output.ofproto_trace import OfVerdict
 from ko_tui.ovn.versions import KNOWN, OvnVersion
 from ko_tui.render.lines import BLANK, Line, points, text_lines, warnings
@@ -77,7 +76,7 @@ def _flow_lines(flow: OpenFlowRow) -> Iterator[Line]:
     ]
     if flow.matches:
         yield [(f"   {tr('if')} ", "dim"), (visible(flow.matches), "")]
-        yield [(f"   {tr('then')} ", "dim"), (visible(join_list(flow.does)), "")]
+        yield [(f"   {tr('then')} ", "dim"), (visible(join("; ", flow.does)), "")]
     if flow.packets is not None:
         yield [(f"   {_describe_packets(flow.packets)}", "dim")]
     yield [(f"   {visible(flow.source)}", "dim")]

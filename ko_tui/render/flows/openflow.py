@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from ko_tui.i18n import tr
-from ko_tui.ovn.ovs_flow import split_actions
-from ko_tui.render.glyphs import glyphs
-from ko_tui.render.highlight import code_line, highlight
-from ko_tui.render.lines import BLANK, Line, Piece, section
+from ko_tui.ovn.explain.openflow.fields import OpenFlowContext
+from ko_tui.ovn.explain.openflow.syntax import describe_actions, describe_match
+from ko_tui.render.highlight import code_line
+from ko_tui.render.lines import BLANK, Line, Piece, points, section
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 def openflow_lines(
     flow: OpenFlow,
-    decoded: Mapping[str, Any] | None,
+    context: OpenFlowContext,
     table: str,
     logical: tuple[str, str] | None,
     per_second: float | None,
@@ -28,7 +28,7 @@ def openflow_lines(
 ) -> list[Line]:
     """Return the table, origin, counters, match and actions of a flow.
 
-    ``decoded`` is the result of ``dump_flows.decode``, or None if that failed. ``table`` is the purpose of its table.
+    ``table`` is the purpose of its table.
     ``logical`` is the stage and match of the logical flow that it implements; if it has none, ``row`` is the
     southbound row that it was made from. ``names`` has the names behind the values of its fields.
     """
@@ -40,7 +40,7 @@ def openflow_lines(
         [(visible(table), "")],
         *_origin_lines(flow.cookie, logical, row),
         *section(tr("Counters"), [[(f" {_counters(flow, per_second)}", "")]]),
-        *_rule_lines(flow, decoded, names or {}),
+        *_rule_lines(flow, context, names or {}),
     ]
 
 
@@ -69,22 +69,10 @@ def _counters(flow: OpenFlow, per_second: float | None) -> str:
     return text
 
 
-def _rule_lines(flow: OpenFlow, decoded: Mapping[str, Any] | None, names: Mapping[str, str]) -> list[Line]:
-    if decoded is None:
-        return [BLANK, [(tr("Not decoded:"), "warn")], code_line(flow.raw.strip(), "openflow")]
-    bullet = glyphs().bullet
-    fields: list[Line] = [
-        [
-            (f" {bullet} {one_line(field):<14} ", "name"),
-            (one_line(value), ""),
-            (f"  {one_line(names.get(field, ''))}", "dim"),
-        ]
-        for field, value in decoded["match"].items()
-        if field != "priority"
+def _rule_lines(flow: OpenFlow, context: OpenFlowContext, names: Mapping[str, str]) -> list[Line]:
+    conditions = [*describe_match(flow.match, context), *map(": ".join, names.items())]
+    actions = list(describe_actions(flow.actions, context))
+    return [
+        *section(tr("When"), [code_line(flow.match, "openflow"), *points(conditions, " ")]),
+        *section(tr("Then"), [code_line(flow.actions, "openflow"), *points(actions, " ")]),
     ]
-    actions: list[Line] = [
-        [(f" {bullet} ", "dim"), *highlight(one_line(action), "openflow")]
-        for action in split_actions(flow.actions)
-    ]
-    when = section(tr("When"), fields or [[(f" {bullet} {tr('every packet')}", "")]])
-    return [*when, BLANK, [(tr("Then"), "head")], *actions]

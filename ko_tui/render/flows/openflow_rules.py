@@ -14,12 +14,12 @@ from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.explain.flow_values import openflow_value
 from ko_tui.ovn.explain.labels import address_label, port_label
 from ko_tui.ovn.explain.match import MatchContext
-from ko_tui.ovn.explain.openflow.fields import loaded_register, logical_term, tested_registers, whole_actions
+from ko_tui.ovn.explain.openflow.fields import OpenFlowContext, assigned_values, logical_terms, whole_actions
 from ko_tui.ovn.explain.openflow.syntax import describe_actions
 from ko_tui.ovn.explain.trace.stage import register_value
-from ko_tui.ovn.language.match_parser import parse_or_none
+from ko_tui.ovn.language.match import Compare, Expression, FieldRef, Value
 from ko_tui.ovn.output.dump_flows import OpenFlow, Rate, logical_keys
-from ko_tui.ovn.ovs_flow import split_actions
+from ko_tui.ovn.ovs_flow import match_fields, matched_protocol
 from ko_tui.ovn.packet import TRANSPORTS
 from ko_tui.ovn.versions import DEFAULT
 from ko_tui.render.flows.logical import priority_label
@@ -40,6 +40,14 @@ _IN_PORT = regex(r"\bin_port=(\d+)")
 _CLEARS_VERDICT = "load:0->OXM_OF_PKT_REG4"
 _FROM_TUNNEL = "move:NXM_NX_TUN_ID"
 _BOOKKEEPING = regex(r"(?:push|pop|move):|.*->(?:NXM_NX_REG1[123]|NXM_NX_TUN|tun_|NXM_OF_IN_PORT)[^()]*$")
+_IMPLIED_BY: dict[str, tuple[str, ...]] = {
+    **dict.fromkeys(TRANSPORTS, ("tp_dst",)),
+    **dict.fromkeys(("icmp4", "icmp6", "icmp4.code == 0", "icmp6.code == 0"), ("icmp_type",)),
+    "ct.trk": ("+new", "+est"),
+    "!ct.est": ("+new",),
+    "!ct.new": ("+est",),
+}
+_STORED = regex(r",exec\([^()]*\)")  # with a connection; too long for a row
 _KEY_FIELDS = {
     "metadata": (N_("in {peer}"), N_("in {count:,} datapaths")),
     "in_port": (N_("from {peer}"), N_("from {count:,} ports")),
@@ -82,14 +90,23 @@ class OpenFlowRules:
 
     def card(self, rate: Rate, width: int, height: int, _marked: str) -> list[Line]:
         flow = rate.flow
-        context = self._context(flow)
-        tested = [item for term in flow.match.split(",") for item in tested_registers(term, context).items()]
-        loaded = filter(None, (loaded_register(action, context) for action in whole_actions(flow.actions)))
+        context = self.context(flow)
+        terms = logical_terms(flow.match, context.for_reads())
+        tested = [
+            (term.field, term.values[0])
+            for name, term in terms
+            if isinstance(term, Compare) and name != "metadata"
+        ]
+        loaded = [
+            item
+            for action in whole_actions(flow.actions)
+            for item in assigned_values(action, context).items()
+        ]
         entries = [
             CardEntry(tr("Match"), [highlight(one_line(flow.match or tr("any packet")), "openflow")]),
             CardEntry(tr("Action"), [highlight(one_line(flow.actions), "openflow")]),
             CardEntry(tr("Reads"), _register_items(tested, context.for_reads())),
-            CardEntry(tr("Sets"), _register_items(list(loaded), context)),
+            CardEntry(tr("Sets"), _register_items(loaded, context)),
         ]
         extras = []
         if logical := self.dump.by_cookie.get(flow.cookie):
@@ -112,9 +129,9 @@ class OpenFlowRules:
 
     def names_in(self, flow: OpenFlow) -> list[str]:
         """Return what a flow is about: its stage, logical match, datapath, ports, and the owners of its addresses."""
-        context = self._context(flow)
+        context = self.context(flow)
         stage = context.stage
-        owners = (address_label(term.partition("=")[2], context.names) for term in flow.match.split(","))
+        owners = (address_label(value, context.names) for value in match_fields(flow.match).values())
         return [
             stage,
             table_name(stage),
@@ -145,28 +162,27 @@ class OpenFlowRules:
             return tr("multicast group {key}", key=key)
         return tr("logical port {key}", key=key)
 
-    def _context(self, flow: OpenFlow) -> MatchContext:
+    def context(self, flow: OpenFlow) -> OpenFlowContext:
+        """Return what decides the meaning of the fields in a flow."""
         datapath = self._datapath(logical_keys(flow.match).get("metadata", -1))
         names = self._local_names.get(datapath, self._names)
-        return MatchContext(self.dump.version or DEFAULT, stage_of(self.dump, flow), names)
+        stage = stage_of(self.dump, flow)
+        return OpenFlowContext(
+            self.dump.version or DEFAULT, stage, names, stages=(stage,), protocol=matched_protocol(flow.match)
+        )
 
     def _conditions(self, flow: OpenFlow) -> list[Condition]:
-        context = self._context(flow).for_reads()
+        context = self.context(flow).for_reads()
         names = self.key_names(flow)
-        terms = split_actions(flow.match)
-        transport = next(
-            (term.removesuffix("6") for term in terms if term.removesuffix("6") in TRANSPORTS), ""
-        )
         conditions = []
-        for term in sorted(terms, key=_rank):
-            field = term.partition("=")[0]
+        for field, term in sorted(logical_terms(flow.match, context), key=_rank):
             if field in names:
                 one, many = _KEY_FIELDS[field]
                 conditions.append(Condition(tr(one, peer=names[field]), field, tr(many)))
-            elif term not in (transport, f"{transport}6") or "tp_dst" not in flow.match:
-                conditions += _term_conditions(term, transport, context)
-            elif term != transport:
-                conditions.append(Condition("IPv6"))
+            elif not _is_implied(str(term), flow.match):
+                conditions += (
+                    condition._replace(field=field) for condition in match_conditions(term, context)
+                )
         return conditions
 
     def _action(self, flow: OpenFlow) -> tuple[str, str]:
@@ -192,51 +208,48 @@ class OpenFlowRules:
         return "; ".join(texts), "; ".join([*dict.fromkeys(general for _, general in phrases), *more])
 
     def _phrase(self, flow: OpenFlow, action: str) -> tuple[str, str]:
-        context = self._context(flow)
+        context = self.context(flow)
         verb, _, argument = action.partition(":")
         if verb == "output" and argument.isdecimal():
             return tr("sent to {port}", port=self._interface(argument)), tr("each sent to its port")
         if verb == "group":
-            return describe_actions(action)[0], tr("each to its OpenFlow group")
-        load = loaded_register(action, context)
-        if load is None:
-            text = ", ".join(describe_actions(action))
-            return text, tr("rewrites an address") if verb.startswith(
-                "mod_"
-            ) or "nat(src=" in action else text
-        if load[0] == "reg15":
-            port = self._port(logical_keys(flow.match).get("metadata", -1), int(load[1]))
+            return next(describe_actions(action, context)), tr("each to its OpenFlow group")
+        values = assigned_values(action, context)
+        if not values:
+            text = ", ".join(describe_actions(_STORED.sub("", action), context))
+            return text, tr("rewrites an address") if "nat(src=" in action else text
+        name, value = map(str, values.popitem())
+        if name == "reg15" and value.isdecimal():
+            port = self._port(logical_keys(flow.match).get("metadata", -1), int(value))
             return tr("to {peer}", peer=port), tr("each to its port")
-        register = register_value(*load, context)
-        if not _has_registers(context) or register.title == register.name:
-            return "=".join(load), f"{register.name}=…"
-        general = register.fact or tr("stores the {titles}", titles=register.title)
+        register = register_value(name, value, context)
+        if register.title == name:
+            return f"{name} = {value}", f"{name} = …"
+        general = register.fact or tr("sets the {title}", title=register.title)
         return register.fact or tr("{title}: {value}", title=register.title, value=register.value), general
 
 
-def _rank(term: str) -> int:
-    """Sort the protocol and its ports first, and the datapath, conntrack and single bits last."""
-    if "=" not in term or term.startswith("tp_"):
+def _rank(item: tuple[str, Expression]) -> int:
+    """Sort the protocol and its ports first, then the source, and the datapath, conntrack and single bits last."""
+    field, term = item
+    if field.startswith(("metadata", "ct_", "reg10")) or "[" in str(term):
+        return 3
+    if isinstance(term, FieldRef) or field.startswith(("tp_", "icmp_")):
         return 0
-    return 2 if term.startswith(("metadata", "ct_")) or "/0x" in term else 1
+    return 1 if field.endswith(("_src", "reg14", "in_port")) else 2
 
 
-def _has_registers(context: MatchContext) -> bool:
-    """Return whether registers have a known meaning in a table: they do in those of logical stages."""
-    return context.stage.startswith(("ls_", "lr_"))
+def _is_implied(term: str, match: str) -> bool:
+    """Return whether the words for another term of a match include this one."""
+    return any(other in match for other in _IMPLIED_BY.get(term, ()))
 
 
-def _term_conditions(term: str, transport: str, context: MatchContext) -> list[Condition]:
-    field = term.partition("=")[0]
-    match = parse_or_none(logical_term(term, transport, context), context.version)
-    if match is None or (field.startswith("reg") and field != "reg10" and not _has_registers(context)):
-        return [Condition(term)]
-    return [condition._replace(field=field) for condition in match_conditions(match, context)]
-
-
-def _register_items(values: Sequence[tuple[str, str]], context: MatchContext) -> list[Line]:
-    registers = (register_value(name, value, context) for name, value in values if _has_registers(context))
-    return [register_pieces(register, "") for register in registers if register.title != register.name]
+def _register_items(values: Sequence[tuple[FieldRef, Value]], context: MatchContext) -> list[Line]:
+    return [
+        register_pieces(register_value(str(field), str(value), context), "")
+        for field, value in values
+        if context.register(str(field)) or field.name.startswith(("flags.", "ct_mark."))
+    ]
 
 
 def _traffic(rate: Rate) -> str:

@@ -20,7 +20,7 @@ from ko_tui.backend.model.names.printed_names import whole_name
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.openflow.tables import openflow_table
-from ko_tui.ovn.output.dump_flows import OpenFlow, Rate, decode, rates
+from ko_tui.ovn.output.dump_flows import OpenFlow, Rate, rates
 from ko_tui.ovn.versions import DEFAULT
 from ko_tui.render.flows.openflow import openflow_lines
 from ko_tui.render.flows.openflow_rules import OpenFlowRules
@@ -171,16 +171,13 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
 
     def _show_explanation(self, rate: Rate, row: str) -> None:
         flow = rate.flow
-        try:
-            decoded = decode(flow)
-        except ValueError:
-            decoded = None
+        context = self.loaded.rules.context(flow)
         stage = stage_of(self.dump, flow)
         title = openflow_table(flow.table or 0, self.dump.version, stage.startswith("lr_")).title
         logical = self.dump.by_cookie.get(flow.cookie)
         names = self.loaded.rules.key_names(flow)
         self.show_text(
-            stage, lines=openflow_lines(flow, decoded, title, logical, rate.per_second, row=row, names=names)
+            stage, lines=openflow_lines(flow, context, title, logical, rate.per_second, row=row, names=names)
         )
 
     def action_logical(self) -> None:

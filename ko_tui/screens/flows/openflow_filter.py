@@ -9,6 +9,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
+from ko_tui.ovn.ovs_flow import match_fields
 from ko_tui.util.filters import read_filter
 from ko_tui.util.regex import regex
 
@@ -55,12 +56,6 @@ def filter_flows(
         for rate in rates
         if any(all(test(rate) == expected for test, expected in terms) for terms in alternatives)
     ]
-
-
-def _match_fields(rate: Rate) -> dict[str, str]:
-    """Return the fields of a flow's match that have a value, with the values in lower case."""
-    parts = (part.strip().partition("=") for part in rate.flow.match.split(","))
-    return {name: value.lower() for name, sign, value in parts if sign}
 
 
 def _parse(text: str, stage_of: _Describe, names_of: _Describe) -> list[list[tuple[_FlowTest, bool]]]:
@@ -119,8 +114,8 @@ def _numeric_comparison(number_of: Callable[[Rate], float], sign: str, value: st
 
 def _compare_match_field(name: str, sign: str, value: str, rate: Rate) -> bool:
     """Compare a field of the match as a number, else as text. ``~=`` applies the field's prefix or mask."""
-    field = _match_fields(rate).get(name)
-    if field is None:
+    field = match_fields(rate.flow.match.lower()).get(name)
+    if not field:
         return False
     if sign == "~=":
         return _overlaps(field, value)
@@ -132,7 +127,11 @@ def _compare_match_field(name: str, sign: str, value: str, rate: Rate) -> bool:
 
 
 def _has_port(rate: Rate, port: str) -> bool:
-    return any(_overlaps(value, port) for name, value in _match_fields(rate).items() if name in _PORT_FIELDS)
+    return any(
+        _overlaps(value, port)
+        for name, value in match_fields(rate.flow.match.lower()).items()
+        if name in _PORT_FIELDS
+    )
 
 
 def _overlaps(field: str, value: str) -> bool:

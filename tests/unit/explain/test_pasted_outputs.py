@@ -304,15 +304,15 @@ def test_a_diff_is_two_traces(explain: Explain) -> None:
 def test_flows_of_another_bridge_have_no_tables_of_ovn(explain: Explain) -> None:
     out = explain("provider-bridge")
     assert out.startswith("Bridge br-external is not OVN's integration bridge")
-    assert "IPv4 packets received on port 2" in out
+    assert "the in_port is 2" in out
     assert "southbound" not in out
     assert "logical" not in out
 
 
 def test_openflow_is_told_in_words(explain: Explain) -> None:
     out = explain("openflow-in-words")
-    assert "IPv6 packets of datapath 4 from fd00:55::3 to 2001:db8::/64" in out
-    assert "set DSCP 48, continue in table 19" in out
+    assert "the source IP is fd00:55::3; the destination IP is in 2001:db8::/64" in out
+    assert "set the DSCP to 48" in out
     assert "ls_in_qos_mark" in out
 
 

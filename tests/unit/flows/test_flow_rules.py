@@ -31,7 +31,7 @@ from ko_tui.backend.model.flows.subjects import find_subjects, nodes_of_match
 from ko_tui.ovn.explain.flow_effect import flow_as_stage
 from ko_tui.ovn.explain.match import MatchContext
 from ko_tui.ovn.explain.objects import ObjectNames
-from ko_tui.ovn.explain.openflow.fields import loaded_register, whole_actions
+from ko_tui.ovn.explain.openflow.fields import OpenFlowContext, assigned_values, whole_actions
 from ko_tui.ovn.explain.rules import Twins, merge_twins
 from ko_tui.ovn.output.dump_flows import rates
 from ko_tui.ovn.output.lflow_list import Flow, FlowStore, StageFlows, parse_flows
@@ -208,14 +208,13 @@ def test_openflow_registers_have_the_names_and_values_of_their_logical_flows() -
         logical = {
             flow.uuid: flow for flow in logical_flows(session, "").value.flows("ovn-cluster", "lr_in_policy")
         }
-    context = MatchContext(dump.version or DEFAULT, "lr_in_policy")
+    context = OpenFlowContext(dump.version or DEFAULT, stages=("lr_in_policy",))
     names = set()
     for flow in (flow for flow in dump.flows if flow.cookie in logical):
-        for name, value in filter(
-            None, (loaded_register(action, context) for action in whole_actions(flow.actions))
-        ):
-            assert name == "reg15" or f"{name} = {value};" in logical[flow.cookie].actions
-            names.add(name)
+        for action in whole_actions(flow.actions):
+            for field, value in assigned_values(action, context).items():
+                assert field.name == "reg15" or f"{field} = {value};" in logical[flow.cookie].actions
+                names.add(str(field))
     assert {"reg0", "xxreg0", "reg8[0..15]", "reg9[9]", "flags.loopback"} <= names
 
 

@@ -14,6 +14,7 @@ from hypothesis import strategies as st
 from ko_tui.backend.model.flows.openflow import NodeFlows
 from ko_tui.backend.model.flows.openflow_tables import stage_of
 from ko_tui.ovn.explain.openflow.explain import explain_openflow
+from ko_tui.ovn.explain.openflow.fields import OpenFlowContext
 from ko_tui.ovn.explain.openflow.release import (
     guess_release,
     release_by_exits,
@@ -23,7 +24,7 @@ from ko_tui.ovn.explain.openflow.release import (
 from ko_tui.ovn.explain.openflow.syntax import describe_actions
 from ko_tui.ovn.explain.openflow.tables import openflow_table, table_keys
 from ko_tui.ovn.explain.releases import infer_version, releases
-from ko_tui.ovn.output.dump_flows import OpenFlow, decode, parse_dump, parse_line, rates
+from ko_tui.ovn.output.dump_flows import OpenFlow, parse_dump, parse_line, rates
 from ko_tui.ovn.output.lflow_list import parse_flows
 from ko_tui.ovn.output.ofproto_trace import OfVerdict, parse
 from ko_tui.ovn.ovs_flow import split_actions
@@ -45,10 +46,6 @@ def test_every_line_of_a_dump(version: str) -> None:
     assert len(flows) == sum("actions=" in line for line in text.splitlines()) > 300
     assert all(f.known and f.actions and len(f.cookie) == 8 for f in flows)
     assert all(f.packets is not None and f.table is not None for f in flows)
-    for flow in flows[::10]:
-        decoded = decode(flow)
-        assert decoded["actions"]
-        assert ("metadata" in decoded["match"]) == ("metadata" in flow.match)
 
 
 def test_parts_of_a_line() -> None:
@@ -255,7 +252,7 @@ def test_a_trace_tells_its_release() -> None:
             "ct(commit,table=16,zone=NXM_NX_REG11[0..15],nat(dst=10.0.0.2))",
             [
                 "commit the connection to conntrack",
-                "set the destination address to 10.0.0.2",
+                "rewrite the destination to 10.0.0.2",
                 "continue in table 16",
             ],
         ),
@@ -270,7 +267,7 @@ def test_a_trace_tells_its_release() -> None:
     ],
 )
 def test_translations_by_conntrack_are_told(actions: str, said: list[str]) -> None:
-    assert describe_actions(actions) == said
+    assert list(describe_actions(actions, OpenFlowContext())) == said
 
 
 @pytest.mark.parametrize("version", ["22.03.8", "25.03.3"])
@@ -278,25 +275,28 @@ def test_every_recorded_action_has_words(version: str) -> None:
     text = lzma.decompress((FOLDER / f"dump-flows-{version}.xz").read_bytes()).decode()
     for flow in parse_dump(text):
         raw = set(split_actions(flow.actions)) - {"drop"}
-        assert raw.isdisjoint(describe_actions(flow.actions)), flow.actions
+        assert raw.isdisjoint(describe_actions(flow.actions, OpenFlowContext())), flow.actions
 
 
 @pytest.mark.parametrize(
     ("actions", "said"),
     [
-        ("set_field:46/0x3f->ip_dscp", "set DSCP 46"),
-        ("set_field:0/0xffff0000->reg13", "set reg13[16..31] to 0"),
-        ("load:0xfe80000000000000->NXM_NX_IPV6_SRC[64..127]", "set ipv6_src[64..127] to 0xfe80000000000000"),
+        ("set_field:46/0x3f->ip_dscp", "set the DSCP to 46 (EF)"),
+        ("set_field:0/0xffff0000->reg13", "set the register reg13[16..31] to 0"),
+        (
+            "load:0xfe80000000000000->NXM_NX_IPV6_SRC[64..127]",
+            "set the source IP[64..127] to 0xfe80000000000000",
+        ),
         ("group:4", "choose one bucket of group 4"),
         ("conjunction(5,1/2)", "condition 1 of 2 of conjunction 5, whose flow applies when all are met"),
         ("clone(ct_clear,resubmit(,8))", "on a copy: clear the conntrack state, continue in table 8"),
         ("learn(table=68,idle_timeout=30,cookie=0x1)", "add a flow for such packets to table 68, for 30 s"),
-        ("move:NXM_OF_ETH_SRC[]->NXM_OF_ETH_DST[]", "copy eth_src to eth_dst"),
+        ("move:NXM_OF_ETH_SRC[]->NXM_OF_ETH_DST[]", "copy the source MAC into the destination MAC"),
         ("check_pkt_larger(1400)->NXM_NX_REG0[0]", "set reg0[0] if the packet has more than 1400 bytes"),
     ],
 )
 def test_actions_in_words(actions: str, said: str) -> None:
-    assert describe_actions(actions) == [said]
+    assert list(describe_actions(actions, OpenFlowContext())) == [said]
 
 
 def test_a_dump_of_a_bridge_without_openflow() -> None:

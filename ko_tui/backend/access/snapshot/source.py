@@ -46,6 +46,7 @@ from ko_tui.backend.access.source import (
 )
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
+from ko_tui.ovn.output.dump_flows import parse_dump
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import DEMO, load, read
 from ko_tui.ovn.ovsdb.query import normalize_name
@@ -419,10 +420,4 @@ def _table_flows(dump: str, condition: str) -> str | None:
         return dump
     if not re.fullmatch(r"table=(0|[1-9][0-9]{0,2})", condition):
         return None
-    flows = (line for line in dump.splitlines(keepends=True) if "actions=" in line)
-    return "".join(flow for flow in flows if _table_of(flow) == condition)
-
-
-def _table_of(flow: str) -> str:
-    table = re.search(r"\btable=\d+", flow.partition("actions=")[0])
-    return table[0] if table else "table=0"
+    return "".join(f"{flow.raw}\n" for flow in parse_dump(dump) if f"table={flow.table}" == condition)

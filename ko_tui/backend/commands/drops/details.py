@@ -19,7 +19,8 @@ from ko_tui.backend.network.policies.selected_pods import selected_pods
 from ko_tui.ovn.explain.flow import explain_flow
 from ko_tui.ovn.explain.model import ExplainedFlow
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.output.dump_flows import logical_keys, matched_protocol
+from ko_tui.ovn.output.dump_flows import logical_keys
+from ko_tui.ovn.ovs_flow import match_fields, matched_transport
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.util.regex import regex
 
@@ -92,12 +93,12 @@ def _allowed_addresses(cluster: Cluster, port: str) -> tuple[str, ...]:
 def dropped_traffic(cluster: Cluster, drops: RuleDrops) -> DroppedTraffic:
     """Return what the OpenFlow flow of a rule and its logical flow match on. Raises ClusterError."""
     match = drops.flow.match
-    fields = dict(term.partition("=")[::2] for term in match.split(","))
+    fields = match_fields(match)
     source = _port_endpoint(cluster, match, "reg14") or _address_owner(cluster, fields, "src")
     destination = _port_endpoint(cluster, match, "reg15") or _address_owner(cluster, fields, "dst")
     if address := DESTINATION_ADDRESS.search(drops.logical_match):
         destination = destination or address[1]
-    if protocol := matched_protocol(match):
+    if protocol := matched_transport(match):
         number = fields.get("tp_dst", "")
         return DroppedTraffic(source, destination, protocol, number if number.isdecimal() else "")
     port = _DESTINATION_PORT.search(drops.logical_match)

@@ -22,6 +22,7 @@ from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.network.nodes.daemons import Disconnected
 from ko_tui.backend.paths.diagnosis.kube_ovn_policies import acl_match
 from ko_tui.ovn.explain.trace.lossy_actions import Meter, lossy_actions
+from ko_tui.ovn.ovs_flow import match_fields, matched_protocol
 from ko_tui.ovn.packet import Protocol
 
 # Open vSwitch updates its flow counters with a delay, so they are read more than once.
@@ -124,12 +125,15 @@ def _may_have_dropped(leg: Leg, drops: RuleDrops, evidence: LossEvidence) -> boo
 
 
 def _fits_protocol_and_port(leg: Leg, match: str) -> bool:
-    port = re.search(rf"\btp_{'src' if leg.is_reply else 'dst'}=(\d+)(?:,|$)", match)
-    if port and int(port[1]) not in leg.path.server_ports():
+    port = match_fields(match).get("tp_src" if leg.is_reply else "tp_dst", "")
+    if port.isdecimal() and int(port) not in leg.path.server_ports():
         return False
     packet = leg.path.packet
-    protocols = {"ip" if packet.family == 4 else "ipv6", packet.openflow(0).partition(",")[0]}
-    return {word for word in match.split(",") if word and "=" not in word} <= protocols
+    return matched_protocol(match) in (
+        None,
+        "ip" if packet.family == 4 else "ipv6",
+        matched_protocol(packet.openflow(0)),
+    )
 
 
 def _distance(leg: Leg, drops: RuleDrops) -> tuple[bool, bool, int]:

@@ -23,16 +23,13 @@ from ko_tui.backend.model.rows import read_rows
 from ko_tui.backend.model.unread import SkippedError
 from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import in_networks, parse_network
+from ko_tui.ovn.output.dump_flows import parse_dump
+from ko_tui.ovn.ovs_flow import match_fields
 from ko_tui.ovn.ovsdb.rows import Row
-from ko_tui.util.regex import regex
 
 BFD_SESSIONS = N_("BFD sessions")
 SILENT_SECONDS = 30  # at least; a working session detects a failure much sooner
 _COLUMNS = ("_uuid", "logical_port", "dst_ip", "status", "min_rx", "detect_mult")
-# The flow that hands the BFD packets for an address of a router port to ovn-controller.
-_INCOMING_FLOW = regex(
-    r"idle_age=(?P<idle>\d+),.*[ ,](?:nw|ipv6)_dst=(?P<address>[\da-f.:]+),\S* actions=controller\("
-)
 
 
 class BfdSession(Subject, frozen=True):
@@ -133,7 +130,7 @@ def _check_packets(model: Model, session: BfdSession, port: PortBinding, row: Ro
     own = {str(ip_interface(network).ip) for network in _networks(port, session.name)}
     # An IPv6 next hop can also send to the link-local address.
     idle = min(
-        (int(seconds) for seconds, address in flows if address in own or address.startswith("fe80:")),
+        (seconds for seconds, address in flows if address in own or address.startswith("fe80:")),
         default=0,
     )
     detection_seconds = int(row["min_rx"]) * int(row["detect_mult"]) / 1000
@@ -142,14 +139,20 @@ def _check_packets(model: Model, session: BfdSession, port: PortBinding, row: Ro
 
 
 @node_fact
-def _incoming_flows(cluster: Cluster, node: str, protocol: str) -> Sequence[tuple[str, str]]:
-    """Return the idle seconds and the address of each flow."""
+def _incoming_flows(cluster: Cluster, node: str, protocol: str) -> Sequence[tuple[int, str]]:
+    """Return the idle seconds and the address of each flow that hands BFD packets to ovn-controller."""
     argv = ("ovs-ofctl", "dump-flows", "br-int", f"{protocol},tp_dst=3784")
     try:
         run = cluster.run(cluster.ovs(node), argv, timeout=TIMEOUT)
     except NotInSnapshotError:  # an older one
         raise SkippedError from None
-    return _INCOMING_FLOW.findall(require_success(run).stdout)
+    return [
+        (flow.idle, address)
+        for flow in parse_dump(require_success(run).stdout)
+        if flow.idle is not None and flow.actions.startswith("controller(")
+        for field, address in match_fields(flow.match).items()
+        if field in ("nw_dst", "ipv6_dst")
+    ]
 
 
 def _networks(port: PortBinding, hop: str) -> list[str]:

@@ -21,7 +21,8 @@ from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.i18n import N_
-from ko_tui.ovn.output.dump_flows import OpenFlow, matched_protocol
+from ko_tui.ovn.output.dump_flows import OpenFlow
+from ko_tui.ovn.ovs_flow import matched_transport
 
 
 class NodeDrops(Subject, frozen=True):
@@ -54,7 +55,7 @@ class ForeignDrop(Problem, frozen=True):
 
     def may_drop(self, protocol: str) -> bool:
         """Return False if it matches only another IP protocol. Addresses and ports may have been translated."""
-        return matched_protocol(self.flow) in ("", protocol)
+        return matched_transport(self.flow) in (None, protocol)
 
 
 class DropWithoutRow(ForeignDrop, frozen=True):

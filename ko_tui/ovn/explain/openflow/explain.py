@@ -8,7 +8,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.i18n import tr
+from ko_tui.i18n import join, tr
+from ko_tui.ovn.explain.openflow.fields import OpenFlowContext
 from ko_tui.ovn.explain.openflow.release import (
     FlowOrLookup,
     find_landmarks,
@@ -24,10 +25,11 @@ from ko_tui.ovn.explain.openflow.tables import (
 )
 from ko_tui.ovn.output.dump_flows import OpenFlow
 from ko_tui.ovn.output.ofproto_trace import OfRule
+from ko_tui.ovn.ovs_flow import match_fields, matched_protocol
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.util.regex import regex
 
-_METADATA = regex(r"\bmetadata=(\w+)")
+_MISS_RULE = (254, 0, "reg0=0x2")  # table, priority and match (add_internal_flows in ofproto-dpif.c)
 _DUMP_COMMAND = regex(r"\bdump-flows\s+(?:-\S+\s+)*(?P<bridge>[\w.-]+)")
 _ORDINARY_SWITCHING = regex(r"\b(?:NORMAL|FLOOD|LOCAL|cookie=0xdeff105)\b|in_port=\"?patch-(?!br-int)")
 _DATAPATH_FIELD = regex(
@@ -70,7 +72,7 @@ def explain_other_bridge(flows: Iterable[OpenFlow]) -> Iterator[ExplainedOpenFlo
     """Explain the flows of a bridge that OVN does not program. Its tables have no fixed purpose."""
     for flow in flows:
         explained = ExplainedOpenFlow(OpenFlowTable(flow.table or 0, ""), flow.priority, "", flow.raw.strip())
-        yield _with_descriptions(explained, flow, logical=False)
+        yield _with_descriptions(explained, flow, OpenFlowContext(is_ovn=False))
 
 
 def explain_openflow(
@@ -93,21 +95,24 @@ def _explain_flow(
     explained = ExplainedOpenFlow(
         table, flow.priority, flow.cookie if has_cookie(flow) else "", flow.raw.strip()
     )
-    return _with_descriptions(explained, flow, logical=True) if isinstance(flow, OpenFlow) else explained
+    context = OpenFlowContext(version or DEFAULT, stages=table.stages or (table.key,))
+    return _with_descriptions(explained, flow, context) if isinstance(flow, OpenFlow) else explained
 
 
-def _with_descriptions(explained: ExplainedOpenFlow, flow: OpenFlow, *, logical: bool) -> ExplainedOpenFlow:
-    return replace(
-        explained,
-        matches=describe_match(flow.match, logical=logical),
-        does=tuple(describe_actions(flow.actions, logical=logical)),
-        packets=flow.packets,
-    )
+def _with_descriptions(
+    explained: ExplainedOpenFlow, flow: OpenFlow, context: OpenFlowContext
+) -> ExplainedOpenFlow:
+    context = replace(context, protocol=matched_protocol(flow.match))
+    matches = join("; ", describe_match(flow.match, context))
+    does = tuple(describe_actions(flow.actions, context))
+    if flow.key == _MISS_RULE:
+        matches = tr("a lookup in another table finds no flow")
+        does = (tr("count the miss. This is not a count of lost packets"),)
+    return replace(explained, matches=matches, does=does, packets=flow.packets)
 
 
 def _datapath_key(flow: FlowOrLookup) -> str:
-    metadata = _METADATA.search(flow.raw)
-    return metadata[1] if metadata else ""
+    return match_fields(flow.match).get("metadata", "")
 
 
 def _classify_datapaths(flows: Sequence[FlowOrLookup], version: OvnVersion) -> dict[str, bool | None]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from ko_tui.i18n import tr
+from ko_tui.ovn.explain.openflow.fields import OpenFlowContext
 from ko_tui.ovn.explain.openflow.syntax import describe_actions
 from ko_tui.ovn.explain.outputs.conflicts import shared_keys
 from ko_tui.ovn.explain.outputs.model import ExplainedState, ToolOutput
@@ -82,5 +83,7 @@ def _group_row(group: OpenFlowGroup) -> str:
     backends = group.backends
     if len(backends) == len(group.buckets):
         return tr("group {id}: load balancing to {backends}", id=group.id, backends=backends)
-    buckets = tr("; or ").join(join_list(describe_actions(bucket)) for bucket in group.buckets)
+    buckets = tr("; or ").join(
+        join_list(describe_actions(bucket, OpenFlowContext())) for bucket in group.buckets
+    )
     return tr("group {id} ({type}): {buckets}", id=group.id, type=group.type, buckets=buckets)
