@@ -43,6 +43,7 @@ _SCREENS = _MODE_SCREENS | {
     "why not": "trace.why_not:WhyNotScreen",
     "explanation": "flows.explanation:ExplanationScreen",
     "commands": "frame.text:CommandsScreen",
+    "help": "frame.help:HelpScreen",
     "logs": "frame.node_logs:NodeLogsScreen",
 }
 

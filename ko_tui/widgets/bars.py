@@ -6,8 +6,7 @@ from collections.abc import Iterator, Sequence
 
 from rich.cells import cell_len, set_cell_size
 from textual.binding import Binding
-from textual.content import Content
-from textual.widgets import Static
+from textual.widgets import Static, Tab, Tabs
 
 from ko_tui.i18n import tr
 from ko_tui.render.folding import fold
@@ -20,7 +19,6 @@ from ko_tui.widgets.content import content
 from ko_tui.widgets.shortcuts import Shortcut
 
 HELP = Shortcut.HELP.id
-CURRENT_TAB = "$block-cursor-foreground on $block-cursor-background bold"
 MIN_CRUMBS_WIDTH = 14
 MIN_CLUSTER_WIDTH = 12
 
@@ -93,50 +91,21 @@ class FoldedBar(Bar):
         self.set_line(self.shown)
 
 
-class ModeBar(Bar):
-    """``1 Status  2 Pods ...`` with the current tab highlighted."""
+class ModeBar(Tabs, can_focus=False):
+    """``1 Status  2 Pods ...``. Each screen has its own, on which the tab of its mode stays active."""
 
     def __init__(self, mode: str) -> None:
-        super().__init__()
-        self.mode = mode
+        tabs = [tab for tab in SCREEN_MODES if tab.key]
+        super().__init__(*(Tab(f"{tab.key} {tr(tab.title)}", id=f"tab-{tab.mode}") for tab in tabs))
+        title = BY_MODE[mode].tab or BY_MODE[mode].title if mode in BY_MODE else None
+        self._own_tab = next((f"tab-{tab.mode}" for tab in tabs if tab.title == title), "")
 
-    def on_mount(self) -> None:
-        self.lay_out()
+    def validate_active(self, active: str) -> str:
+        return self._own_tab
 
-    def on_resize(self) -> None:
-        self.lay_out()
-
-    def lay_out(self) -> None:
-        current = _tab_key(self.mode)
-        labels = {
-            screen_mode.key: f" {screen_mode.key} {tr(screen_mode.tab or screen_mode.title)} "
-            for screen_mode in SCREEN_MODES
-            if screen_mode.key
-        }
-        if sum(map(cell_len, labels.values())) > self.room:
-            labels = {key: label if key == current else f" {key} " for key, label in labels.items()}
-        self.update(
-            Content().join(_tab(label, key == current) for key, label in labels.items()), layout=False
-        )
-
-
-def _tab_key(mode: str) -> str:
-    """Return the key of the tab that a mode belongs to, or ""."""
-    if mode not in BY_MODE:
-        return ""
-    title = BY_MODE[mode].tab or BY_MODE[mode].title
-    return next(
-        (
-            screen_mode.key
-            for screen_mode in SCREEN_MODES
-            if screen_mode.key and (screen_mode.tab or screen_mode.title) == title
-        ),
-        "",
-    )
-
-
-def _tab(label: str, is_current: bool) -> Content:
-    return Content(label).stylize(CURRENT_TAB) if is_current else Content(label).stylize("$text-muted", 1, 2)
+    def on_tab_clicked(self, event: Tab.Clicked) -> None:
+        event.prevent_default()
+        self.app.call_later(self.app.run_action, f"screen.go({str(event.tab.id).removeprefix('tab-')!r})")
 
 
 class CrumbBar(Bar):

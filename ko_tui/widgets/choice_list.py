@@ -1,28 +1,32 @@
-"""A short list of choices for the field that has the focus."""
+"""A short list of choices: for a field, for the prompt, or in a dialog."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import NamedTuple
 
-from msgspec import Struct
 from rich.cells import cell_len
-from textual.actions import SkipAction
+from textual.binding import Binding
+from textual.widgets import OptionList
 
-from ko_tui.i18n import plural, tr
-from ko_tui.render.lines import Line, Piece, Tone, padded
-from ko_tui.widgets.line_view import LineView
+from ko_tui.i18n import plural
+from ko_tui.render.lines import Line, Tone, padded
+from ko_tui.util.escaping import one_line
+from ko_tui.widgets.content import content
+from ko_tui.widgets.shortcuts import Shortcut
 
 
-class ChoiceItem(Struct, frozen=True):
+class ChoiceItem(NamedTuple):
     """A choice. ``text`` and ``about`` are shown, and ``value`` goes into the field."""
 
     value: str
     text: str
     about: str = ""
-    tone: Tone = "name"
+    tone: Tone = ""
 
 
 MAX_CHOICES = 60  # items that are offered
+_MAX_PADDED = 40  # cells of a text, before its description
 
 
 def matches_title(items: Sequence[ChoiceItem]) -> str:
@@ -32,55 +36,43 @@ def matches_title(items: Sequence[ChoiceItem]) -> str:
     )
 
 
-class ChoiceList(LineView):
-    """A list of choices. Its cursor can be moved from outside while another widget has the focus."""
+class ChoiceList(OptionList):
+    """A list of choices. Its selection can be moved from outside while another widget has the focus."""
 
-    header_rows = 1
+    BINDINGS = [
+        Binding(shortcut.keys, action, show=False, id=shortcut.id)
+        for shortcut, action in (
+            (Shortcut.DOWN, "cursor_down"),
+            (Shortcut.UP, "cursor_up"),
+            (Shortcut.TOP, "first"),
+            (Shortcut.BOTTOM, "last"),
+        )
+    ]
+    items: Sequence[ChoiceItem] = ()
 
-    def __init__(self, *, id: str | None = None) -> None:
-        super().__init__(id=id)
-        self.items: Sequence[ChoiceItem] = ()
-        self.title = ""
-        self.has_selection = False  # if set, Enter in a field accepts the item under the cursor
-        self._longest = 0  # cells of an item's text
-
-    def offer(self, title: str, items: Sequence[ChoiceItem], *, select_first: bool = False) -> None:
-        self.title = title
-        self.items = items
-        self.has_selection = select_first and bool(items)
-        self._longest = max((cell_len(item.text) for item in items), default=0)
-        self.lines_changed(cursor=0)
+    def offer(self, items: Sequence[ChoiceItem], selected: int | None = None) -> None:
+        """Show ``items``, and select the one at the index ``selected``."""
+        if items != self.items:
+            self.items = items
+            width = min(_MAX_PADDED, max((cell_len(item.text) for item in items), default=0))
+            self.clear_options().add_options(content([_item_line(item, width)]) for item in items)
+        self.highlighted = selected
 
     @property
     def current(self) -> ChoiceItem | None:
-        return self.items[self.cursor] if 0 <= self.cursor < len(self.items) else None
+        """The selected item."""
+        return None if self.highlighted is None else self.items[self.highlighted]
 
-    @property
-    def shows_cursor(self) -> bool:
-        return self.has_selection
+    def step(self, step: int) -> None:
+        """Select the next item for a positive ``step``, or else the previous one."""
+        (self.action_cursor_down if step > 0 else self.action_cursor_up)()
 
-    def move_to(self, index: int, *, step: int = 1) -> None:
-        super().move_to(index, step=step)
-        self.has_selection = bool(self.items)
-        self.refresh()
-        self.post_message(self.Moved(self, self.cursor))
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool:
+        """Leave Enter to the screen while no item is selected. Textual cannot page a list that is not drawn."""
+        if action.startswith("page"):
+            return bool(self.scrollable_content_region)
+        return action != "select" or self.highlighted is not None
 
-    def action_step(self, step: int) -> None:
-        super().action_step(step if self.has_selection else 0)
 
-    def action_choose(self) -> None:
-        if not self.has_selection:
-            raise SkipAction  # Enter is for the form
-        super().action_choose()
-
-    def line_count(self) -> int:
-        return len(self.items)
-
-    def header(self, row: int) -> Line:
-        return [(tr(self.title), "dim")]
-
-    def line(self, index: int) -> Line:
-        item = self.items[index]
-        width = max(24, min(self._longest, self.size.width // 3))
-        pieces: list[Piece] = [(f"  {padded(item.text, width)} ", item.tone), (item.about, "dim")]
-        return pieces
+def _item_line(item: ChoiceItem, width: int) -> Line:
+    return [(padded(one_line(item.text), width), item.tone), (f"  {one_line(item.about)}", "dim")]

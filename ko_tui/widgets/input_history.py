@@ -87,6 +87,11 @@ class HistoryCursor:
         self._typed = typed
         self._at = len(self._lines)
 
+    @property
+    def is_at_end(self) -> bool:
+        """Whether it is on the typed text."""
+        return self._at == len(self._lines)
+
     def older(self) -> str:
         self._at = max(0, self._at - 1)
         return self._lines[self._at] if self._lines else self._typed

@@ -24,7 +24,7 @@ from textual.widget import Widget
 
 from ko_tui.i18n import N_
 from ko_tui.render.folding import wrapped
-from ko_tui.render.glyphs import adapt_glyphs
+from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.lines import Line, plain
 from ko_tui.util.escaping import one_line
 from ko_tui.util.filters import ALL, Filter, read_filter
@@ -74,6 +74,7 @@ class LineView(ScrollView, can_focus=True):
         f"line--{name}" for name in (*_TONES, "cursor", "cursor-blurred", "title")
     }
     header_rows = 0
+    marks_cuts = False  # a line that is too long ends in an ellipsis
 
     cursor: reactive[int] = reactive(0, repaint=False, init=False)
 
@@ -334,10 +335,12 @@ def paint_line(
             segments += _marked(shown, view.pattern, style, style + _style(view, "match"))
         else:
             segments.append(Segment(shown, style))
-    if view.shift:
-        strip = Strip(segments).crop_extend(view.shift, view.shift + view.size.width, base)
-    else:
-        strip = Strip(segments).adjust_cell_length(view.size.width, base)
+    strip = Strip(segments)
+    end = view.shift + view.size.width - view.scrollbar_size_vertical
+    if view.marks_cuts and cell_len(strip.text.rstrip()) > end:
+        mark = Strip([Segment(glyphs().ellipsis, base)])
+        strip = strip.crop(0, end - mark.cell_length) + mark
+    strip = strip.crop_extend(view.shift, view.shift + view.size.width, base)
     return strip.simplify()  # Last, so that the padding merges with the text before it.
 
 

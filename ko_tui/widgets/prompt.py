@@ -11,14 +11,12 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Horizontal
 from textual.message import Message
-from textual.widgets import Static
 
 from ko_tui.i18n import tr
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import Line, Tone
-from ko_tui.util.escaping import one_line
+from ko_tui.render.lines import Line
 from ko_tui.widgets.bars import FoldedBar, KeyBar
-from ko_tui.widgets.content import content
+from ko_tui.widgets.choice_list import MAX_CHOICES, ChoiceItem, ChoiceList, matches_title
 from ko_tui.widgets.input_history import HistoryCursor
 from ko_tui.widgets.textual_compat import event_clock
 
@@ -28,37 +26,16 @@ if TYPE_CHECKING:
     from ko_tui.widgets.form import LineInput
 
 
-MAX_CANDIDATES = 7
 Completer = Callable[[str], Sequence[tuple[str, str]]]  # text -> (the completed text, its description)
 
 
-class Candidates(Static):
+class Candidates(ChoiceList, can_focus=False):
     """The completions above the line; hidden when there are none."""
 
-    def __init__(self) -> None:
-        super().__init__("", markup=False)
-
-    def on_mount(self) -> None:
-        self.display = False
-
-    def offer(self, candidates: Sequence[tuple[str, str]], selected: int = -1) -> None:
-        first = max(0, min(selected - MAX_CANDIDATES + 1, len(candidates) - MAX_CANDIDATES))
-        lines: list[Line] = []
-        width = max((len(text) for text, _ in candidates[first : first + MAX_CANDIDATES]), default=0)
-        for number, (text, description) in enumerate(candidates[first : first + MAX_CANDIDATES], first):
-            tone: Tone = "strong" if number == selected else "name"
-            sign = "> " if number == selected else "  "
-            lines.append(
-                [
-                    (sign, "head"),
-                    (one_line(text).ljust(min(width, 60)), tone),
-                    ("  " + one_line(tr(description)), "dim"),
-                ]
-            )
-        if len(candidates) > MAX_CANDIDATES:
-            lines.append([(tr("  {count:,} total", count=len(candidates)), "dim")])
-        self.display = bool(lines)
-        self.update(content(lines))
+    def on_option_list_option_selected(self, event: ChoiceList.OptionSelected) -> None:
+        event.stop()
+        if self.current:
+            self.screen.query_one(PromptLine).field.put(self.current.value)
 
 
 def _is_feedback(message: Line) -> bool:
@@ -67,7 +44,7 @@ def _is_feedback(message: Line) -> bool:
 
 
 class PromptLine(Horizontal):
-    """Shows the last message until something is typed. Up and down walk through history, tab takes a completion."""
+    """Shows the last message until something is typed. Down and Tab select a completion, Up recalls a line."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape", "close", "Back", show=False),
@@ -104,8 +81,7 @@ class PromptLine(Horizontal):
         self.history: list[str] = []
         self.completer: Completer | None = None
         self._history_cursor: HistoryCursor | None = None
-        self._candidates: Sequence[tuple[str, str]] = ()
-        self._selected = -1
+        self.candidates = Candidates()  # the screen mounts it
         self._field: LineInput | None = None
 
     def compose(self) -> ComposeResult:
@@ -183,7 +159,7 @@ class PromptLine(Horizontal):
         self.field.display = False
         self.message_bar.styles.clear_rule("width")
         self.message_bar.set_line([])
-        self._show(())
+        self.candidates.display = False
         if submitted:
             self.post_message(self.Submitted(sign, text))
         else:
@@ -208,7 +184,7 @@ class PromptLine(Horizontal):
         if self.sign == "/":
             match_count = (("", self._match_count),) if self._match_count else ()
             return (*match_count, ("enter", "apply"), ("esc", "clear"), ("!", "inverts"))
-        extra = [("tab", "complete")] if self.completer is not None else []
+        extra = [("↓ tab", "complete")] if self.completer is not None else []
         if self.history:
             extra.append(("up", "history"))
         return (("enter", "run"), *extra, ("esc", "back"))
@@ -218,39 +194,39 @@ class PromptLine(Horizontal):
         self.field.replace(character, *self.field.selection)
 
     def action_walk(self, step: int) -> None:
-        if self._history_cursor is None:
-            self._history_cursor = HistoryCursor(self.history, self.field.value)
-        cursor = self._history_cursor
-        self._set(self._history_cursor.older() if step < 0 else self._history_cursor.newer())
-        self._history_cursor = cursor
+        """Move through the history. Below its newest line are the completions."""
+        cursor = self._history_cursor = self._history_cursor or HistoryCursor(self.history, self.field.value)
+        if self.candidates.current or (cursor.is_at_end if step > 0 else not self.history):
+            self._select(step)
+        else:
+            self._set(cursor.older() if step < 0 else cursor.newer())
 
     def action_complete(self, step: int) -> None:
-        if not self._candidates:
-            return
-        if len(self._candidates) == 1 and self._candidates[0][0].endswith("/"):
-            self._set(self._candidates[0][0])  # the next Tab completes within this directory
-            return
-        self._selected = (self._selected + step) % len(self._candidates)
-        self._set(self._candidates[self._selected][0], offer=False)
-        self._show(self._candidates, self._selected)
+        self._select(step)
+        if len(self.candidates.items) == 1 and self.field.value.endswith("/"):
+            self._offer(self.field.value)  # the next Tab completes within this directory
 
-    def _set(self, text: str, *, offer: bool = True) -> None:
+    def _select(self, step: int) -> None:
+        self.candidates.step(step)
+        if choice := self.candidates.current:
+            self.field.put(choice.value)
+
+    def _set(self, text: str) -> None:
         self.field.put(text)
-        if offer:
-            self._offer(text)
+        self._offer(text)
 
     def offer_again(self) -> None:
         """Refresh the completions, after more names were loaded."""
-        if self.sign and self._selected < 0:
+        if self.sign and not self.candidates.current:
             self._offer(self.field.value)
 
     def _offer(self, text: str) -> None:
-        self._candidates = self.completer(text) if self.completer is not None else ()
-        self._selected = -1
-        self._show(self._candidates)
-
-    def _show(self, candidates: Sequence[tuple[str, str]], selected: int = -1) -> None:
-        self.screen.query_one(Candidates).offer(candidates, selected)
+        completions = self.completer(text) if self.completer is not None else ()
+        self.candidates.offer(
+            [ChoiceItem(line, line, tr(about)) for line, about in completions[:MAX_CHOICES]]
+        )
+        self.candidates.border_title = matches_title(self.candidates.items)
+        self.candidates.display = bool(completions)
 
     def on_input_changed(self, event: Input.Changed) -> None:
         event.stop()

@@ -12,7 +12,7 @@ from ko_tui.i18n import N_
 
 
 class Shortcut(Enum):
-    """The default ``keys`` for a meaning, comma separated. ``meaning`` fits half of an 80-column help page."""
+    """The default ``keys`` for a meaning, comma separated. ``config --keys`` lists them."""
 
     # The function keys also work while a field has the focus.
     TAB_1 = "1,f1", N_("Status")

@@ -21,6 +21,8 @@ def uncoloured(text: str) -> Line:
 class TextView(LineView):
     """Lines of text; ``colour`` is applied to a line when it becomes visible. ``prose`` is folded, not cut."""
 
+    marks_cuts = True
+
     def __init__(
         self, text: str = "", colour: Colour = uncoloured, *, prose: bool = False, id: str | None = None
     ) -> None:

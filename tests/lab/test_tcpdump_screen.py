@@ -61,6 +61,7 @@ async def test_a_packet_is_seen_looked_at_and_traced(
         assert running_lab.cluster.ping("default/client", "10.16.0.12", 1)
         await driven.until(lambda: "echo reply" in driven.text())
         assert "2 packets" in driven.text()
+        assert "default/client > default/web-0" in driven.text()
         await driven.command("shell")  # while it runs
         await driven.until(lambda: "nsenter" in driven.text() and "tcpdump -nn -U" in driven.text())
         await driven.press("escape")

@@ -27,7 +27,7 @@ from ko_tui.render.explain.openflow import (
     switch_verdict_line,
 )
 from ko_tui.render.explain.state import state_lines
-from ko_tui.render.flows.logical import flow_lines
+from ko_tui.render.flows.logical import clause_lines, flow_lines
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, plain, text_lines, warnings
 from ko_tui.render.trace.stages import explained_trace_lines
@@ -46,7 +46,11 @@ _TONE_ORDER = {"bad": 0, "warn": 1}
 
 def explanation_lines(result: ExplainResult, width: int) -> list[Line]:
     """Return the explanation for a screen, followed by what could not be read; [] if the text is of no known kind."""
-    return [*section_lines(result, width), *text_lines(*skipped_notes(result), tone="warn")]
+    return [
+        *clause_lines(result.sentences or []),
+        *section_lines(result, width),
+        *text_lines(*skipped_notes(result), tone="warn"),
+    ]
 
 
 def skipped_notes(result: ExplainResult) -> list[str]:

@@ -43,6 +43,11 @@ class BrowserScreen(BaseScreen, Generic[R]):
     """Rules in the order in which they are evaluated. It opens on the table ``stage``, filtered by ``text``."""
 
     AUTO_FOCUS = ""
+    legend = {
+        "●": N_("matched by the traced packet"),
+        "▸ ▾": N_("folded, unfolded"),
+        "├": N_("one of several similar flows"),
+    }
     stage_of_drops = ""  # the table to select when only drops are shown
     is_jump = False  # a cross reference opened it with its filter, so Esc returns at once
 

@@ -109,7 +109,7 @@ class FlowsScreen(BrowserScreen[Twins]):
             return super().hints()
         keys = self.first_keys()
         follow = f"{keys.get('setter', '')} {keys.get('reader', '')}"
-        return (*super().hints(), (keys.get("mark", ""), tr("mark")), (follow, tr("follow")))
+        return (*super().hints(), (keys.get("mark", ""), tr("mark")), (follow, tr("register")))
 
     def crumbs(self) -> Sequence[str]:
         pods = [endpoint.short_key for endpoint in self.subjects.endpoints]

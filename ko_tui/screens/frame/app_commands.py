@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING
 
 from ko_tui.i18n import tr
 from ko_tui.screens.frame.content import ContentScreen
-from ko_tui.screens.frame.help import help_lines
 from ko_tui.screens.frame.navigator import Navigator
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
+from ko_tui.screens.registry import make_screen
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
@@ -28,7 +28,7 @@ class AppCommands:
         open_command_prompt(self._screen)
 
     def action_help(self) -> None:
-        self._screen.show_text("help", lines=help_lines(self._screen))
+        self._screen.app.push_screen(make_screen("help", self._screen))
 
     def action_pick_namespace(self) -> None:
         open_command_prompt(self._screen, "ns ")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, ClassVar
 
 from textual import events, on
@@ -29,7 +29,7 @@ from ko_tui.widgets.bars import Banner, CrumbBar, KeyBar, ModeBar
 from ko_tui.widgets.commands import EVERYWHERE, Command, bindings
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.past_banner import past_banners
-from ko_tui.widgets.prompt import Candidates, PromptLine
+from ko_tui.widgets.prompt import PromptLine
 from ko_tui.widgets.side_pane import SidePane
 from ko_tui.widgets.textual_compat import clear_rendered_lines, release_removed_widgets
 
@@ -49,6 +49,7 @@ class BaseScreen(ContentScreen):
     BINDINGS = bindings(EVERYWHERE)
     HORIZONTAL_BREAKPOINTS = [(0, "-narrow"), (110, "-wide")]
     enter_hint = ""  # what Enter does on a line, for the key bar
+    legend: ClassVar[Mapping[str, str]] = {}  # for help: the meaning of each Unicode sign, marked with N_
 
     def __init_subclass__(cls, **options: Any) -> None:
         if "commands" in vars(cls) and "BINDINGS" not in vars(cls):
@@ -156,8 +157,9 @@ class BaseScreen(ContentScreen):
         yield Banner()
         with Vertical(id="body"):
             yield from self.body()
-        yield Candidates()
-        yield PromptLine()
+        prompt = PromptLine()
+        yield prompt.candidates
+        yield prompt
         yield KeyBar()
 
     def on_mount(self) -> None:

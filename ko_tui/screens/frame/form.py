@@ -40,7 +40,7 @@ class FormScreen(BaseScreen):
 
     @property
     def choices(self) -> ChoiceList:
-        return self.query_one(ChoiceList)
+        return self.query_one("#choices", ChoiceList)
 
     def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> tuple[Inventory, EndpointMatcher]:
         inventory = session.inventory(refresh=fresh, cancel=cancel)
@@ -76,8 +76,8 @@ class FormScreen(BaseScreen):
 
     def on_field_input_stepped(self, event: FieldInput.Stepped) -> None:
         event.stop()
-        if event.key != "tab" and self.choices.has_selection:
-            self.choices.action_step(event.step)
+        if event.key != "tab" and self.choices.current:
+            self.choices.step(event.step)
             return
         following = self._widget_after(event)
         (self.leave_field(event.field, event.key) or following or event.field).focus()
@@ -89,4 +89,6 @@ class FormScreen(BaseScreen):
         if event.key == "tab" or index < len(inputs):
             return inputs[index % len(inputs)]
         view = self.list_view()
-        return view if view is not None and view.line_count() else None
+        if view is None:
+            return self.choices if self.choices.items else None
+        return view if view.line_count() else None

@@ -1,116 +1,130 @@
-"""The commands of a screen as a help text, and as rows of the command palette."""
+"""The commands of a screen as its help, and as rows of the command palette."""
 
 from __future__ import annotations
 
-import math
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace  # noqa: TID251  # Binding is a dataclass
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
 from rich.cells import cell_len
+from rich.markup import escape
 from textual.app import SystemCommand
+from textual.binding import ActiveBinding, Binding
+from textual.containers import ItemGrid
 from textual.screen import Screen
-from textual.widgets import Input
+from textual.widget import Widget
+from textual.widgets import KeyPanel, Static
 
 from ko_tui.i18n import N_, tr
-from ko_tui.render.folding import FRAME
-from ko_tui.render.lines import BLANK, Line, plain
-from ko_tui.screens.registry import commands_here, keys_of
-from ko_tui.widgets.commands import EVERYWHERE
+from ko_tui.render.folding import wrapped
+from ko_tui.render.glyphs import adapt_glyphs
+from ko_tui.render.lines import padded
+from ko_tui.screens.frame.base import BaseScreen
+from ko_tui.screens.registry import commands_here
+from ko_tui.widgets.commands import EVERYWHERE, Command
+from ko_tui.widgets.content import content
 from ko_tui.widgets.line_view import MOVES
-from ko_tui.widgets.shortcuts import Shortcut
+from ko_tui.widgets.panel import Panel
+from ko_tui.widgets.side_pane import SidePane
 
-_FRAME_ROWS = 6  # the bars of a screen, and the border of its panel
-_KEY_WIDTH = 6
+_MARGINS = 16  # cells of the border, the scroll bar and the keys
 _COMMANDS = ":why POD  :whois IP  :reach POD  :map  :subnets  :svc  :netpol"
-_FIELD_KEYS = (
-    ("tab", N_("Next field or match")),
-    ("right", N_("Next choice of a field")),
-    ("enter", N_("Accept the selected match, or run")),
-)
-_GENERAL = (
-    ((Shortcut.DOWN, Shortcut.UP), N_("Move")),
-    ((Shortcut.TOP, Shortcut.BOTTOM), N_("First, last line")),
-    ((Shortcut.NEXT_MATCH, Shortcut.PREVIOUS_MATCH), N_("Other matches")),
-    *(
-        ((shortcut,), shortcut.meaning)
-        for shortcut in (
-            Shortcut.OPEN,
-            Shortcut.BACK,
-            Shortcut.QUIT,
-            Shortcut.REFRESH,
-            Shortcut.COPY,
-            Shortcut.SAVE,
-            Shortcut.RAW,
-            Shortcut.COMMAND,
-        )
-    ),
-)
+
+
+class HelpRow(NamedTuple):
+    """Keys with their ``word`` in the footer, and what they do."""
+
+    keys: str
+    word: str = ""
+    summary: str = ""
+
+
+class HelpScreen(BaseScreen):
+    """The keys and signs of another screen."""
+
+    transient = True
+    crumb = N_("help")
+
+    def __init__(self, subject: BaseScreen) -> None:
+        super().__init__()
+        self.mode = subject.mode
+        self._signs = [
+            content([[(f"{sign} ", "accent"), (tr(text), "")]]) for sign, text in subject.legend.items()
+        ]
+        self.rows = list(_help_rows(subject))
+
+    def body(self) -> Iterable[Widget]:
+        with SidePane(id="keys", title=tr("Keys and commands")):
+            yield KeyPanel()
+        if self._signs:
+            width = max(sign.cell_length for sign in self._signs) + 2
+            yield Panel(
+                ItemGrid(*map(Static, self._signs), min_column_width=width), title=tr("Signs"), id="legend"
+            )
+
+    @property
+    def active_bindings(self) -> dict[str, ActiveBinding]:
+        """The rows of the help, which KeyPanel reads from here. It leaves out system bindings."""
+        bindings = {
+            key: active._replace(binding=replace(active.binding, system=True))
+            for key, active in super().active_bindings.items()
+        }
+        width = max(cell_len(row.word) for row in self.rows) + 2
+        for number, row in enumerate(self.rows):
+            name = f"row_{number}"
+            summary = ("\n" + " " * width).join(
+                wrapped(row.summary, max(20, self.app.size.width - _MARGINS - width))
+            )
+            text = f"[bold]{escape(padded(row.word, width))}[/]{escape(summary)}"
+            binding = Binding(name, name, text, show=False, key_display=adapt_glyphs(row.keys) or " ")
+            bindings[name] = ActiveBinding(self, binding, enabled=True)
+        return bindings
+
+    def focus_list(self) -> None:
+        self.set_focus(self.pane)
+
+    def hints(self) -> Sequence[tuple[str, str]]:
+        return (("j k", tr("scroll")), ("esc", tr("back")))
 
 
 def palette_rows(screen: Screen[Any]) -> Iterator[SystemCommand]:
     """Yield a row of the palette for each command, with its current key. Cursor movements are left out."""
-    keys = _shortest_keys(screen)
     for node, command in commands_here(screen):
-        if command in MOVES:
-            continue
-        names = [f":{name}" for name in command.colon[:1]]
-        if command.shortcut in keys:
-            names.insert(0, keys[command.shortcut])
-        run = partial(screen.app.run_action, command.does, default_namespace=node)
-        yield SystemCommand(tr(command.summary), "  ".join(names), run)
+        if command not in MOVES:
+            names = [*_keys(screen, command)[:1], *(f":{name}" for name in command.colon[:1])]
+            run = partial(screen.app.run_action, command.does, default_namespace=node)
+            yield SystemCommand(tr(command.summary), "  ".join(names), run)
 
 
-def help_lines(screen: Screen[Any]) -> list[Line]:
-    """Return one page with the current keys of a screen.
-
-    Each key has the screen's own description if that fits, and otherwise its short meaning, in two columns.
-    """
-    keys = _shortest_keys(screen)
-    summaries = {
-        command.shortcut: command.summary
-        for _, command in commands_here(screen)
-        if command.shortcut in keys and command not in (*MOVES, *EVERYWHERE)
-    }
-    width = screen.size.width - FRAME
-    general = _general_lines(keys, width)
-    own = [_entry(keys[shortcut], summary) for shortcut, summary in summaries.items()]
-    if isinstance(screen.focused, Input):
-        own += [_entry(key, text) for key, text in _FIELD_KEYS]
-    if len(own) + len(general) > screen.size.height - _FRAME_ROWS:
-        own = _columns([_entry(keys[shortcut], shortcut.meaning) for shortcut in summaries], width)
-    return [*own, *general]
+def _keys(screen: Screen[Any], command: Command) -> list[str]:
+    """Return the keys that run a command now."""
+    bindings = (active.binding for active in screen.active_bindings.values() if active.binding.id)
+    return [screen.app.get_key_display(binding) for binding in bindings if binding.action == command.does]
 
 
-def _shortest_keys(screen: Screen[Any]) -> dict[Shortcut, str]:
-    """Return one key for each active shortcut: the last of the shortest, which is ``j`` rather than an arrow."""
-    keys = keys_of(screen)
-    return {
-        shortcut: min(reversed(keys[shortcut.id]), key=len) for shortcut in Shortcut if shortcut.id in keys
-    }
-
-
-def _general_lines(keys: Mapping[Shortcut, str], width: int) -> list[Line]:
-    entries = [
-        _entry(" ".join(keys[shortcut] for shortcut in shortcuts), meaning)
-        for shortcuts, meaning in _GENERAL
-        if keys.keys() >= set(shortcuts)
-    ]
-    return [
-        BLANK,
-        [(tr("All views"), "head"), (f"  {_COMMANDS}", "accent")],
-        *_columns(entries, width),
-        _entry("ctrl+p", N_("Search all other actions, objects and OVN terms")),
-    ]
-
-
-def _entry(key: str, text: str) -> Line:
-    return [(f"{key:>{_KEY_WIDTH}} ", "accent"), (tr(text), "")]
-
-
-def _columns(entries: Sequence[Line], width: int) -> list[Line]:
-    """Return the entries in as many columns as fit in ``width`` cells, to be read downwards."""
-    column_width = max((cell_len(plain(entry)) for entry in entries), default=0) + 1
-    row_count = math.ceil(len(entries) / max(width // column_width, 1))
-    padded = [[*entry, (" " * (column_width - cell_len(plain(entry))), "")] for entry in entries]
-    return [[piece for entry in padded[row::row_count] for piece in entry] for row in range(row_count)]
+def _help_rows(screen: BaseScreen) -> Iterator[HelpRow]:
+    """Yield the keys of the footer, then the screen's other keys, and those of all views."""
+    hints = screen.hints()
+    words = {key: tr(word) for keys, word in hints for key in keys.split()}
+    own: list[HelpRow] = []
+    general: list[HelpRow] = []
+    for _, command in commands_here(screen):
+        if keys := _keys(screen, command):
+            row = HelpRow(
+                " ".join(key for key in keys if len(key) == 1) or keys[0],
+                tr(command.label).lstrip("/:"),
+                tr(command.summary),
+            )
+            if command not in (*MOVES, *EVERYWHERE):
+                own.append(
+                    row._replace(word=next((words.pop(key) for key in keys if key in words), row.word))
+                )
+            elif words.keys().isdisjoint(keys):
+                general.append(row)
+    yield from (HelpRow(keys, tr(word)) for keys, word in hints if words.keys() & keys.split())
+    yield from sorted(own, key=lambda row: not row.word)
+    yield HelpRow("")
+    yield HelpRow("", tr("All views"), _COMMANDS)
+    yield HelpRow("ctrl+p", summary=tr("Search all other actions, objects and OVN terms"))
+    yield from general

@@ -62,8 +62,9 @@ class Inspector:
         open_command_prompt(self._screen, "explain ")
 
     def take_explain(self, term: str) -> None:
-        """Explain a term of OVN, or the text of a file."""
+        """Explain a term of OVN, a match, an action, or the text of a file."""
         # The first paint must not wait for the backend.
+        from ko_tui.backend.commands.explain.query import is_literal
         from ko_tui.backend.commands.explain.terms import is_term, unreadable_error
 
         if is_term(term):
@@ -76,7 +77,8 @@ class Inspector:
             )
             return
         try:
-            self.explain(Path(expand_home(term)).read_text("utf-8", "replace"))
+            path = expand_home(term)
+            self.explain(term if is_literal(path) else Path(path).read_text("utf-8", "replace"))
         except OSError as error:
             advice = tr("Specify a term such as reg0[2], or a file.")
             self._screen.notices.show_error(unreadable_error(term, error, advice))

@@ -1,4 +1,4 @@
-"""Screens that show a fixed text, such as raw output, help, or shell commands."""
+"""Screens that show a fixed text, such as raw output or shell commands."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from ko_tui.widgets.text_view import TextView
 
 FIND = Command("text.filter", Shortcut.FILTER, N_("Find; n: next, N: previous"), N_("/find"), action="filter")
 SCANNED_LINES = 1000  # a text can have millions of lines, so only this many are inspected
-_HEADINGS = {"help": N_("Keys and commands"), "raw": N_("Raw output")}  # by crumb
+_HEADINGS = {"raw": N_("Raw output")}  # by crumb
 
 
 class TextScreen(BaseScreen):

@@ -12,8 +12,8 @@ from textual.widgets import Static
 from ko_tui.i18n import tr
 from ko_tui.render.lines import BLANK, Line
 from ko_tui.screens.frame.dialogs import Modal
+from ko_tui.widgets.choice_list import ChoiceItem, ChoiceList
 from ko_tui.widgets.content import content
-from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.panel import Panel
 
 
@@ -22,45 +22,6 @@ class ChosenColumns(NamedTuple):
 
     titles: tuple[str, ...]
     sort: str = ""
-
-
-class ColumnList(LineView):
-    """Column titles, each with a checkbox."""
-
-    def __init__(self, titles: Sequence[str], shown: Sequence[str]) -> None:
-        super().__init__(id="columns")
-        self.titles = [*shown, *(title for title in titles if title not in shown)]
-        self.shown = set(shown)
-
-    def line_count(self) -> int:
-        return len(self.titles)
-
-    def line(self, index: int) -> Line:
-        title = self.titles[index]
-        if title in self.shown:
-            return [("[x] ", "good"), (tr(title), "")]
-        return [("[ ] ", "dim"), (tr(title), "dim")]
-
-    @property
-    def current(self) -> str:
-        return self.titles[self.cursor]
-
-    @property
-    def chosen(self) -> tuple[str, ...]:
-        """The checked titles, in order."""
-        return tuple(title for title in self.titles if title in self.shown)
-
-    def toggle(self) -> None:
-        """Show or hide the column under the cursor."""
-        self.shown ^= {self.current}
-        self.lines_changed()
-
-    def shift_title(self, step: int) -> None:
-        """Move the column under the cursor up or down."""
-        target = self.cursor + step
-        if 0 <= target < len(self.titles):
-            self.titles.insert(target, self.titles.pop(self.cursor))
-            self.lines_changed(cursor=target)
 
 
 class ColumnChoice(Modal[ChosenColumns | None]):
@@ -78,7 +39,9 @@ class ColumnChoice(Modal[ChosenColumns | None]):
 
     def __init__(self, titles: Sequence[str], shown: Sequence[str]) -> None:
         super().__init__()
-        self.columns = ColumnList(titles, shown)
+        self.columns = ChoiceList(id="columns")
+        self._titles = [*shown, *(title for title in titles if title not in shown)]
+        self._shown = set(shown)
 
     def compose(self) -> ComposeResult:
         hints: list[Line] = [
@@ -91,25 +54,39 @@ class ColumnChoice(Modal[ChosenColumns | None]):
             yield Static(content(hints), markup=False)
 
     def on_mount(self) -> None:
-        self.columns.styles.height = min(self.columns.line_count(), max(3, self.app.size.height - 10))
-        self.columns.focus()
-        self.columns.lines_changed()
+        self.columns.styles.height = min(len(self._titles), max(3, self.app.size.height - 10))
+        self._draw(0)
+
+    def _draw(self, selected: int) -> None:
+        items = [
+            ChoiceItem(title, f"[{'x' if title in self._shown else ' '}] {tr(title)}")
+            for title in self._titles
+        ]
+        self.columns.offer(items, selected)
+
+    @property
+    def _selected(self) -> int:
+        return self.columns.highlighted or 0
 
     def action_stop(self) -> None:
         self.dismiss(None)
 
     def action_mark(self) -> None:
-        self.columns.toggle()
+        self._shown ^= {self._titles[self._selected]}
+        self._draw(self._selected)
 
     def action_shift(self, step: int) -> None:
-        self.columns.shift_title(step)
+        target = max(0, self._selected + step)
+        self._titles.insert(target, self._titles.pop(self._selected))
+        self._draw(target)
 
     def action_automatic(self) -> None:
         self.dismiss(ChosenColumns(()))
 
-    def action_accept(self) -> None:
-        self.dismiss(ChosenColumns(self.columns.chosen))
+    def action_accept(self, sort: str = "") -> None:
+        self.dismiss(
+            ChosenColumns(tuple(title for title in self._titles if title in {*self._shown, sort}), sort)
+        )
 
     def action_sort(self) -> None:
-        self.columns.shown.add(self.columns.current)
-        self.dismiss(ChosenColumns(self.columns.chosen, self.columns.current))
+        self.action_accept(self._titles[self._selected])

@@ -84,6 +84,15 @@ class PodsScreen(DetailsScreen["Endpoint"]):
     mode = "pods"
     topic = "inventory"
     activity = N_("listing pods")
+    legend = {
+        "✔": N_("Delivered"),
+        "▷": N_("Allowed"),
+        "⊘": N_("Blocked"),
+        "✖": N_("Fails"),
+        "?": N_("Not checked"),
+        "…": N_("checking connections"),
+        "▸ ▾": N_("folded, unfolded"),
+    }
     commands: ClassVar[tuple[Command, ...]] = (
         Command(
             "pods.groups",

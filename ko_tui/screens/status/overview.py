@@ -27,6 +27,17 @@ class OverviewScreen(BaseScreen):
 
     mode = "status"
     topic = "health"
+    legend = {
+        "✔ ■": N_("healthy"),
+        "▲": N_("warning"),
+        "✖": N_("critical"),
+        "?": N_("not checked"),
+        "·": N_("note"),
+        "└": N_("consequence"),
+        "━": N_("observed time"),
+        "∆": N_("change"),
+        "◆": N_("new leader"),
+    }
     activity = N_("querying all members and nodes")
     overview: Overview | None = None
 

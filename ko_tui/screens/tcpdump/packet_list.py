@@ -5,9 +5,14 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Sequence
 
+from msgspec.structs import replace
+
 from ko_tui.backend.commands.ko.tcpdump.merger import PacketMerger
 from ko_tui.backend.model.packets.decode import EndpointPacket
 from ko_tui.i18n import tr
+from ko_tui.ovn.explain.labels import address_label
+from ko_tui.ovn.explain.objects import ObjectNames
+from ko_tui.ovn.packet import split_port, with_port
 from ko_tui.render.folding import folded
 from ko_tui.render.ko.tcpdump import time_of_day
 from ko_tui.render.lines import Line, plain
@@ -35,6 +40,7 @@ class PacketList:
         self.file = file
         self.queue: deque[EndpointPacket | str] = deque()
         self.count = 0
+        self.names = ObjectNames()
         self.by_line: dict[int, EndpointPacket] = {}
 
     def flush(self, *, final: bool) -> None:
@@ -75,8 +81,18 @@ class PacketList:
             self.add_note(tr("Only {kept:,} lines are shown: {rest}.", kept=MAX_LINES, rest=rest))
 
     def _format(self, packet: EndpointPacket) -> str:
+        """Return the line of a packet with names. Their addresses come last, where a search finds them."""
         endpoint = f"{packet.endpoint.key}: " if self._merger is not None else ""
-        return f"{time_of_day(packet.packet.time)} {endpoint}{packet.decoded.line()}"
+        decoded = packet.decoded
+        named = replace(
+            decoded, source=self._named(decoded.source), destination=self._named(decoded.destination)
+        )
+        addresses = f" ({decoded.source} > {decoded.destination})" if named != decoded else ""
+        return f"{time_of_day(packet.packet.time)} {endpoint}{named.line()}{addresses}"
+
+    def _named(self, end: str) -> str:
+        address, port = split_port(end)
+        return with_port(address_label(address, self.names), port)
 
 
 def highlight_packet(text: str) -> Line:

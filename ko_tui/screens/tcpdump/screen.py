@@ -12,7 +12,9 @@ from textual.widget import Widget
 from textual.widgets import Input
 
 from ko_tui.backend.commands.query_fields import given_fields
+from ko_tui.backend.model.flows.pipeline import cached_endpoints
 from ko_tui.backend.model.names.lookup import find_nic
+from ko_tui.backend.model.names.trace_names import trace_names
 from ko_tui.backend.model.packets.capture import CaptureRequest, capture, check_filter
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, plural, tr
@@ -100,7 +102,7 @@ class TcpdumpScreen(FormScreen):
 
     def hints(self) -> Sequence[tuple[str, str]]:
         if isinstance(self.focused, FieldInput):
-            enter = tr("accept match") if self.choices.has_selection else tr("start")
+            enter = tr("accept match") if self.choices.current else tr("start")
             return (("enter", enter), ("tab", tr("next field")))
         return (("enter", tr("the packet")),) if self.packets.by_line else ()
 
@@ -139,10 +141,14 @@ class TcpdumpScreen(FormScreen):
         if self.focused_field == "endpoint" and not self.is_snapshot and self.matcher.find(last_name) is None:
             matches = self.matcher.choices(last_name, sources=True)
         self.choices.display = bool(matches)
-        self.choices.offer(matches_title(matches), matches, select_first=bool(text))
+        self.choices.border_title = matches_title(matches)
+        self.choices.offer(matches, selected=0 if text else None)
 
     def leave_field(self, field: Field, key: str) -> Widget | None:
-        """Complete the file name on Tab, and stay in its field if that adds to it."""
+        """Select a suggestion on Down. Complete the file name on Tab, and stay in its field if that adds to it."""
+        if key == "down" and self.choices.items:
+            self.choices.action_first()
+            return field.input
         if key != "tab" or field.field_name != "file" or not field.value:
             return None
         completed = commonprefix(complete_path(field.value))  # noqa: RUF071  # by characters, as a shell does
@@ -157,7 +163,7 @@ class TcpdumpScreen(FormScreen):
         choice = self.choices.current
         if self.begin_editing(field.input):
             return
-        if self.choices.has_selection and choice is not None:
+        if choice is not None:
             earlier_names = field.value.rpartition(",")[0]
             field.value = f"{earlier_names},{choice.value}" if earlier_names else choice.value
             self.offer_choices()
@@ -205,6 +211,8 @@ class TcpdumpScreen(FormScreen):
             if file:
                 check_free(Path(file), advice=tr("Choose another name."))
             endpoints = tuple(find_nic(session, name, session.default_namespace) for name in names)
+            vpcs = {"", *(endpoint.vpc for endpoint in endpoints)}  # other VPCs can have the same addresses
+            packets.names = trace_names([other for other in cached_endpoints(session) if other.vpc in vpcs])
             return capture(
                 session,
                 CaptureRequest(endpoints, check_filter(expression.split()), count, seconds, file=file),

@@ -92,12 +92,10 @@ class BuilderScreen(FormScreen):
         self._wants_first_source = False  # From becomes the first endpoint, once they are loaded
 
     def body(self) -> Iterable[Widget]:
-        choices = ChoiceList(id="choices")
-        choices.header_rows = 0  # its panel has the title
         with Container(classes="panes"):
             with Vertical(id="form"):
                 yield Panel(*self.form.grids(), title=tr("Packet"), id="fields-panel")
-                yield Panel(choices, id="choices-panel")
+                yield Panel(ChoiceList(id="choices"), id="choices-panel")
             yield Panel(SidePane(id="packet"), title=tr("Preview"), id="preview-panel")
 
     def set_up(self) -> None:
@@ -121,11 +119,11 @@ class BuilderScreen(FormScreen):
     def hints(self) -> Sequence[tuple[str, str]]:
         focused = self.focused
         if isinstance(focused, ChoiceList):
-            return (("enter", tr("trace it again") if self.choices.has_selection else tr("trace")),)
+            return (("enter", tr("trace it again") if self.choices.current else tr("trace")),)
         if not isinstance(focused, FieldInput):
             return ()
         enter = tr("trace")
-        if self.choices.has_selection:
+        if self.choices.current:
             enter = tr("accept match")
         elif self.focused_field == "source" and not focused.idle:
             enter = tr("accept")
@@ -255,21 +253,22 @@ class BuilderScreen(FormScreen):
     def offer_choices(self) -> None:
         """List the endpoints that match the focused field, or else the recent traces."""
         name = self.focused_field
-        recent_title, recent = self._known_traces()
+        title, recent = self._known_traces()
         text = ""
         matches = []
         if name in ENDPOINT_FIELDS and not self.form.is_known(name):
             text = self.field(name).value
             matches = self.matcher.choices(text, sources=name == "source")
         if matches and text:
-            self.choices.offer(matches_title(matches), matches, select_first=True)
+            title = matches_title(matches)
+            self.choices.offer(matches, selected=0)
         elif matches and not recent:
-            self.choices.offer(tr("suggestions"), matches)
+            title = tr("suggestions")
+            self.choices.offer(matches)
         elif isinstance(self.focused, ChoiceList):
             return
         else:
-            self.choices.offer(recent_title, recent)
-        title = self.choices.title
+            self.choices.offer(recent)
         self.query_one("#choices-panel", Panel).set_titles(title[:1].upper() + title[1:])
         self._set_layout("-no-choices", is_set=not self.choices.items)
         self.query_one(KeyBar).lay_out()
@@ -280,13 +279,13 @@ class BuilderScreen(FormScreen):
             self.set_class(is_set, name, update=False)
             self.app.stylesheet.update_nodes(self.query("#form, #choices-panel, #choices, #preview-panel"))
 
-    def show_details(self) -> None:
+    def on_option_list_option_highlighted(self) -> None:
         self.query_one(KeyBar).lay_out()  # the hint for Enter depends on the selected choice
 
     def leave_field(self, field: Field, key: str) -> Widget | None:
         name = field.field_name
         if key == "down" and name in ENDPOINT_FIELDS and self.choices.items and not field.value:
-            self.choices.move_to(0)
+            self.choices.action_first()
             return self.choices
         self.form.complete_name(name)
         self.form.suggest_port(name)
@@ -300,7 +299,7 @@ class BuilderScreen(FormScreen):
         was_idle = field.input.idle
         if self.begin_editing(field.input):
             self.offer_choices()
-        elif self.choices.has_selection and choice is not None and name in ENDPOINT_FIELDS:
+        elif choice is not None and name in ENDPOINT_FIELDS:
             self.form.choose(name, choice.value)
             self.offer_choices()
         elif name == "source" and "->" in field.value:  # a whole packet in one line
@@ -312,7 +311,7 @@ class BuilderScreen(FormScreen):
             self.form.suggest_port(name)
             self.action_run_trace()
 
-    def activate_line(self) -> None:
+    def on_option_list_option_selected(self) -> None:
         """Put the selected endpoint into a field, or repeat the selected trace."""
         choice = self.choices.current
         if choice is None:
@@ -388,14 +387,8 @@ class BuilderScreen(FormScreen):
         else:
             await super().action_back()
 
-    def list_view(self) -> ChoiceList:
-        return self.choices
-
-    def filter_text(self) -> str:
-        return ""
-
-    def save_text(self) -> str:
-        return ""  # the list holds only choices
+    def focus_list(self) -> None:
+        self.set_focus(self.choices)
 
     def copy_text(self) -> str:
         preview = self.previewer.current

@@ -318,7 +318,7 @@ def test_the_node_of_a_line_is_known_once_it_is_whole() -> None:
 async def test_tab_goes_through_what_is_offered(running: Running) -> None:
     async with console(running) as (driven, _):
         field = driven.app.screen.query_one(PromptLine).field
-        await driven.sees("nbctl", "sbctl", "9 total")
+        await driven.sees("nbctl", "sbctl", "9 matches")
         await driven.press("tab", "tab")
         assert field.value == "sbctl"
         await driven.press("shift+tab")

@@ -167,17 +167,25 @@ async def test_a_list_is_filtered_by_expression_inverted_and_let_go(running: Run
 # -- help, palette ------------------------------------------------------------------------------------------------
 
 
-@drives("app.help", "text.filter")
+@drives("app.help")
 async def test_help_lists_the_current_keys(running: Running) -> None:
     async with running(
         (120, 40), open_session=open_model, settings=Settings(start="pods", keys={"raw": "X"})
     ) as driven:
         await driven.press("question_mark")
         summaries = [command.summary for command in PodsScreen.commands if command.shortcut]
-        await driven.sees("X Raw output", *summaries)
-        await driven.press("slash")
-        await driven.paste("All views")
-        await driven.press("enter")
+        await driven.sees(*summaries, "⊘ Blocked")
+        await driven.press("G")
+        await driven.sees("Show raw output")
+        assert ("X", "", "Show raw output") in driven.app.screen.rows
+
+
+@drives("text.filter")
+async def test_a_long_line_is_cut_with_a_mark_and_searched_to_its_end(running: Running) -> None:
+    async with running(open_session=open_model) as driven:
+        driven.app.screen.show_text("raw", "a" * 100 + " end")
+        await driven.sees("aaa…")
+        await driven.press("slash", *"end", "enter")
         await driven.sees("1 line matches")
 
 

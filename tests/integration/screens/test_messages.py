@@ -165,7 +165,7 @@ async def test_a_text_that_is_cut_says_how_to_see_the_rest(running: Running) -> 
         await driven.press("l")
         await driven.until(lambda: driven.text() != before, "the text has moved")
         await driven.press("escape", "question_mark")
-        await driven.sees("All views")
+        await driven.sees("Keys and commands")
         assert "sideways" not in driven.text()
 
 

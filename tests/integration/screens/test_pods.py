@@ -17,7 +17,7 @@ from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import ApiUnavailableError, Cancel, Listing, Resource, WatchEvent
 from ko_tui.config import Settings
 from ko_tui.screens.frame.tasks import TaskResult
-from ko_tui.screens.pods.column_dialog import ColumnChoice, ColumnList
+from ko_tui.screens.pods.column_dialog import ColumnChoice
 from ko_tui.screens.pods.screen import PodListing, PodsScreen
 from ko_tui.screens.pods.updates import InventoryChanged
 from ko_tui.widgets.commands import BY_MODE
@@ -242,9 +242,10 @@ async def test_columns_are_chosen_moved_sorted_by_and_kept(running: Running) -> 
     async with running(ROOM_FOR_KIND) as driven:
         await driven.command("columns")
         await driven.until(lambda: isinstance(driven.app.screen, ColumnChoice))
-        columns = driven.app.screen.query_one(ColumnList)
+        columns = driven.app.screen.columns
         await driven.press("space", "j", "j", "J")
-        assert columns.current == "NAME" and columns.titles[:4] == ["KIND", "NAMESPACE", "IP", "NAME"]
+        assert columns.current.value == "NAME"
+        assert [item.value for item in columns.items[:4]] == ["KIND", "NAMESPACE", "IP", "NAME"]
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, PodsScreen))
         assert titles(driven)[:3] == ["NAMESPACE", "IP", "NAME"]

@@ -72,3 +72,9 @@ async def test_names_and_tables_are_as_in_a_shell(running: Running) -> None:
         await driven.command("openflow kube-ovn")
         await driven.sees("Node 'kube-ovn' not found")
         assert "is not running" not in driven.text()
+
+
+async def test_a_match_is_explained_after_the_colon(running: Running) -> None:
+    async with running(open_session=open_model) as driven:
+        await driven.command("explain 'reg0[2] == 1 && tcp'")
+        await driven.sees("Services need conntrack")

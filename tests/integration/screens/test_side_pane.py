@@ -36,7 +36,8 @@ async def test_vim_keys_scroll_the_details(running: Running) -> None:
                 break
         assert pane.scroll_y == pane.max_scroll_y > 5
         await driven.press("question_mark")
-        await driven.sees("j k Move")
+        await driven.sees("Keys and commands")
+        assert "back to the list" in (row.word for row in driven.app.screen.rows)
 
 
 @pytest.mark.sample(every=2)

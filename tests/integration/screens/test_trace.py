@@ -179,7 +179,7 @@ async def test_a_part_of_a_name_that_fits_several_is_told_and_asked_for(running:
         screen.field("port").input.focus()
         await driven.press("enter")
         assert driven.app.focused is screen.field("source").input
-        await driven.until(lambda: screen.choices.has_selection, "the matches")
+        await driven.until(lambda: screen.choices.current, "the matches")
         assert driven.app.screen is screen and "trace" not in screen.tasks
 
 

@@ -43,6 +43,15 @@ def test_a_text_is_explained_without_a_file():
     assert [section.kind for section in result.sections] == ["state"]
 
 
+@pytest.mark.parametrize(
+    ("option", "text"),
+    [("--match", "reg0[2] == 1 && ip4 && tcp"), ("--match", "ip4&&tcp"), ("--action", "reg0=1;next;")],
+)
+@pytest.mark.parametrize("stage", [(), ("--stage", "lr_in_policy")])
+def test_a_match_or_action_needs_no_option(explain, option, text, stage):
+    assert explain(text, *stage) == explain(*stage, given=text) == explain(option, text, *stage)
+
+
 def test_unreadable_text_beside_an_output_is_a_finding():
     result = Explain(text="$ one\nhello\n$ two\n+est+trk\n").run()
     assert [(finding.key, finding.facts) for finding in result.findings] == [

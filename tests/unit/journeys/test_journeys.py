@@ -14,9 +14,7 @@ from syrupy.assertion import SnapshotAssertion
 
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
-from ko_tui.render.folding import FRAME
-from ko_tui.render.lines import plain
-from ko_tui.screens.frame.help import help_lines
+from ko_tui.screens.frame.help import HelpScreen
 from ko_tui.widgets.commands import SCREEN_MODES
 from tests.integration.screens.conftest import TIMING, Driven, Running, open_demo, own_files, running
 from tests.integration.screens.pictures import Pictures
@@ -56,7 +54,7 @@ JOURNEYS = {
     "tcpdump": Journey((":capture",), "TcpdumpScreen"),
     "netpol": Journey((":netpol",), "PoliciesScreen"),
     "sg": Journey((":sg",), "GroupsScreen"),
-    "help": Journey(("question_mark",), "TextScreen"),
+    "help": Journey(("question_mark",), "HelpScreen"),
 }
 
 
@@ -85,9 +83,10 @@ async def test_journey(running: Running, snapshot: SnapshotAssertion, name: str)
             await driven.until(lambda: type(driven.app.screen).__name__ == journey.screen, journey.screen)
             pictures = Pictures(driven, snapshot)
             await pictures.take(name)
-            help_page = [plain(line).rstrip() for line in help_lines(driven.app.screen)]
-    assert len(help_page) <= 18
-    assert max(map(len, help_page)) <= 80 - FRAME
+            screen = driven.app.screen
+            footer = [] if screen.typing else driven.text().splitlines()[-1].strip().split("  ")
+            words = tuple(row.word for row in HelpScreen(screen).rows if row.word)
+    assert [entry for entry in footer if not entry.endswith(words)] == [], "help has the words of the footer"
     assert not pictures.differ, "Look at the picture; if it is right, run make record."
 
 

@@ -10,21 +10,12 @@ from ko_tui.backend.commands.explain.sections import ExplainedSection
 from ko_tui.backend.commands.explain.text import ExplainContext, explain_text, is_long_log, split_outputs
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.actions import action_sentences
 from ko_tui.ovn.explain.logs.summary import explain_log
-from ko_tui.ovn.explain.match import MatchContext, match_sentence
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.trace.comparison import compare
 from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.output import ovn_trace
 from ko_tui.ovn.versions import OvnVersion
-
-
-def explain_expression(text: str, version: OvnVersion, stage: str, *, is_match: bool) -> ExplainResult:
-    """Explain a match or a list of actions in the table ``stage``, which may be ""."""
-    context = MatchContext(version, stage)
-    sentences = [match_sentence(text, context)] if is_match else action_sentences(text, context)
-    return ExplainResult(ok=True, sentences=sentences)
 
 
 def explain_parts(parts: Iterator[str], version: OvnVersion | None) -> ExplainResult:

@@ -39,8 +39,8 @@ class Explain(Query[ExplainResult], frozen=True):
     file: Annotated[
         str,
         argument(
-            "a term such as reg0[2], a log, a log folder or archive, saved output, or a quoted message "
-            "(default: standard input)",
+            "a term such as reg0[2], a match or action, a log, a log folder or archive, saved output, "
+            "or a quoted message (default: standard input)",
             metavar="FILE|TERM",
         ),
     ] = ""
@@ -160,11 +160,16 @@ class Explain(Query[ExplainResult], frozen=True):
         return self._explain(options, cancel, frontend)
 
     def _explain(self, options: SessionOptions, cancel: Cancel, frontend: Frontend) -> ExplainResult:
-        from ko_tui.backend.commands.explain import destinations, inputs, log_bundle  # loads all explanations
+        from ko_tui.backend.commands.explain import (  # loads all explanations
+            destinations,
+            expressions,
+            inputs,
+            log_bundle,
+        )
 
         if self.expression is not None:
             text = frontend.stdin.read().strip() if self.expression == STDIN else self.expression
-            return inputs.explain_expression(
+            return expressions.explain_expression(
                 text, self.version or DEFAULT, self.stage, is_match=self.match is not None
             )
         if self.compare:
@@ -175,6 +180,10 @@ class Explain(Query[ExplainResult], frozen=True):
             return log_bundle.explain_log_bundle(Path(self.file), cancel)
         parts = self._read_input(cancel, frontend)
         first = next(parts, "")
+        if self.stage and (
+            result := expressions.explain_if_expression(first, self.version or DEFAULT, self.stage)
+        ):
+            return result
         result = inputs.explain_parts(chain([first], parts), self.version)
         return destinations.with_destinations(result, first, options)
 
@@ -192,9 +201,15 @@ class Explain(Query[ExplainResult], frozen=True):
         return self.file not in ("", STDIN) and (self.file.endswith(_ARCHIVES) or os.path.isdir(self.file))  # noqa: PTH112 (never raises)
 
     def _read_input(self, cancel: Cancel, frontend: Frontend) -> Iterator[str]:
-        if len(self.file.split()) > 2 and not os.path.lexists(self.file):  # a quoted message
+        if is_literal(self.file):
             return iter([self.file])
         return iter([self.text]) if self.text is not None else _read_file(self.file, cancel, frontend)
+
+
+def is_literal(argument: str) -> bool:
+    """Return whether an argument is a quoted message, match or action, and not the name of a file."""
+    is_text = len(argument.split()) > 2 or any(sign in argument for sign in "=&|!<>;")
+    return is_text and not os.path.lexists(argument)
 
 
 def _read_file(name: str, cancel: Cancel, frontend: Frontend) -> Iterator[str]:

@@ -8,6 +8,7 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.backend.commands.explain import openflow
+from ko_tui.backend.commands.explain.expressions import explain_if_expression
 from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.backend.commands.explain.sections import ExplainedSection, OutputKind, SectionContent
 from ko_tui.backend.model.finding import Finding, Severity
@@ -38,7 +39,7 @@ from ko_tui.ovn.output.sections import (
 )
 from ko_tui.ovn.ovs_flow import read_flow
 from ko_tui.ovn.verdict import Verdict
-from ko_tui.ovn.versions import OvnVersion
+from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.util.regex import regex
 
 DISAGREEMENT = "explain.disagreement"
@@ -66,6 +67,8 @@ def explain_text(text: str, context: ExplainContext | None = None, command: str 
     ``command`` is the command that printed it, for outputs without a shell prompt above them.
     """
     context = context or ExplainContext()
+    if not command and (expression := explain_if_expression(text, context.version or DEFAULT)):
+        return expression
     outputs = split_outputs(text)
     is_diff = diff_sides(text) is not None
     if is_diff and context.version is None:
