@@ -8,10 +8,10 @@ from ko_tui.backend.commands.explain.openflow import (
     ExplainedDatapathDump,
     ExplainedDump,
     ExplainedSwitchTrace,
-    OpenFlowRow,
     SwitchPass,
 )
 from ko_tui.i18n import join, tr
+from ko_tui.ovn.explain.openflow.explain import ExplainedOpenFlow
 from ko_tui.ovn.output.ofproto_trace import OfVerdict
 from ko_tui.ovn.versions import KNOWN, OvnVersion
 from ko_tui.render.lines import BLANK, Line, points, text_lines, warnings
@@ -67,7 +67,7 @@ def datapath_dump_lines(dump: ExplainedDatapathDump) -> Iterator[Line]:
         yield from points(flow.words, "   ")
 
 
-def _flow_lines(flow: OpenFlowRow) -> Iterator[Line]:
+def _flow_lines(flow: ExplainedOpenFlow) -> Iterator[Line]:
     origin = tr("created from southbound row {cookie}...", cookie=flow.cookie)
     yield [
         (tr("OpenFlow table {table}", table=flow.table), "strong"),

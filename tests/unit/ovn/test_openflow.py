@@ -81,11 +81,11 @@ def test_the_release_of_a_dump_is_recognized_or_said_to_be_unknown() -> None:
     assert release_by_exits(parse_dump(text)) == "25.03"
     newer = renumbered(text, as_26_09)
     assert release_by_exits(parse_dump(newer)) == "26.09"
-    titles = {flow.table.number: flow.table.key for flow in explain_openflow(parse_dump(newer), "26.09")}
-    assert (titles[56], titles[89]) == ("local_output", "log_to_phy")
+    titles = {flow.table: flow.title for flow in explain_openflow(parse_dump(newer), "26.09")}
+    assert [titles[56], titles[89]] == [openflow_table(number, "25.03").title for number in (43, 65)]
     unknown = renumbered(text, lambda table: table + 3 if table > 20 else table)
     assert guess_release(parse_dump(unknown)) is None
-    assert {flow.table.known for flow in explain_openflow(parse_dump(unknown), None)} == {False}
+    assert {flow.known for flow in explain_openflow(parse_dump(unknown), None)} == {False}
 
 
 def test_a_few_flows_are_explained_by_a_release_that_has_their_tables() -> None:
@@ -202,7 +202,7 @@ def test_the_tables_tell_a_switch_from_a_router() -> None:
         "table=8, priority=0,metadata=0x3 actions=drop",
         "table=65, priority=100,reg15=0x1,metadata=0x2 actions=output:1",
     ]
-    told = [flow.table.stages for flow in explain_openflow(parse_dump("\n".join(lines)), "25.03")]
+    told = [flow.stages for flow in explain_openflow(parse_dump("\n".join(lines)), "25.03")]
     assert told == [
         ("ls_in_check_port_sec",),
         ("ls_in_external_port",),

@@ -36,22 +36,7 @@ _HEADLINES = {
 }
 
 
-class OpenFlowRow(Struct, frozen=True):
-    """An explained OpenFlow flow: an ``ExplainedOpenFlow`` with the fields of its table."""
-
-    table: int
-    title: str
-    stages: Sequence[str]
-    known: bool
-    priority: int | None
-    cookie: str
-    source: str
-    matches: str
-    does: Sequence[str]
-    packets: int | None
-
-
-class LookupRow(OpenFlowRow, frozen=True):
+class LookupRow(ExplainedOpenFlow, frozen=True):
     """A table lookup of an ``ofproto/trace``. ``lines`` are its actions with the switch's notes about them."""
 
     match: str
@@ -65,7 +50,7 @@ class LookupRow(OpenFlowRow, frozen=True):
 class ExplainedDump(Struct, frozen=True):
     """The flows of ``ovs-ofctl dump-flows``. Only the dump of a bridge other than br-int has a ``headline``."""
 
-    flows: Sequence[OpenFlowRow]
+    flows: Sequence[ExplainedOpenFlow]
     version: OvnVersion | None = None
     headline: str = ""
 
@@ -122,32 +107,14 @@ class ExplainedDatapathDump(Struct, frozen=True):
 
 def explain_dump(section: Section, version: OvnVersion | None) -> ExplainedDump | None:
     """Explain ``ovs-ofctl dump-flows``. Return None if it has no flows."""
-    flows = [flow for flow in dump_flows.parse_dump(section.text) if flow.known]
+    flows = list(dump_flows.parse_dump(section.text))
     bridge = other_bridge(section.text, section.command)
     if bridge is None:
         version = version or guess_release(flows)
-        dump = ExplainedDump([_row(flow) for flow in explain_openflow(flows, version)], version)
+        dump = ExplainedDump(list(explain_openflow(flows, version)), version)
     else:
-        dump = ExplainedDump(
-            [_row(flow) for flow in explain_other_bridge(flows)], headline=describe_other_bridge(bridge)
-        )
+        dump = ExplainedDump(list(explain_other_bridge(flows)), headline=describe_other_bridge(bridge))
     return dump if dump.flows else None
-
-
-def _row(flow: ExplainedOpenFlow) -> OpenFlowRow:
-    table = flow.table
-    return OpenFlowRow(
-        table.number,
-        table.title,
-        table.stages,
-        table.known,
-        flow.priority,
-        flow.cookie,
-        flow.source,
-        flow.matches,
-        flow.does,
-        flow.packets,
-    )
 
 
 def explain_switch_trace(section: Section, version: OvnVersion | None) -> ExplainedSwitchTrace | None:
@@ -199,7 +166,7 @@ def lookups_of(trace: OfTrace) -> list[OfRule]:
 def _switch_pass(block: OfBlock, explained: Sequence[ExplainedOpenFlow]) -> SwitchPass:
     lookups = [
         LookupRow(
-            **asdict(_row(flow)),
+            **asdict(flow),
             match=rule.match,
             no_match=rule.no_match,
             actions=rule.actions,

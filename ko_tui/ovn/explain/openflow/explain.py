@@ -38,15 +38,20 @@ _DATAPATH_FIELD = regex(
 
 
 class ExplainedOpenFlow(Struct, frozen=True):
-    """One explained flow. Only flows of a dump have ``matches``, ``does`` and ``packets``."""
+    """One explained flow, with the fields of its ``OpenFlowTable``.
 
-    table: OpenFlowTable
+    Only flows of a dump have ``matches``, ``does`` and ``packets``."""
+
+    table: int
+    title: str
+    stages: Sequence[str]
+    known: bool
     priority: int | None
     cookie: str  # the first digits of the southbound row that it was made from, or ""
     source: str  # as it was printed
-    matches: str = ""  # the packets that it selects
-    does: tuple[str, ...] = ()  # one phrase for each action
-    packets: int | None = None
+    matches: str  # the packets that it selects
+    does: Sequence[str]  # one phrase for each action
+    packets: int | None
 
 
 def other_bridge(text: str, command: str = "") -> str | None:
@@ -71,8 +76,7 @@ def describe_other_bridge(bridge: str) -> str:
 def explain_other_bridge(flows: Iterable[OpenFlow]) -> Iterator[ExplainedOpenFlow]:
     """Explain the flows of a bridge that OVN does not program. Its tables have no fixed purpose."""
     for flow in flows:
-        explained = ExplainedOpenFlow(OpenFlowTable(flow.table or 0, ""), flow.priority, "", flow.raw.strip())
-        yield _with_descriptions(explained, flow, OpenFlowContext(is_ovn=False))
+        yield _explain_flow(flow, OpenFlowTable(flow.table or 0, ""), OpenFlowContext(is_ovn=False))
 
 
 def explain_openflow(
@@ -82,33 +86,40 @@ def explain_openflow(
     flows = [flow for flow in flows if flow.table is not None]
     is_router = _classify_datapaths(flows, version) if version is not None else {}
     for flow in flows:
-        yield _explain_flow(flow, version, is_router.get(_datapath_key(flow)))
+        if isinstance(flow, OfRule) and not is_on_integration_bridge(flow):
+            table = OpenFlowTable(flow.table, describe_other_bridge(flow.bridge))
+            yield _explain_flow(flow, table, OpenFlowContext(is_ovn=False))
+        else:
+            table = openflow_table(flow.table or 0, version, is_router.get(_datapath_key(flow)))
+            yield _explain_flow(
+                flow, table, OpenFlowContext(version or DEFAULT, stages=table.stages or (table.key,))
+            )
 
 
-def _explain_flow(
-    flow: FlowOrLookup, version: OvnVersion | None, is_router: bool | None
-) -> ExplainedOpenFlow:
-    if isinstance(flow, OfRule) and not is_on_integration_bridge(flow):
-        table = OpenFlowTable(flow.table, describe_other_bridge(flow.bridge))
-        return ExplainedOpenFlow(table, flow.priority, "", flow.raw.strip())
-    table = openflow_table(flow.table or 0, version, is_router)
-    explained = ExplainedOpenFlow(
-        table, flow.priority, flow.cookie if has_cookie(flow) else "", flow.raw.strip()
+def _explain_flow(flow: FlowOrLookup, table: OpenFlowTable, context: OpenFlowContext) -> ExplainedOpenFlow:
+    matches, does = _describe(flow, context) if isinstance(flow, OpenFlow) else ("", [])
+    return ExplainedOpenFlow(
+        table.number,
+        table.title,
+        table.stages,
+        table.known,
+        flow.priority,
+        cookie=flow.cookie if context.is_ovn and has_cookie(flow) else "",
+        source=flow.raw.strip(),
+        matches=matches,
+        does=does,
+        packets=flow.packets if isinstance(flow, OpenFlow) else None,
     )
-    context = OpenFlowContext(version or DEFAULT, stages=table.stages or (table.key,))
-    return _with_descriptions(explained, flow, context) if isinstance(flow, OpenFlow) else explained
 
 
-def _with_descriptions(
-    explained: ExplainedOpenFlow, flow: OpenFlow, context: OpenFlowContext
-) -> ExplainedOpenFlow:
-    context = replace(context, protocol=matched_protocol(flow.match))
-    matches = join("; ", describe_match(flow.match, context))
-    does = tuple(describe_actions(flow.actions, context))
+def _describe(flow: OpenFlow, context: OpenFlowContext) -> tuple[str, list[str]]:
+    """Return the words for the match of a flow, and for each of its actions."""
     if flow.key == _MISS_RULE:
-        matches = tr("a lookup in another table finds no flow")
-        does = (tr("count the miss. This is not a count of lost packets"),)
-    return replace(explained, matches=matches, does=does, packets=flow.packets)
+        return tr("a lookup in another table finds no flow"), [
+            tr("count the miss. This is not a count of lost packets")
+        ]
+    context = replace(context, protocol=matched_protocol(flow.match))
+    return join("; ", describe_match(flow.match, context)), list(describe_actions(flow.actions, context))
 
 
 def _datapath_key(flow: FlowOrLookup) -> str:
