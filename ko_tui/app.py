@@ -280,6 +280,9 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
             return await super().run_action(action, default_namespace, namespaces)
         return True
 
+    def get_key_display(self, binding: Binding) -> str:
+        return super().get_key_display(binding).replace("⏎", "enter")
+
     def get_system_commands(self, screen: Screen[Any]) -> Iterable[SystemCommand]:
         return palette_rows(screen)
 

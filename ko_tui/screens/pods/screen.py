@@ -85,11 +85,12 @@ class PodsScreen(DetailsScreen["Endpoint"]):
     topic = "inventory"
     activity = N_("listing pods")
     legend = {
-        "✔": N_("Delivered"),
+        "✔": N_("OK"),
         "▷": N_("Allowed"),
         "⊘": N_("Blocked"),
         "✖": N_("Fails"),
         "?": N_("Not checked"),
+        "·": N_("n/a"),
         "…": N_("checking connections"),
         "▸ ▾": N_("folded, unfolded"),
     }
