@@ -108,7 +108,7 @@ async def test_looks_in_chinese(running: Running, snapshot: SnapshotAssertion) -
         await driven.until(lambda: type(driven.app.screen).__name__ == "TraceScreen", "a result")
         await pictures.take("trace-result", "送达", "ls_in_lb")
         await driven.press("question_mark")
-        await pictures.take("help", "帮助", "enter")
+        await pictures.take("help", "帮助", "寄存器")
         assert not pictures.differ, f"look at them, then make record: {', '.join(pictures.differ)}"
 
 
