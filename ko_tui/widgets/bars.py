@@ -2,23 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
+from typing import Any
 
 from rich.cells import cell_len, set_cell_size
 from textual.binding import Binding
-from textual.widgets import Static, Tab, Tabs
+from textual.screen import Screen
+from textual.widgets import Footer, Static, Tab, Tabs
 
 from ko_tui.i18n import tr
 from ko_tui.render.folding import fold
-from ko_tui.render.glyphs import glyphs
+from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.lines import Line, Piece, plain
 from ko_tui.util.clock import now
 from ko_tui.util.escaping import one_line
 from ko_tui.widgets.commands import BY_MODE, EVERYWHERE, SCREEN_MODES
 from ko_tui.widgets.content import content
-from ko_tui.widgets.shortcuts import Shortcut
 
-HELP = Shortcut.HELP.id
 MIN_CRUMBS_WIDTH = 14
 MIN_CLUSTER_WIDTH = 12
 
@@ -197,78 +197,79 @@ class Banner(FoldedBar):
         self.display = bool(line)
 
 
-class KeyBar(Bar):
-    """The keys that have a label, as many as fit."""
+class KeyBar(Footer):
+    """The hints of the screen, and its keys that have a label, as many as fit.
 
-    def on_mount(self) -> None:
-        self.screen.bindings_updated_signal.subscribe(self, self._changed)
-        self.call_after_refresh(self.lay_out)
+    Footer reads ``entries`` through the screen's ``active_bindings``. To draw them it lays out the whole screen, so it
+    does that only when they change.
+    """
 
-    def _changed(self, _: object) -> None:
-        self.lay_out()
+    entries: Sequence[Binding] = ()
+
+    def bindings_changed(self, screen: Screen[Any]) -> None:
+        if self.is_attached and screen.is_active and (entries := self._entries()) != self.entries:
+            self.entries = entries
+            super().bindings_changed(screen)
+            if not self.app.app_focus:  # Footer skips this, but the terminal can still be visible
+                self.refresh(recompose=True)
+
+    def lay_out(self) -> None:
+        """Show the keys that apply now."""
+        if self.is_attached:
+            self.call_later(self.bindings_changed, self.screen)  # Footer needs its own message loop
 
     def on_resize(self) -> None:
         self.lay_out()
 
-    def lay_out(self) -> None:
-        if not self.is_attached or not self.app.screen_stack or self.screen is not self.app.screen:
-            return
+    def _entries(self) -> list[Binding]:
         # While the user types, all other keys are text.
         typing_hints: Sequence[tuple[str, str]] = getattr(self.screen, "typing_hints", tuple)()
         hints: Sequence[tuple[str, str]] = typing_hints or getattr(self.screen, "hints", tuple)()
-        entries = [(key, f" {tr(label)}") for key, label in hints]
-        if not typing_hints:
-            room = self.room - sum(cell_len(key + label) + 2 for key, label in entries)
-            others = [
-                binding
-                for binding in self._labelled_bindings()
-                if self._key_and_label(binding) not in entries
-            ]
-            entries += map(self._key_and_label, self._fitting(others, room))
-        pieces: list[Piece] = []
-        for key, label in entries:
-            pieces += [(" ", ""), (key, "head"), (f"{label} ", "dim")]
-        self.set_line(pieces)
+        entries = [_entry("escape" if key == "esc" else key, key, label) for key, label in hints]
+        labelled = {} if typing_hints else self._labelled_keys()
+        last = (
+            [labelled.pop("help")] if "help" in labelled else []
+        )  # it lists the others, so it always has room
+        for entry in labelled.values():
+            texts = [other.action for other in (*entries, *last)]
+            if (
+                entry.action not in texts
+                and cell_len("  ".join([*texts, entry.action])) + 2 <= self.app.size.width
+            ):
+                entries.append(entry)
+        return [*entries, *last]
 
-    def _labelled_bindings(self) -> list[Binding]:
-        """Return one binding for each action: those of the screen, then of its widgets, then of the app."""
-        order = [command.does for command in getattr(self.screen, "commands", ())]
+    def _labelled_keys(self) -> dict[str, Binding]:
+        """Return an entry for each action with a label: those of the screen, then of its widgets, then of the app."""
+        own = [command.does for command in getattr(self.screen, "commands", ())]
         general = {command.shortcut.id for command in EVERYWHERE if command.shortcut}
+        unavailable: Sequence[str] = getattr(self.screen, "unavailable_actions", tuple)()
 
         def rank(binding: Binding) -> tuple[bool, int]:
-            position = order.index(binding.action) if binding.action in order else len(order)
-            return binding.id in general, position
+            return binding.id in general, [*own, binding.action].index(binding.action)
 
-        unavailable: Sequence[str] = getattr(self.screen, "unavailable_actions", tuple)()
-        active = (
-            entry for entry in self.screen.active_bindings.values() if entry.binding.action not in unavailable
-        )
-        by_action: dict[str, Binding] = {}
+        entries: dict[str, Binding] = {}
         for binding in sorted(
-            (entry.binding for entry in active if entry.binding.show and entry.enabled), key=rank
+            (active.binding for active in self.screen.active_bindings.values() if active.enabled), key=rank
         ):
-            by_action.setdefault(binding.action, binding)
-        return list(by_action.values())
+            if binding.id and binding.description and binding.action not in unavailable:
+                entries.setdefault(
+                    binding.action,
+                    _entry(binding.key, self.app.get_key_display(binding), binding.description),
+                )
+        return entries
 
-    def _fitting(self, bindings: Sequence[Binding], room: int) -> Iterator[Binding]:
-        """Yield the bindings that fit. Room is reserved for Help, which lists the others."""
-        reserved = sum(self._cells(binding) for binding in bindings if binding.id == HELP)
-        for binding in bindings:
-            if binding.id == HELP:
-                reserved = 0
-            if self._cells(binding) <= room - reserved:
-                room -= self._cells(binding)
-                yield binding
 
-    def _key_and_label(self, binding: Binding) -> tuple[str, str]:
-        """Return the current key of a binding, and its label without a leading copy of that key."""
-        key = self.app.get_key_display(binding)
-        label = tr(binding.description)
-        return key, label[len(key) :] if label.startswith(key) and not key.isalnum() else f" {label}"
-
-    def _cells(self, binding: Binding) -> int:
-        """Return the cells that a binding takes, with a space on either side."""
-        return cell_len("".join(self._key_and_label(binding))) + 2
+def _entry(key: str, shown_key: str, label: str) -> Binding:
+    """Return an entry of the key bar. Its action is its whole text, since Footer shows each action once."""
+    shown_key = adapt_glyphs(shown_key) or " "
+    label = adapt_glyphs(one_line(tr(label)))
+    label = (
+        label.removeprefix(shown_key)
+        if label.startswith(shown_key) and not shown_key.isalnum()
+        else f" {label}"
+    )
+    return Binding(key, shown_key + label, label, key_display=shown_key, system=True)
 
 
 CLOCK_SKEW_SECONDS = 60.0

@@ -51,10 +51,9 @@ def bindings(commands: Iterable[Command]) -> list[BindingType]:
         Binding(
             command.shortcut.keys,
             command.does,
-            command.label or command.summary,
-            show=bool(command.label),
+            command.label,
+            show=False,  # KeyBar chooses those that fit
             id=command.shortcut.id,
-            tooltip=command.summary,
             priority=command.priority,
         )
         for command in commands

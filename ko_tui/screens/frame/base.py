@@ -7,6 +7,7 @@ from typing import Any, ClassVar
 
 from textual import events, on
 from textual.app import ComposeResult
+from textual.binding import ActiveBinding
 from textual.containers import Vertical
 from textual.widget import Widget
 
@@ -58,6 +59,7 @@ class BaseScreen(ContentScreen):
 
     def __init__(self) -> None:
         super().__init__()
+        self._key_bar = KeyBar(show_command_palette=False)
         self.title_line = TitleLine(self)
         self.error_banner = ErrorBanner(self)
         self.loader = Loader(self, self.error_banner)
@@ -88,6 +90,12 @@ class BaseScreen(ContentScreen):
         if isinstance(self.focused, SidePane):
             return (("j k", tr("scroll")), ("tab", tr("back to the list")))
         return (("enter", self.enter_hint),) if self.enter_hint else ()
+
+    @property
+    def active_bindings(self) -> dict[str, ActiveBinding]:
+        """The bindings by key, and the entries of the key bar, which Footer reads from here."""
+        entries = {entry.action: ActiveBinding(self, entry, enabled=True) for entry in self._key_bar.entries}
+        return super().active_bindings | entries
 
     def first_keys(self) -> dict[str, str]:
         """Return the first key of each active shortcut, by its id."""
@@ -160,7 +168,7 @@ class BaseScreen(ContentScreen):
         prompt = PromptLine()
         yield prompt.candidates
         yield prompt
-        yield KeyBar()
+        yield self._key_bar
 
     def on_mount(self) -> None:
         self.set_class(glyphs().line == "-", "-ascii")
@@ -178,7 +186,7 @@ class BaseScreen(ContentScreen):
 
     def on_screen_resume(self) -> None:
         self.update_title()
-        self.call_after_refresh(self.query_one(KeyBar).lay_out)
+        self.call_after_refresh(self._key_bar.lay_out)
         if self.typing:  # the prompt was opened below a dialog
             self.set_focus(self.prompt.field)
         else:

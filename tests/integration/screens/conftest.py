@@ -32,7 +32,7 @@ from ko_tui.render.glyphs import use_glyphs
 from ko_tui.screens.frame.app.timing import Timing
 from ko_tui.screens.frame.help import palette_rows
 from ko_tui.screens.trace.result import TraceScreen
-from ko_tui.widgets.bars import age_text
+from ko_tui.widgets.bars import KeyBar, age_text
 from ko_tui.widgets.commands import ScreenMode
 from tests.integration.screens.driving import _watch_commands  # noqa: F401 (a fixture for every test here)
 from tests.integration.screens.recorded import open_recorded
@@ -150,6 +150,15 @@ class Driven:
     async def settled(self) -> None:
         """Wait until nothing is asked any more."""
         await self.until(lambda: not getattr(self.app.screen, "tasks", None), "all questions answered")
+        await self.until(self._shows_keys, "the key bar")
+
+    def _shows_keys(self) -> bool:
+        """Return whether the key bar is up to date. Textual draws it one frame after the screen."""
+        return all(
+            bar.entries
+            and [key.action for key in bar.children if key.size] == [entry.action for entry in bar.entries]
+            for bar in self.app.screen.query(KeyBar)
+        )
 
     async def opened(self, mode: str) -> None:
         """Wait until the screen of a mode has loaded."""
@@ -221,6 +230,7 @@ class Driven:
             return all(word in text or word in folded for word in words)
 
         await self.until(seen, f"{words} on the screen")
+        await self.until(self._shows_keys, "the key bar")
         return self.text()
 
     async def type(self, text: str) -> None:
