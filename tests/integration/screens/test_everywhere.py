@@ -70,7 +70,7 @@ async def test_crumbs_say_where_one_is(running: Running) -> None:
 async def test_the_command_line_completes_names_arguments_and_remembers(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         await driven.press("colon")
-        await driven.sees("capture", "console", " total")
+        await driven.sees("capture", "console", " matches")
         await driven.press("p")
         await driven.sees("pods, VMs, nodes and Services  [-n NAMESPACE]")
         await driven.press("escape", "colon")

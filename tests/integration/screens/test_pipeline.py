@@ -296,7 +296,7 @@ async def test_a_prompt_shows_its_whole_sign_and_its_own_keys(
         shown = await driven.sees("node:")
         assert "tab complete" in shown and "esc back" in shown and "/filter" not in shown
         await driven.press("escape")
-        assert "esc back" not in await driven.sees("/filter")
+        assert "esc back" not in await driven.sees("? help")
 
 
 async def opened(driven: Driven, *keys: str) -> FlowsScreen:

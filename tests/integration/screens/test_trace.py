@@ -417,7 +417,7 @@ async def test_all_fields_leave_room_for_the_matches(running: Running) -> None:
         await driven.sees("Source port [4")
         screen.field("source").input.focus()
         await driven.type("clie")
-        await driven.sees(f"  {CLIENT}")
+        await driven.sees(f"│ {CLIENT}")
         assert "From: clie is not a complete name" in driven.text()
 
 
@@ -440,7 +440,7 @@ async def test_a_stopped_trace_leaves_one_in_its_fields(
         await driven.press("enter")
         await driven.sees("tracing")
         bar = driven.text().splitlines()[-1]
-        assert "\u23ce trace" in bar and "enter trace" not in bar
+        assert bar.count("enter trace") == 1
         await driven.press("ctrl+c")
         assert driven.app.focused is screen.field("source").input
 
