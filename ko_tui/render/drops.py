@@ -12,6 +12,7 @@ from ko_tui.backend.commands.drops.query import DropsResult
 from ko_tui.catalog import find_text
 from ko_tui.i18n import N_, english, join, plural, tr
 from ko_tui.render.flows.logical import logical_flow_lines
+from ko_tui.render.flows.traffic import rate_text
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import code_line
 from ko_tui.render.lines import (
@@ -131,7 +132,7 @@ def top_rule(rows: Iterable[RuleDrops]) -> str:
 def cells(drops: RuleDrops) -> tuple[str, ...]:
     """Return the cells of a rule's row, in the order of HEADINGS."""
     return (
-        rate_text(drops),
+        rate_text(drops.per_second),
         f"{drops.packets:,}",
         drops.node,
         drops.where,
@@ -146,17 +147,6 @@ def drop_tone(drops: RuleDrops) -> Tone:
     if drops.routine:
         return "dim"
     return "bad" if drops.new else ""
-
-
-def rate_text(drops: RuleDrops) -> str:
-    """Return the packets per second since the previous reading; "" at the first one."""
-    if drops.per_second is None:
-        return ""
-    if 0 < drops.per_second < 0.1:
-        return "<0.1/s"
-    return (
-        f"{drops.per_second:.1f}/s" if drops.new and drops.per_second < 10 else f"{drops.per_second:,.0f}/s"
-    )
 
 
 def age_text(drops: RuleDrops) -> str:
@@ -185,7 +175,7 @@ def drop_lines(drops: RuleDrops, details: DropDetails | None, rows: Iterable[Rul
 def _table_lines(rows: Sequence[RuleDrops], width: int) -> list[Line]:
     if not rows:
         return []
-    first = 0 if any(map(rate_text, rows)) else 1  # a single reading has no rates
+    first = 0 if any(row.per_second is not None for row in rows) else 1  # a single reading has no rates
 
     def table(headings: Sequence[str], cells_of: Callable[[RuleDrops], Sequence[str]]) -> list[Line]:
         return table_lines(
@@ -205,7 +195,7 @@ def _narrow_cells(drops: RuleDrops) -> tuple[str, ...]:
     """Return the cells for _NARROW_HEADINGS. The rule has its object, unless the row already names it."""
     is_named = drops.owner is None or drops.owner.name == drops.node or drops.owner_label in drops.rule
     rule = drops.rule if is_named else f"{drops.rule} ({drops.owner_label})"
-    return rate_text(drops), f"{drops.packets:,}", drops.node, rule
+    return rate_text(drops.per_second), f"{drops.packets:,}", drops.node, rule
 
 
 def _hidden_note(count: int) -> list[Line]:
@@ -237,7 +227,7 @@ def _counter_lines(drops: RuleDrops, rows: Iterable[RuleDrops]) -> list[Line]:
     counted = plural(drops.packets, "{count:,} packet", "{count:,} packets")
     if drops.bytes:
         counted = tr("{packets}, {bytes:,} bytes", packets=counted, bytes=drops.bytes)
-    rate = tr("  {rate} now", rate=rate_text(drops)) if drops.new else ""
+    rate = tr("  {rate} now", rate=rate_text(drops.per_second)) if drops.new else ""
     lines: list[Line] = [[(f" {counted}{rate}", "")]]
     if drops.idle is not None:
         lines.append([(tr(" last packet {seconds} s before this count", seconds=drops.idle), "dim")])

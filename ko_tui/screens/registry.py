@@ -22,7 +22,7 @@ _MODE_SCREENS = {
     "flows": "flows.datapaths:PipelineScreen",
     "changes": "status.changes:ChangesScreen",
     "drops": "status.drops:DropsScreen",
-    "openflow": "flows.nodes:OpenFlowScreen",
+    "openflow": "flows.datapaths:OpenFlowScreen",
     "console": "console.screen:ConsoleScreen",
     "tcpdump": "tcpdump.screen:TcpdumpScreen",
     "netpol": "pods.policies:PoliciesScreen",

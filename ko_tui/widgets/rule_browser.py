@@ -14,6 +14,7 @@ from ko_tui.backend.model.flows.pipeline import RuleTable
 from ko_tui.i18n import plural, tr
 from ko_tui.render.flows.rows import TableRows
 from ko_tui.render.flows.tables import RuleRenderer, dotted, table_details
+from ko_tui.render.glyphs import glyphs
 from ko_tui.render.trace.rail import table_name
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.panel import Panel
@@ -27,9 +28,8 @@ class RuleBrowser(Vertical, Generic[R]):
 
     def __init__(self, renderer: RuleRenderer[R]) -> None:
         super().__init__()
-        self.renderer = renderer
         self.tables = TableList(id="tables")
-        self.rules = RuleList[R](id="rules")
+        self.rules = RuleList(renderer, id="rules")
         self.details = DetailLines(id="details")
         self.followed = ""  # the reference that is marked in every rule that has it
         self._tables_panel = Panel(self.tables, title=tr("Tables"), id="tables-panel")
@@ -38,6 +38,8 @@ class RuleBrowser(Vertical, Generic[R]):
         self._listed: RuleTable[R] | None = None
         self._empty = ""
         self._table_count = ""
+        self.in_rules = False  # the rules had the focus last, not the tables
+        self.counted_on = ""  # the nodes whose packets are shown
 
     def compose(self) -> ComposeResult:
         yield Horizontal(self._tables_panel, self._rules_panel)
@@ -63,7 +65,7 @@ class RuleBrowser(Vertical, Generic[R]):
 
     def _references(self) -> Sequence[str]:
         rule = self.rules.current
-        return () if rule is None else self.renderer.references(rule)
+        return () if rule is None else self.rules.renderer.references(rule)
 
     def show(
         self,
@@ -88,17 +90,28 @@ class RuleBrowser(Vertical, Generic[R]):
         table = self._listed = self.table
         pipeline = tr(table.pipeline) if table and table.pipeline in ("ingress", "egress") else ""
         self._tables_panel.set_titles(dotted(tr("Tables"), pipeline), self._table_count)
-        rows = self.renderer.rows(table) if table else TableRows((), self.renderer.row)
+        rows = self.rules.renderer.rows(table) if table else TableRows((), self.rules.renderer.row)
         if table is None:
             self.rules.show(rows, empty=self._empty or tr("Press Enter to open it with the same filter."))
-            self._rules_panel.set_titles(tr("Rules"))
         elif before is not None and _outline(before) == _outline(table):
             self.rules.update_rows(rows)
         else:
             self.rules.show(rows, selected=table.taken[0] if table.taken else table.first_own)
-            count = plural(table.count, "{count:,} flow", "{count:,} flows")
-            self._rules_panel.set_titles(dotted(table_name(table.stage), table.stage), count)
+        self.show_title()
         self._show_details()
+
+    def show_title(self) -> None:
+        """Show which table the rules belong to, and where their packets were counted."""
+        if (table := self.table) is None:
+            self._rules_panel.set_titles(tr("Rules"))
+            return
+        stage = "" if table.number is None else f"{table.number} {table.stage}"
+        name = table_name(table.stage)
+        count = plural(table.count, "{count:,} flow", "{count:,} flows")
+        self._rules_panel.set_titles(
+            dotted(stage, "" if stage and name == table.stage else name),
+            dotted(count, self.counted_on),
+        )
 
     def _show_details(self) -> None:
         table = self.table
@@ -106,11 +119,16 @@ class RuleBrowser(Vertical, Generic[R]):
         if table is None:
             self._details_panel.set_titles("")
             self.details.show(lambda _width, _height: ())
-        elif rule is not None and not self.tables.has_focus:
+        elif rule is not None and self.in_rules:
             count = len(self.rules.selected)
             footer = tr("first of {count:,} rules", count=count) if count > 1 else ""
-            self._details_panel.set_titles(self.renderer.heading(rule), footer)
-            self.details.show(lambda width, height: self.renderer.card(rule, width, height, self.marked))
+            row = self.rules.renderer.row(rule)
+            self._details_panel.set_titles(
+                f"{row.when} {glyphs().arrow} {row.action}", dotted(footer, self.rules.renderer.heading(rule))
+            )
+            self.details.show(
+                lambda width, height: self.rules.renderer.card(rule, width, height, self.marked)
+            )
         else:
             self._details_panel.set_titles(table_name(table.stage))
             self.details.show(partial(table_details, table.stage))
@@ -122,6 +140,7 @@ class RuleBrowser(Vertical, Generic[R]):
             self._show_details()
 
     def on_descendant_focus(self) -> None:
+        self.in_rules = not self.tables.has_focus
         self._show_details()
 
     def on_pane_list_sideways(self, event: PaneList.Sideways) -> None:

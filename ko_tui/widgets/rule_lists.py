@@ -5,9 +5,10 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from itertools import accumulate, groupby, islice
+from itertools import accumulate, groupby
 from typing import Any, Generic, TypeVar
 
+from msgspec.structs import replace
 from textual import events
 from textual.geometry import Size
 from textual.message import Message
@@ -17,15 +18,17 @@ from textual.widget import Widget
 from ko_tui.backend.model.flows.logical import DatapathInfo
 from ko_tui.backend.model.flows.pipeline import RuleTable
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.explain.rule_groups import RuleGroup
+from ko_tui.render.flows.layout import RuleLayout, rule_layout
 from ko_tui.render.flows.rows import Position, TableRows
-from ko_tui.render.flows.tables import packet_headings, table_row
+from ko_tui.render.flows.tables import RuleRenderer, counter_headings, table_row
 from ko_tui.render.folding import with_ellipsis, wrapped
+from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, cut
 from ko_tui.widgets.line_view import LineView
 
 R = TypeVar("R")
 
+NEARBY_ROWS = 50  # on each side of the cursor: they decide the widths of the columns
 HEADINGS = {
     "ingress": N_("INGRESS"),
     "egress": N_("EGRESS"),
@@ -60,6 +63,7 @@ class TableList(PaneList):
         super().__init__(id=id)
         self.entries: list[str | RuleTable[Any] | DatapathInfo] = []
         self._count_width = 0
+        self._counters: list[str] = []
 
     def show(self, tables: Sequence[RuleTable[Any]], others: Sequence[DatapathInfo], stage: str) -> None:
         """Show these tables, with the cursor on ``stage`` or else on the first."""
@@ -69,7 +73,10 @@ class TableList(PaneList):
         if others:
             self.entries += [tr("SEE ALSO"), *others]
         self._count_width = max((len(f"{table.count:,}") for table in tables), default=0)
-        self.header_rows = int(any(table.packets is not None for table in tables))
+        self._counters = [
+            name for name in ("packets", "drops") if any(getattr(table, name) is not None for table in tables)
+        ]
+        self.header_rows = int(bool(self._counters))
         stages = [entry.stage if isinstance(entry, RuleTable) else None for entry in self.entries]
         self.lines_changed(cursor=stages.index(stage) if stage in stages else 1)
 
@@ -96,47 +103,58 @@ class TableList(PaneList):
             return [(entry, "head")]
         if isinstance(entry, DatapathInfo):
             return [(cut(f"   {tr(entry.kind)} {entry.name}", width), "name")]
-        return table_row(entry, width, count_width=self._count_width, has_packets=bool(self.header_rows))
+        return table_row(entry, width, count_width=self._count_width, counters=self._counters)
 
     def header(self, row: int) -> Line:
-        return packet_headings(self.scrollable_content_region.width)
+        return counter_headings(self._counters, self.scrollable_content_region.width)
 
 
 class RuleList(PaneList, Generic[R]):
-    """Rows of several lines; the cursor and scroll position count rows. Groups start unfolded if all rules fit."""
+    """The rules of a table in columns. Groups start unfolded if all rules fit."""
 
-    def __init__(self, *, id: str) -> None:
+    header_rows = 1
+
+    def __init__(self, renderer: RuleRenderer[R], *, id: str) -> None:
         super().__init__(id=id)
-        self._rows: TableRows[R] | None = None
-        self._groups: Sequence[RuleGroup[R]] = ()
+        self.renderer = renderer
+        self._rows = TableRows[R]((), renderer.row)
+        self._columns: RuleLayout | None = None
+        self._has_rates = False  # the column stays, once a flow of the table was hit
         self._empty = ""  # shown in place of rules
         self._unfolded: set[int] = set()  # indexes of groups
         self._starts = [0]  # the row of each group, and the number of rows
-        self._lines: dict[int, list[Line]] = {}  # by row
 
     def show(self, rows: TableRows[R], *, selected: int = 0, empty: str = "") -> None:
         """Show the rows of a table, with the cursor on the group at the index ``selected``."""
         self._rows = rows
-        self._groups = rows.groups
         self._empty = empty
-        size = sum(len(group.rules) + bool(group.examples) for group in self._groups)
+        self._has_rates = False
+        size = sum(len(group.rules) + bool(group.examples) for group in self._rows.groups)
         self._fold(self._foldable() if size <= self.page else set(), selected)
         self.scroll_to(y=max(0, self.cursor - 1), animate=False, force=True)
 
     def update_rows(self, rows: TableRows[R]) -> None:
         """Show new texts for groups of the same sizes."""
         self._rows = rows
-        self._groups = rows.groups
         self.lines_changed()
 
     @property
     def selected(self) -> Sequence[R]:
         """The rule under the cursor, or all rules of the group under it."""
-        if not self._groups:
-            return ()
-        group, member = self._position(self.cursor)
-        rules = self._groups[group].rules
-        return rules if member is None else [rules[member]]
+        return self._rows.rules(self._position(self.cursor)) if self._rows.groups else ()
+
+    def nearby_rules(self) -> list[R]:
+        """Return the rules that the rows around the cursor describe."""
+        return [
+            rule
+            for position in self._nearby()
+            for rule in (position.member is None and self._rows.groups[position.group].examples)
+            or self._rows.rules(position)
+        ]
+
+    def _nearby(self) -> list[Position]:
+        rows = range(self.line_count())[max(0, self.cursor - NEARBY_ROWS) : self.cursor + NEARBY_ROWS]
+        return list(map(self._position, rows))
 
     @property
     def current(self) -> R | None:
@@ -147,7 +165,7 @@ class RuleList(PaneList, Generic[R]):
         """Unfold or fold the group under the cursor, and scroll so that its rules are visible."""
         group = self._position(self.cursor).group
         self._fold(self._unfolded ^ {group}, group)
-        if self._first_row_above(self._starts[group + 1] - 1, self.page) > self.scroll_y:
+        if self._starts[group + 1] > self.scroll_y + self.page:
             self.scroll_to(y=self.cursor, animate=False, force=True)
 
     def toggle_all(self) -> None:
@@ -159,13 +177,13 @@ class RuleList(PaneList, Generic[R]):
         self.move_to(self._starts[group])
 
     def _foldable(self) -> set[int]:
-        return {index for index, group in enumerate(self._groups) if group.examples}
+        return {index for index, group in enumerate(self._rows.groups) if group.examples}
 
     def _fold(self, unfolded: set[int], selected: int) -> None:
         self._unfolded = unfolded
-        sizes = [1] * len(self._groups)
+        sizes = [1] * len(self._rows.groups)
         for index in unfolded:
-            sizes[index] += len(self._groups[index].rules)
+            sizes[index] += len(self._rows.groups[index].rules)
         self._starts = [0, *accumulate(sizes)]
         self.lines_changed(cursor=self._starts[selected])
 
@@ -174,32 +192,40 @@ class RuleList(PaneList, Generic[R]):
         offset = row - self._starts[group]
         return Position(group, offset - 1 if offset else None)
 
-    def _row_lines(self, row: int) -> list[Line]:
-        if row not in self._lines and self._rows is not None:
-            position = self._position(row)
-            self._lines[row] = self._rows.lines(
-                position, self._width, is_unfolded=position.group in self._unfolded
+    def _rule_layout(self) -> RuleLayout:
+        if self._columns is None:
+            nearby = self._nearby()
+            traffic = (self.renderer.traffic(self._rows.rules(position)) for position in nearby)
+            self._has_rates = self._has_rates or any(each and each.per_second for each in traffic)
+            self._columns = rule_layout(
+                list(map(self._rows.row, nearby)), self._width, has_rates=self._has_rates
             )
-        return self._lines[row]
+        return self._columns
+
+    def header(self, row: int) -> Line:
+        return self._rule_layout().heading() if self._rows.groups else ()
+
+    def line(self, index: int) -> Line:
+        position = self._position(index)
+        row = self._rows.row(position)
+        if position.member is None and self._rows.groups[position.group].examples:
+            row = replace(
+                row, sign=(glyphs().open if position.group in self._unfolded else glyphs().closed, "accent")
+            )
+        layout = self._rule_layout()
+        counts = (
+            layout.counts(self.renderer.traffic(self._rows.rules(position)))
+            if self.renderer.is_counted
+            else ()
+        )
+        return [*layout.line(row), *counts]
 
     @property
     def _width(self) -> int:
         return max(1, self.outer_size.width - self.styles.scrollbar_size_vertical)
 
-    def _visible_lines(self) -> list[tuple[int, Line]]:
-        rows = range(round(self.scroll_y), self.line_count())
-        return list(islice(((row, line) for row in rows for line in self._row_lines(row)), self.page))
-
-    def _first_row_above(self, last: int, height: int) -> int:
-        """Return the first of the rows up to ``last`` that fit in ``height`` lines."""
-        for row in range(last, -1, -1):
-            height -= len(self._row_lines(row))
-            if height < 0:
-                return min(row + 1, last)
-        return 0
-
     def lines_changed(self, *, cursor: int | None = None) -> None:
-        self._lines.clear()
+        self._columns = None
         super().lines_changed(cursor=cursor)
 
     def on_resize(self, _: events.Resize) -> None:
@@ -207,38 +233,13 @@ class RuleList(PaneList, Generic[R]):
 
     def _set_height(self, height: int) -> None:
         """Set how far the list scrolls, without a new layout: the scroll bar keeps its column."""
-        height = self._first_row_above(height - 1, self.page) + self.page
         self.set_reactive(Widget.virtual_size, Size(0, height))
         self.vertical_scrollbar.window_virtual_size = height
         self.scroll_to(y=min(self.scroll_y, self.max_scroll_y), animate=False, force=True)
 
-    def keep_cursor_in_sight(self) -> None:
-        if not self._groups or not self.size.height:
-            return
-        if not self._first_row_above(self.cursor, self.page) <= self.scroll_y <= self.cursor:
-            self.scroll_to(y=self._first_row_above(self.cursor, self.page // 2), animate=False, force=True)
-
-    def action_page(self, pages: float) -> None:
-        visible = {row for row, _ in self._visible_lines()}
-        rows = round(max(1, len(visible) - 1) * pages)
-        self.scroll_to(y=self.scroll_y + rows, animate=False, force=True)
-        self.move_to(self.cursor + rows)
-
     def render_line(self, y: int) -> Strip:
-        lines = self._visible_lines()
-        if not self._groups:
-            lines = [(-1, [(text, "dim")]) for text in wrapped(tr(self._empty), self._width)]
-        return self.row_strip(*lines[y]) if y < len(lines) else Strip.blank(self.size.width, self.base_style)
-
-    def refresh_lines(self, y_start: int, line_count: int = 1) -> None:
-        """Redraw the lines of the row ``y_start``."""
-        for y, (row, _) in enumerate(self._visible_lines()):
-            if row == y_start:
-                super().refresh_lines(round(self.scroll_y) + y)
-
-    def row_at(self, y: int) -> int | None:
-        lines = self._visible_lines()
-        return lines[y][0] if y < len(lines) else None
+        message = () if self._rows.groups else wrapped(tr(self._empty), self._width)
+        return self.row_strip(-1, [(message[y], "dim")]) if y < len(message) else super().render_line(y)
 
     @property
     def shows_cursor(self) -> bool:
@@ -246,9 +247,6 @@ class RuleList(PaneList, Generic[R]):
 
     def line_count(self) -> int:
         return self._starts[-1]
-
-    def line(self, index: int) -> Line:
-        return self._row_lines(index)[0]
 
 
 class DetailLines(LineView, can_focus=False):

@@ -12,7 +12,6 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.model.flows import openflow as node_flows
-from ko_tui.backend.model.flows.openflow import southbound_rows
 from ko_tui.backend.model.flows.openflow_tables import stage_of
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.explain.openflow.tables import table_keys
@@ -60,7 +59,7 @@ def test_a_node_is_looked_at_while_the_southbound_database_is_down(
 
 def test_what_is_made_without_a_logical_flow_names_its_row(session: Cluster) -> None:
     dump = node_flows.dump_flows(session, NODE)
-    rows = southbound_rows(session)
+    rows = {cookie: f"{row.kind} {row.name}" for cookie, row in dump.other_rows.items()}
     own = [f for f in dump.flows if f.cookie.strip("0") and f.cookie not in dump.by_cookie]
     ports = {f.cookie: rows.get(f.cookie, "") for f in own if f.table == 65}
     assert "Port_Binding client.default" in ports.values(), ports

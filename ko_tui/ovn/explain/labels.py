@@ -21,6 +21,17 @@ def object_label(reference: ObjectRef | None) -> str:
     return f"{label} ({attachment})" if attachment else label
 
 
+def short_label(owner: ObjectRef) -> str:
+    """Return the short name of any object: ``prod/np1``, ``sg/web``, ``node/worker``; its kind if it has no name."""
+    if owner.kind == "Subnet" and owner.owner is not None:
+        return f"{owner.name}@{owner.owner.name}"
+    return (
+        f"sg/{owner.name}"
+        if owner.kind == "SecurityGroup"
+        else object_label(owner) or owner.path or owner.kind
+    )
+
+
 def port_label(port: str, names: ObjectNames) -> str:
     """Return the Kubernetes name of a logical port, or its own name if it belongs to no pod, VM or node."""
     return object_label(names.port(port)) or port

@@ -81,6 +81,20 @@ class Rate(Struct, frozen=True):
     per_second: float | None
 
 
+class Traffic(Struct, frozen=True):
+    """The packets of several flows together, and their rate; None if no flow has one yet."""
+
+    packets: int
+    per_second: float | None
+
+
+def total_traffic(flows: Sequence[Rate]) -> Traffic | None:
+    """Return the sum of these flows; None if none has a counter."""
+    packets = [rate.flow.packets for rate in flows if rate.flow.packets is not None]
+    known = [rate.per_second for rate in flows if rate.per_second is not None]
+    return Traffic(sum(packets), sum(known) if known else None) if packets else None
+
+
 def rates(before: Sequence[OpenFlow], now: Sequence[OpenFlow], seconds: float) -> list[Rate]:
     """Return the rates between two dumps that were taken ``seconds`` apart, the highest first."""
     old = {flow.key: flow.packets for flow in before}

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.catalogue import meaning_of
-from ko_tui.ovn.explain.labels import address_label, object_label, port_label
+from ko_tui.ovn.explain.labels import address_label, port_label, short_label
 from ko_tui.ovn.explain.match import MatchContext
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.values import describe_value
@@ -28,7 +28,6 @@ from ko_tui.ovn.language.match import (
     field_name_of,
     terms,
 )
-from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import TRANSPORTS
 from ko_tui.render.flows.rows import Condition
 from ko_tui.util.regex import regex
@@ -124,13 +123,6 @@ def _counted(term: Expression, context: MatchContext) -> tuple[str, str]:
     if name in _DIRECTIONS:
         return name, tr(_DIRECTIONS[name], peer=str(tr(values)))
     return name, f"{context.short_title(name)}: {tr(values)}"
-
-
-def _group_label(owner: ObjectRef) -> str:
-    """Return the short name of the owner of a port group: ``prod/np1``, ``sg/web``, ``node/worker``."""
-    if owner.kind == "Subnet" and owner.owner is not None:
-        return f"{owner.name}@{owner.owner.name}"
-    return f"sg/{owner.name}" if owner.kind == "SecurityGroup" else object_label(owner) or owner.path
 
 
 def _any_family(term: Expression) -> Expression:
@@ -251,7 +243,7 @@ def _summarize_value(value: Value, field: str, context: MatchContext) -> str:
 
 def _group_members(group: str, names: ObjectNames) -> str:
     owner = names.port_group(group)
-    return tr("pods of {owner}", owner=_group_label(owner)) if owner else ""
+    return tr("pods of {owner}", owner=short_label(owner)) if owner else ""
 
 
 def _set_members(addresses: AddressSet, names: ObjectNames) -> str:

@@ -54,7 +54,7 @@ def _origin_lines(cookie: str, logical: tuple[str, str] | None, row: str) -> lis
         return section(tr("Created by ovn-controller from"), [[(f" {one_line(row)}", "name")]], cookie_piece)
     if not cookie.strip("0"):
         return []
-    text = tr("Its cookie {cookie} matches no logical flow: ovn-controller created it.", cookie=cookie)
+    text = tr("Its cookie {cookie} was not found in the southbound database.", cookie=cookie)
     return [BLANK, [(text, "dim")]]
 
 

@@ -7,18 +7,22 @@ from collections.abc import Iterator, Sequence
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.model.facts.drop_counters import can_drop, is_foreign_drop
 from ko_tui.backend.model.flows.openflow import NodeFlows
 from ko_tui.backend.model.flows.openflow_tables import BUSIEST, stage_of
+from ko_tui.backend.model.flows.owners import FlowOwners
 from ko_tui.backend.model.flows.pipeline import RuleTable, names_by_datapath, names_in_flows
-from ko_tui.i18n import N_, plural, tr
+from ko_tui.catalog import text_for
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.flow_values import openflow_value
 from ko_tui.ovn.explain.labels import address_label, port_label
 from ko_tui.ovn.explain.match import MatchContext
 from ko_tui.ovn.explain.openflow.fields import OpenFlowContext, assigned_values, logical_terms, whole_actions
 from ko_tui.ovn.explain.openflow.syntax import describe_actions
+from ko_tui.ovn.explain.rules import holds_acls
 from ko_tui.ovn.explain.trace.stage import register_value
 from ko_tui.ovn.language.match import Compare, Expression, FieldRef, Value
-from ko_tui.ovn.output.dump_flows import OpenFlow, Rate, logical_keys
+from ko_tui.ovn.output.dump_flows import OpenFlow, Rate, Traffic, logical_keys, total_traffic
 from ko_tui.ovn.ovs_flow import match_fields, matched_protocol
 from ko_tui.ovn.packet import TRANSPORTS
 from ko_tui.ovn.versions import DEFAULT
@@ -26,6 +30,7 @@ from ko_tui.render.flows.logical import priority_label
 from ko_tui.render.flows.match_summary import match_conditions
 from ko_tui.render.flows.rows import Condition, RuleRow, TableRows
 from ko_tui.render.flows.tables import dotted
+from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import highlight
 from ko_tui.render.lines import Line, Tone
 from ko_tui.render.trace.rail import table_name
@@ -40,6 +45,8 @@ _IN_PORT = regex(r"\bin_port=(\d+)")
 _CLEARS_VERDICT = "load:0->OXM_OF_PKT_REG4"
 _FROM_TUNNEL = "move:NXM_NX_TUN_ID"
 _BOOKKEEPING = regex(r"(?:push|pop|move):|.*->(?:NXM_NX_REG1[123]|NXM_NX_TUN|tun_|NXM_OF_IN_PORT)[^()]*$")
+_SETS_VERDICT = regex(r"load:0x1->OXM_OF_PKT_REG4\[(48|49|50)\]")
+_VERDICTS = {"48": "allowed", "49": "denied", "50": "rejected"}
 _IMPLIED_BY: dict[str, tuple[str, ...]] = {
     **dict.fromkeys(TRANSPORTS, ("tp_dst",)),
     **dict.fromkeys(("icmp4", "icmp6", "icmp4.code == 0", "icmp6.code == 0"), ("icmp_type",)),
@@ -59,8 +66,11 @@ _KEY_FIELDS = {
 class OpenFlowRules:
     """The RuleRenderer for the flows of a ``dump``."""
 
+    is_counted = True
+
     def __init__(self, dump: NodeFlows, endpoints: Sequence[Endpoint] = ()) -> None:
         self.dump = dump
+        self.owners = FlowOwners()
         self._names = names_in_flows(endpoints, {})
         self._local_names = names_by_datapath(endpoints, self._names)
         self._interfaces = dict(self._interface_names())
@@ -69,24 +79,38 @@ class OpenFlowRules:
         return TableRows(table.groups, self._busy_row if table.stage == BUSIEST else self.row)
 
     def _busy_row(self, rate: Rate) -> RuleRow:
-        """Return the row of a flow outside its table, led by its packets and that table."""
-        row = self.row(rate)
-        text = dotted(_traffic(rate), table_name(stage_of(self.dump, rate.flow)), row.when)
-        return replace(row, priority=None, conditions=[Condition(text)], note="")
+        return replace(self.row(rate), table=table_name(stage_of(self.dump, rate.flow)))
+
+    def traffic(self, rates: Sequence[Rate]) -> Traffic | None:
+        return total_traffic(rates)
+
+    def uuids(self, rates: Sequence[Rate]) -> list[str]:
+        return [cookie for rate in rates for cookie in self.dump.logical_cookies(rate.flow)]
+
+    def _with_origin(self, row: RuleRow, flow: OpenFlow) -> RuleRow:
+        """Add the owners of a flow, or a mark if it does not come from OVN's database."""
+        if is_foreign_drop(flow) or self.dump.lacks_row(flow):
+            warning = tr("no OVN row") if self.dump.lacks_row(flow) else tr("not from OVN")
+            return replace(row, warning=warning, sign=(glyphs().warn, "warn"))
+        if origin := self.dump.other_rows.get(flow.cookie):
+            return replace(row, owners=[self._names.ports.get(origin.name, origin)])
+        _, match = self.dump.by_cookie.get(flow.cookie, ("", ""))
+        owners = (self.owners.of_cookie(cookie, match) for cookie in self.dump.logical_cookies(flow))
+        return replace(row, owners=list(filter(None, owners)))
 
     def row(self, rate: Rate) -> RuleRow:
         flow = rate.flow
         action, general = self._action(flow)
-        tone: Tone = "strong" if flow.actions == "drop" else "name"
+        tone: Tone = "strong" if can_drop(flow, self.dump.version or DEFAULT) else "name"
         conditions = self._conditions(flow) or [Condition(tr("any packet"))]
-        return RuleRow(
-            flow.priority, conditions, action, general, tone, note=_traffic(rate) if flow.packets else ""
-        )
+        if holds_acls(stage_of(self.dump, flow)) and (bit := _SETS_VERDICT.search(flow.actions)):
+            action = text_for(f"effect.general.{_VERDICTS[bit[1]]}")
+        return self._with_origin(RuleRow(flow.priority, conditions, action, general, tone), flow)
 
     def heading(self, rate: Rate) -> str:
         flow = rate.flow
         table = tr("table {table}", table=flow.table)
-        return dotted(table, priority_label(flow.priority), flow.cookie, _traffic(rate))
+        return dotted(table, priority_label(flow.priority), flow.cookie)
 
     def card(self, rate: Rate, width: int, height: int, _marked: str) -> list[Line]:
         flow = rate.flow
@@ -250,10 +274,3 @@ def _register_items(values: Sequence[tuple[FieldRef, Value]], context: MatchCont
         for field, value in values
         if context.register(str(field)) or field.name.startswith(("flags.", "ct_mark."))
     ]
-
-
-def _traffic(rate: Rate) -> str:
-    if rate.flow.packets is None:
-        return ""
-    packets = plural(rate.flow.packets, "{count:,} packet", "{count:,} packets")
-    return f"{packets}, {rate.per_second:.1f}/s" if rate.per_second else packets

@@ -9,7 +9,7 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.backend.model.flows.owners import FlowOwners
-from ko_tui.backend.model.flows.pipeline import Pipelines, RuleTable
+from ko_tui.backend.model.flows.pipeline import Pipelines, RuleTable, uuid_of
 from ko_tui.catalog import has_text, text_for
 from ko_tui.i18n import plural, tr
 from ko_tui.ovn.explain.actions import parsed_actions
@@ -17,11 +17,9 @@ from ko_tui.ovn.explain.dataflow import values_first
 from ko_tui.ovn.explain.flow import explain_flow
 from ko_tui.ovn.explain.flow_effect import flow_as_stage
 from ko_tui.ovn.explain.flow_values import with_values
-from ko_tui.ovn.explain.labels import object_label
 from ko_tui.ovn.explain.match import MatchContext
 from ko_tui.ovn.explain.model import ExplainedStage, StageEffect
-from ko_tui.ovn.explain.objects import owner_label
-from ko_tui.ovn.explain.rules import Twins, hint_of, named_sets, without_hint
+from ko_tui.ovn.explain.rules import Twins, hint_of, holds_acls, named_sets, without_hint
 from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.output.lflow_list import Flow, parse_flow
 from ko_tui.render.flows.logical import logical_flow_lines, priority_label
@@ -37,12 +35,14 @@ from ko_tui.render.trace.stage_card import flow_card
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
+    from ko_tui.backend.model.flows.counts import FlowCounts
     from ko_tui.backend.paths.reach.rule_use import RuleUse
+    from ko_tui.ovn.output.dump_flows import Traffic
 
 _COLUMNS_PER_NAME = 40
 _MAX_NAMES = 50
 _FAMILIES = {"IPv4": regex(r"\bip4\b"), "IPv6": regex(r"\bip6\b")}
-_REPLY_MAC = regex(r"\b(?:arp\.sha|nd\.tll) = ([\da-f:]{17});")
+_REASON = regex(r"(?:: |：).*")  # after the verdict of a built-in ACL, whose match shows the same
 _ACL_VERDICTS = ("allowed", "denied", "rejected", "passed")
 _LOSSES = ("drop", "reject", "denied", "rejected", "bad_connection")
 
@@ -58,6 +58,17 @@ class LogicalRules(Struct):
     pipelines: Pipelines = field(default_factory=Pipelines)
     owners: FlowOwners = field(default_factory=FlowOwners)
     uses: dict[Twins, RuleUse] = field(default_factory=dict)
+    counts: FlowCounts | None = None
+
+    @property
+    def is_counted(self) -> bool:
+        return bool(self.counts and self.counts.nodes)
+
+    def traffic(self, rules: Sequence[Twins]) -> Traffic | None:
+        return self.counts.of(self.uuids(rules)) if self.counts else None
+
+    def uuids(self, rules: Sequence[Twins]) -> list[str]:
+        return [uuid_of(line) for twins in rules for line in twins]
 
     def rows(self, table: RuleTable[Twins]) -> TableRows[Twins]:
         return TableRows(table.groups, self.row)
@@ -71,6 +82,8 @@ class LogicalRules(Struct):
         effect = stage.effect
         general = _general_action(stage)
         text = with_values(effect.key, effect.text, parsed_actions(flow.actions, self.pipelines.version))
+        if holds_acls(flow.stage):
+            text = tr("no verdict") if effect.key == "no_rule_in_tier" else _REASON.sub("", text)
         is_taken = any(twin.uuid in self.pipelines.taken for twin in flows)
         return RuleRow(
             flow.priority,
@@ -78,8 +91,7 @@ class LogicalRules(Struct):
             general if effect.key in (*_ACL_VERDICTS, "connected") else text,  # the conditions have the rest
             general or effect.text,
             _tone(effect),
-            answer=self._neighbour_answer(flow, stage),
-            note=owner_label(self.owners.of(flow)),
+            owners=list(filter(None, [self.owners.of(flow)])),
             sign=(glyphs().filled if is_taken else " ", "accent"),
         )
 
@@ -141,15 +153,6 @@ class LogicalRules(Struct):
 
     def _stage(self, flow: Flow) -> ExplainedStage:
         return flow_as_stage(flow, self._context(flow))
-
-    def _neighbour_answer(self, flow: Flow, stage: ExplainedStage) -> str:
-        """Return ``10.16.0.11 is at 5e:7c:... default/server`` for a flow that answers ARP or ND; else ""."""
-        address = stage.packet.get("arp.tpa") or stage.packet.get("nd.target")
-        mac = _REPLY_MAC.search(flow.actions)
-        if not address or mac is None:
-            return ""
-        owner = object_label(self.pipelines.names.addresses.get(mac[1]))
-        return tr("{address} is at {mac} {owner}", address=address, mac=mac[1], owner=owner).rstrip()
 
 
 def _general_action(stage: ExplainedStage) -> str:

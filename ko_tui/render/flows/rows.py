@@ -1,29 +1,25 @@
-"""The rows of a table of logical flows or OpenFlow flows: ``to 10.16.0.0/16 → route unchanged``."""
+"""The rows of a table of logical flows or OpenFlow flows."""
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from itertools import accumulate, takewhile
 from typing import Generic, NamedTuple, TypeVar
 
 from msgspec import Struct
 from msgspec.structs import replace
-from rich.cells import cell_len
 
 from ko_tui.i18n import tr
+from ko_tui.ovn.explain.labels import short_label
+from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.ovn.explain.rule_groups import RuleGroup
-from ko_tui.render.folding import wrapped
-from ko_tui.render.glyphs import adapt_glyphs, glyphs
-from ko_tui.render.lines import Line, Piece, Tone, cut, plain
-from ko_tui.util.escaping import one_line
-from ko_tui.util.regex import regex
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import Piece, Tone
 
 R = TypeVar("R")
 
-GUTTER = 7  # cells for the priority and a sign
 NEIGHBOURS = 3  # rows on each side with which a row is compared
-MIN_TEXT = 10  # cells
 
 
 class Condition(NamedTuple):
@@ -34,7 +30,6 @@ class Condition(NamedTuple):
     many: str = ""
 
 
-_END_OF_MAC = regex(r"(?<= \w\w:\w\w)(?::\w\w){4}(?= )")
 _MORE = Condition("…")
 _IPV6 = Condition("IPv6")
 
@@ -42,17 +37,18 @@ _IPV6 = Condition("IPv6")
 class RuleRow(Struct, frozen=True):
     """When a rule applies, and what it does.
 
-    ``general_action`` is the action without its port or address. ``answer`` is a shorter text for the whole rule, which
-    is clear below the row of its group. ``note``, such as its owner, is shown where there is room.
+    ``general_action`` is the action without its port or address. ``owners`` are the rows or objects behind it.
+    A ``warning`` takes their place if OVN did not create the flow.
     """
 
-    priority: int | None  # None outside of its table, where it orders nothing
+    priority: int | None  # None below the row of its group
     conditions: Sequence[Condition]
     action: str
     general_action: str = ""
     tone: Tone = ""
-    answer: str = ""
-    note: str = ""
+    owners: Sequence[ObjectRef] = ()
+    warning: str | None = None
+    table: str | None = None  # in a list of flows from several tables
     sign: Piece = (" ", "")
 
     @property
@@ -60,9 +56,14 @@ class RuleRow(Struct, frozen=True):
         return ", ".join(condition.text for condition in self.conditions)
 
     @property
+    def owner(self) -> str:
+        """The short names of its owners."""
+        return self.warning or ", ".join(dict.fromkeys(short_label(row.owner or row) for row in self.owners))
+
+    @property
     def text(self) -> str:
         """The text that a filter searches."""
-        return f"{self.when} {glyphs().arrow} {self.action} {self.answer} {self.note}"
+        return " ".join((self.when, self.action, self.owner, *map(owner_label, self.owners)))
 
 
 class Position(NamedTuple):
@@ -73,7 +74,7 @@ class Position(NamedTuple):
 
 
 class TableRows(Generic[R]):
-    """The rows of one table. A rule is described only when it or a neighbour is shown."""
+    """The rows of one table. A rule is described only when it is needed."""
 
     def __init__(self, groups: Sequence[RuleGroup[R]], describe: Callable[[R], RuleRow]) -> None:
         self.groups = groups
@@ -81,36 +82,22 @@ class TableRows(Generic[R]):
         self._rows: dict[Position, RuleRow] = {}
 
     def row(self, position: Position) -> RuleRow:
-        """Return a row with the conditions first that its neighbours lack."""
+        """Return a row with the conditions first that its neighbours lack. A member omits those of its group."""
         row = self._described(position)
-        if position.member is not None and row.answer:
-            return replace(row, conditions=[Condition(row.answer)], action="")
-        if position.member is not None:
-            return _without_shared(row, self._described(Position(position.group)))
-        indexes = range(len(self.groups))[
-            max(0, position.group - NEIGHBOURS) : position.group + NEIGHBOURS + 1
-        ]
-        neighbours = (self._described(Position(index)) for index in indexes)
-        return _distinct_first(row, [other for other in neighbours if other.priority == row.priority])
+        if position.member is None:
+            indexes = range(len(self.groups))[
+                max(0, position.group - NEIGHBOURS) : position.group + NEIGHBOURS + 1
+            ]
+            neighbours = (self._described(Position(index)) for index in indexes)
+            return _distinct_first(row, [other for other in neighbours if other.priority == row.priority])
+        shared = self._described(Position(position.group)).conditions
+        own = [condition for condition in row.conditions if condition not in shared]
+        return replace(row, priority=None, conditions=own or row.conditions, sign=(glyphs().tee, "dim"))
 
-    def lines(self, position: Position, width: int, *, is_unfolded: bool = False) -> list[Line]:
-        """Return a row in up to three lines of at most ``width`` cells."""
-        row = self.row(position)
-        sign = row.sign
-        if position.member is not None:
-            sign = (glyphs().tee, "dim")
-        elif self.groups[position.group].examples:
-            sign = (glyphs().open if is_unfolded else glyphs().closed, "accent")
-        priority = row.priority if position.member is None and row.priority is not None else ""
-        room = max(MIN_TEXT, width - GUTTER)
-        if row.when == row.answer and cell_len(row.answer) > room:
-            row = replace(row, conditions=[Condition(_END_OF_MAC.sub(":…", row.answer))])
-        first, *rest = _row_lines(row, room)
-        below: Piece = (" " if position.member is None else glyphs().down, "dim")
-        return [
-            [(f"{priority:>5}", "dim"), sign, (" ", ""), *first],
-            *([(" " * 5, ""), below, (" ", ""), *line] for line in rest),
-        ]
+    def rules(self, position: Position) -> Sequence[R]:
+        """Return the rule of a row, or all rules of a group."""
+        rules = self.groups[position.group].rules
+        return rules if position.member is None else [rules[position.member]]
 
     def _described(self, position: Position) -> RuleRow:
         if position not in self._rows:
@@ -139,19 +126,10 @@ def group_row(examples: Sequence[RuleRow], value_counts: Mapping[str, int], size
     elif len(conditions) < len(first.conditions):
         conditions.append(_MORE)
     action = _shared(row.action for row in examples) or _shared(row.general_action for row in examples)
-    return RuleRow(first.priority, conditions, action or tr("different values"), tone=first.tone)
-
-
-def _shared(texts: Iterable[str]) -> str:
-    first, *others = set(texts)
-    return "" if others else first
-
-
-def _without_shared(row: RuleRow, group: RuleRow) -> RuleRow:
-    """Return the row of a member without what the row of its group has."""
-    own = [condition for condition in row.conditions if condition not in group.conditions]
+    owners = first.owners if _shared(row.owner for row in examples) else ()
+    warning = next((row.warning for row in examples if row.warning), None)
     return replace(
-        row, conditions=own or row.conditions, action="" if row.action == group.action else row.action
+        first, conditions=conditions, action=action or tr("different values"), owners=owners, warning=warning
     )
 
 
@@ -163,32 +141,6 @@ def _distinct_first(row: RuleRow, neighbours: Sequence[RuleRow]) -> RuleRow:
     )
 
 
-def _row_lines(row: RuleRow, width: int) -> list[Line]:
-    """Return the conditions, and then the action as near to the middle as it fits."""
-    *above, when = _condition_lines(row.conditions, width)
-    action = adapt_glyphs(one_line(f"{glyphs().arrow} {row.action}")) if row.action else ""
-    action = cut(action, width - 1)
-    if cell_len(f"{when} {action}".rstrip()) > width:
-        above.append(when)
-        when = ""
-    gap = max(1, min(width // 2, width - cell_len(action)) - cell_len(when)) if action else 0
-    last: list[Piece] = [(when, ""), (" " * gap, ""), (action, row.tone)]
-    note = one_line(row.note)
-    free = width - cell_len(plain(last) + note)
-    if note and free >= 2 and note.rpartition(" ")[2] not in row.when:
-        last += [(" " * free, ""), (note, "dim")]
-    lines: list[Line] = [[(text, "")] for text in above]
-    return [*lines, last]
-
-
-def _condition_lines(conditions: Sequence[Condition], width: int) -> list[str]:
-    """Return the conditions in one or two lines, which break between conditions if possible."""
-    texts = [adapt_glyphs(one_line(condition.text)) for condition in conditions]
-    whole = ", ".join(texts)
-    if cell_len(whole) <= width:
-        return [whole]
-    starts = takewhile(lambda text: cell_len(text) <= width + 1, accumulate(f"{text}, " for text in texts))
-    first = max(starts, key=len, default="")
-    if cell_len(whole.removeprefix(first)) > width:
-        first = wrapped(whole, width)[0]
-    return [first.rstrip(), cut(whole.removeprefix(first).lstrip(), width)]
+def _shared(texts: Iterable[str]) -> str:
+    first, *others = set(texts)
+    return "" if others else first

@@ -7,14 +7,16 @@ from typing import Any, Protocol, TypeVar
 
 from rich.cells import cell_len
 
+from ko_tui.backend.model.flows.owners import FlowOwners
 from ko_tui.backend.model.flows.pipeline import RuleTable
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of, section_text
+from ko_tui.ovn.output.dump_flows import Traffic
 from ko_tui.render.flows.logical import purpose_lines
 from ko_tui.render.flows.rows import RuleRow, TableRows
 from ko_tui.render.folding import fold
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import Line, cut, padded, plain, short_count
+from ko_tui.render.lines import Line, Piece, cut, padded, plain, short_count
 from ko_tui.render.trace.rail import table_name
 
 R = TypeVar("R")
@@ -26,6 +28,18 @@ WHOLE_PURPOSE_FROM = 100  # cells
 
 class RuleRenderer(Protocol[R]):
     """Describes the rules of one language: logical flows or OpenFlow."""
+
+    owners: FlowOwners
+
+    @property
+    def is_counted(self) -> bool:
+        """Whether the counters of the flows were read."""
+
+    def traffic(self, rules: Sequence[R], /) -> Traffic | None:
+        """Return the packets of some rules together; None if they have no counter."""
+
+    def uuids(self, rules: Sequence[R], /) -> list[str]:
+        """Return the first digits of the UUIDs of their logical flows."""
 
     def rows(self, table: RuleTable[R]) -> TableRows[R]:
         """Return the rows of a table."""
@@ -43,9 +57,11 @@ class RuleRenderer(Protocol[R]):
         """Return the registers, port groups and address sets that it uses."""
 
 
-def table_row(table: RuleTable[Any], width: int, *, count_width: int, has_packets: bool = False) -> Line:
-    """Return the number and name of a table, and its flows or packets. A dot marks one that the packet passed."""
-    counts: Line = _packet_counts(table) if has_packets else [(f" {table.count:>{count_width},}", "dim")]
+def table_row(table: RuleTable[Any], width: int, *, count_width: int, counters: Sequence[str] = ()) -> Line:
+    """Return the number and name of a table, and its flows or ``counters``. A dot marks one that the packet passed."""
+    counts: Line = [_counter(table, name) for name in counters] or [
+        (f" {table.count:>{count_width},}", "dim")
+    ]
     room = max(1, width - 3 - len(plain(counts)))
     name = table_name(table.stage)
     stage = ""
@@ -61,16 +77,15 @@ def table_row(table: RuleTable[Any], width: int, *, count_width: int, has_packet
     ]
 
 
-def _packet_counts(table: RuleTable[Any]) -> Line:
-    packets = "" if table.packets is None else short_count(table.packets)
-    drops = short_count(table.drops) if table.drops else ""
-    return [(f"{packets:>5}", "" if table.packets else "dim"), (f"{drops:>6}", "warn")]
+def _counter(table: RuleTable[Any], name: str) -> Piece:
+    count = getattr(table, name)
+    text = short_count(count) if count or (count == 0 and name == "packets") else ""
+    return (f"{text:>6}", "warn") if name == "drops" else (f"{text:>5}", "" if count else "dim")
 
 
-def packet_headings(width: int) -> Line:
-    """Return the line above tables that have packets and drops."""
-    drops = tr("DROPS")
-    titles = f"{tr('PACKETS')}{' ' * (6 - cell_len(drops))}{drops}"
+def counter_headings(counters: Sequence[str], width: int) -> Line:
+    """Return the line above tables that show "packets", "drops" or both."""
+    titles = " ".join(tr("DROPS") if name == "drops" else tr("PACKETS") for name in counters)
     return [(" " * (width - cell_len(titles)) + titles, "dim")]
 
 

@@ -8,7 +8,7 @@ from rich.cells import cell_len
 
 from ko_tui.i18n import join, tr
 from ko_tui.render.cells import short_hosts
-from ko_tui.render.drops import rate_text
+from ko_tui.render.flows.traffic import rate_text
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, cut, padded
 from ko_tui.render.sparkline import sparkline
@@ -37,7 +37,7 @@ def _row(trend: DropTrend, traffic: DroppedTraffic, host: str, width: int) -> Li
     drops = trend.drops
     glyph, tone = _sign(trend)
     bars = 12 if width >= _WIDE else 4
-    rate = rate_text(drops).rjust(_RATE)
+    rate = rate_text(drops.per_second).rjust(_RATE)
     room = max(0, width - len(rate) - bars - _NOVELTY - 5)
     subject = _traffic_text(traffic) or (drops.owner.path if drops.owner else "")
     subject = "" if subject in _rule_text(drops) or subject == drops.node else f"{subject}  "

@@ -7,6 +7,7 @@ from typing import Generic, TypeVar
 
 from textual.widget import Widget
 
+from ko_tui.backend.model.flows.owners import FlowOwners, find_owners
 from ko_tui.backend.model.flows.pipeline import RuleTable
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.flows.tables import RuleRenderer
@@ -47,6 +48,8 @@ class BrowserScreen(BaseScreen, Generic[R]):
         "●": N_("matched by the traced packet"),
         "▸ ▾": N_("folded, unfolded"),
         "├": N_("one of several similar flows"),
+        "▲": N_("not from OVN"),
+        "-": N_("on none of the nodes that were read"),
     }
     stage_of_drops = ""  # the table to select when only drops are shown
     is_jump = False  # a cross reference opened it with its filter, so Esc returns at once
@@ -66,7 +69,7 @@ class BrowserScreen(BaseScreen, Generic[R]):
         """Show the loaded flows that match ``text``."""
         raise NotImplementedError
 
-    def explain_rule(self, rule: R) -> None:
+    def explain_rule(self, rule: R, /) -> None:
         """Open all that is known about a rule."""
         raise NotImplementedError
 
@@ -96,6 +99,27 @@ class BrowserScreen(BaseScreen, Generic[R]):
             return False
         self.browser.show((), empty="\n\n".join(paragraphs))
         return True
+
+    def show_details(self) -> None:
+        """Give the rules the room that the tables do not need, and look up their owners around the cursor."""
+        lists_results = self.text and (len(self.shown) != 1 or self.typing) and not self._entered_rules
+        self.browser.set_class(self.in_rules and not lists_results, "-only-rules")
+        rules = self.browser.rules
+        owners = rules.renderer.owners
+        uuids = sorted(set(rules.renderer.uuids(rules.nearby_rules())) - owners.requested)
+        if uuids and not self.typing and "owners" not in self.tasks:
+            owners.requested.update(uuids)
+            self.run_task(
+                "owners", lambda session, cancel: find_owners(session, uuids, cancel), self.add_owners
+            )
+
+    def add_owners(self, added: FlowOwners) -> None:
+        """Show the owners that were found."""
+        owners = self.browser.rules.renderer.owners
+        owners.rows |= added.rows
+        owners.services |= added.services
+        self.browser.show_rules()
+        self.show_details()
 
     def keep_table(self) -> None:
         """Keep the selected table selected when the flows or the filter change."""

@@ -1,31 +1,35 @@
-"""The switches and routers of a cluster, with the number of their flows."""
+"""The switches, routers and nodes of a cluster, from which their flows are opened."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 from functools import partial
-from typing import TYPE_CHECKING, ClassVar
+from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
 from textual.widget import Widget
 from textual.widgets import Static
 
+from ko_tui.backend.access.cluster.cache import Cached
 from ko_tui.backend.model.flows.logical import DatapathInfo, datapaths, flow_counts, has_all_flows
+from ko_tui.backend.model.flows.openflow import ovs_nodes
+from ko_tui.backend.model.unread import read_or
 from ko_tui.i18n import N_, tr
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.render.columns import Column
 from ko_tui.screens.flows.datapath_links import datapath_object, sbctl_command
 from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.flows.logical_filter import FlowSearch
+from ko_tui.screens.flows.openflow import NodeFlowsScreen
 from ko_tui.screens.frame.table import TableScreen, filter_command
 from ko_tui.screens.frame.tasks import TYPING_PAUSE
+from ko_tui.util.clock import now
 from ko_tui.util.short_names import matching_names
-from ko_tui.widgets.commands import Command, object_command
+from ko_tui.widgets.commands import Command, logs_command, object_command
 from ko_tui.widgets.content import FoldedText
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.panel import Panel
-from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.cache import Cached
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.screens.frame.links import ObjectLookup
@@ -33,24 +37,33 @@ if TYPE_CHECKING:
 LEGEND = {
     "switch": N_("A Subnet: applies policies and Services, then delivers by MAC."),
     "router": N_("A VPC: routes between subnets, and applies NAT."),
+    "node": N_("Its OpenFlow: the logical flows as Open vSwitch runs them."),
 }
 
 
-class PipelineScreen(TableScreen[DatapathInfo]):
-    """Every datapath with its Kubernetes object and its number of flows."""
+class NodeRow(NamedTuple):
+    """A node, with the columns of a datapath."""
+
+    name: str
+    kubernetes: str = ""
+    kind: str = "node"
+    uuid: str = ""
+    tunnel_key: int = 0
+
+
+Place = DatapathInfo | NodeRow
+
+
+class PipelineScreen(TableScreen[Place]):
+    """Every datapath with its Kubernetes object and its number of flows, and every node."""
 
     mode = "flows"
     enter_hint = N_("open")
     topic = "datapaths"
+    list_title = N_("Switches, routers and nodes")
     activity = N_("listing switches and routers")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command(
-            "datapaths.openflow",
-            Shortcut.OPENFLOW,
-            N_("Show the flows of the nodes"),
-            N_("OpenFlow"),
-            action="go('openflow')",
-        ),
+        logs_command("datapaths"),
         object_command("datapaths"),
         filter_command("datapaths", N_("Filter: a name, or a pod, address or text in the flows")),
     )
@@ -65,16 +78,16 @@ class PipelineScreen(TableScreen[DatapathInfo]):
     def body(self) -> Iterable[Widget]:
         table = LineTable(
             self._columns(),
-            identity=lambda row: row.uuid,
+            identity=lambda row: row.uuid or row.name,
             empty=N_("Waiting for the switches and routers."),
-            no_match_hint=tr("Enter searches all flows; "),
+            no_match_hint=tr("Enter searches all flows; ") if self.mode == "flows" else "",
             id="datapaths",
         )
-        yield Panel(table, title=tr("Switches and routers"), id="datapaths-panel")
-        legend = FoldedText([[(f"{kind}  ", "accent"), (tr(text), "")] for kind, text in LEGEND.items()])
+        yield Panel(table, title=tr(self.list_title), id="datapaths-panel")
+        legend = FoldedText([[(f"{kind:8}", "accent"), (tr(text), "")] for kind, text in LEGEND.items()])
         yield Panel(Static(legend), title=tr("Kinds"), id="kinds-panel")
 
-    def _columns(self) -> list[Column[DatapathInfo]]:
+    def _columns(self) -> list[Column[Place]]:
         return [
             Column(N_("KIND"), lambda row: row.kind, "accent", 6, 6),
             Column(N_("NAME"), lambda row: row.name, "", 20, 60, middle=True),
@@ -90,7 +103,7 @@ class PipelineScreen(TableScreen[DatapathInfo]):
             ),
             Column(
                 N_("TUNNEL KEY"),
-                lambda row: str(row.tunnel_key),
+                lambda row: str(row.tunnel_key or ""),
                 "dim",
                 10,
                 11,
@@ -100,20 +113,25 @@ class PipelineScreen(TableScreen[DatapathInfo]):
             ),
         ]
 
-    def _flow_count(self, datapath: DatapathInfo) -> str:
+    def _flow_count(self, datapath: Place) -> str:
         total = self.counts.get(datapath.uuid)
         matching = self.matching.get(datapath.uuid)
         if matching is None:
             return "" if total is None else f"{total:,}"
         return f"{matching:,}" if total is None else tr("{count:,} of {total:,}", count=matching, total=total)
 
-    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> Cached[list[DatapathInfo]]:
-        return datapaths(session, refresh=fresh)
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> Cached[list[Place]]:
+        listed = datapaths(session, refresh=fresh)
+        return Cached([*listed.value, *read_or((), _node_rows, session)], listed.taken_at)
 
-    def show_result(self, result: Cached[list[DatapathInfo]]) -> None:
+    @property
+    def _datapaths(self) -> list[DatapathInfo]:
+        return [row for row in self.table.rows if isinstance(row, DatapathInfo)]
+
+    def show_result(self, result: Cached[list[Place]]) -> None:
         self.table.show(result.value)
-        self.ko.completion_names["datapath"] = [datapath.name for datapath in result.value]
-        self.mark_loaded(tr("{count} datapaths", count=len(result.value)), result.taken_at)
+        self.ko.completion_names["datapath"] = [datapath.name for datapath in self._datapaths]
+        self.mark_loaded(tr("{count} rows", count=len(result.value)), result.taken_at)
         # Counting is slower than listing, so the names come first.
         self.run_task(
             "counts",
@@ -129,7 +147,7 @@ class PipelineScreen(TableScreen[DatapathInfo]):
         self.counts = counts.value
         self.table.show(self.table.rows)
         self.count_text = tr(
-            "{count} datapaths, {counts:,} flows",
+            "{count} rows, {counts:,} flows",
             count=len(self.table.rows),
             counts=sum(self.counts.values()),
         )
@@ -143,9 +161,9 @@ class PipelineScreen(TableScreen[DatapathInfo]):
         target, _, text = f" {args}".partition(" /")
         name, _, stage = target.strip().partition(" ")
         text = text.strip()
-        names = matching_names(name, (row.name for row in self.table.rows))
+        names = matching_names(name, (row.name for row in self._datapaths))
         name = names[0] if len(names) == 1 else name
-        datapath = next((row for row in self.table.rows if name in (row.name, row.uuid)), None)
+        datapath = next((row for row in self._datapaths if name in (row.name, row.uuid)), None)
         if datapath is not None:
             self.navigator.forward_to(FlowsScreen(datapath, stage.strip(), text))
         elif name:
@@ -178,7 +196,8 @@ class PipelineScreen(TableScreen[DatapathInfo]):
             self._search_flows(text, pause=TYPING_PAUSE if self.typing else 0)
 
     def _search_flows(self, text: str, *, pause: float = 0) -> None:
-        datapaths = self.table.rows
+        if not (datapaths := self._datapaths):
+            return
 
         def search(session: Cluster, cancel: Cancel) -> dict[str, int]:
             return {} if cancel.wait(pause) else self._search.count_matching(session, text, datapaths, cancel)
@@ -206,13 +225,49 @@ class PipelineScreen(TableScreen[DatapathInfo]):
         elif text := self.filter_text():
             self._search_flows(text)
 
-    def open_row(self, row: DatapathInfo) -> None:
-        self.app.push_screen(FlowsScreen(row, text=self.table.typed))
+    def open_row(self, row: Place) -> None:
+        screen = (
+            NodeFlowsScreen(row.name) if isinstance(row, NodeRow) else FlowsScreen(row, text=self.table.typed)
+        )
+        screen.mode = self.mode
+        self.app.push_screen(screen)
 
-    def object_of(self, row: DatapathInfo) -> ObjectLookup:
-        return partial(datapath_object, name=row.name)
+    def object_of(self, row: Place) -> ObjectLookup:
+        return (
+            ObjectRef("Node", row.name)
+            if isinstance(row, NodeRow)
+            else partial(datapath_object, name=row.name)
+        )
+
+    def current_node(self) -> str:
+        return self.table.current.name if isinstance(self.table.current, NodeRow) else ""
 
     def exact_commands(self) -> list[str]:
         columns = "--columns=_uuid,external_ids,tunnel_key"
         listing = sbctl_command(self.session, "--format=json", columns, "list", "Datapath_Binding")
         return [*listing, *sbctl_command(self.session, "count-flows")[-1:]]
+
+
+class OpenFlowScreen(PipelineScreen):
+    """The same list with only the nodes, which needs no database."""
+
+    mode = "openflow"
+    list_title = N_("Nodes with OpenFlow flows")
+    activity = N_("listing nodes")
+
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> Cached[list[Place]]:
+        return Cached(_node_rows(session), now())
+
+    def show_result(self, result: Cached[list[Place]]) -> None:
+        self.table.show(result.value)
+        self.ko.completion_names["node"] = [node.name for node in result.value]
+        self.mark_loaded(tr("{count} nodes", count=len(result.value)), result.taken_at)
+
+    def apply_args(self, args: str) -> None:
+        """Open the flows for ``NODE [FILTER]``."""
+        node, _, text = args.partition(" ")
+        self.navigator.forward_to(NodeFlowsScreen(node, text.strip().removeprefix("/")))
+
+
+def _node_rows(session: Cluster) -> list[Place]:
+    return [NodeRow(node) for node in ovs_nodes(session)]

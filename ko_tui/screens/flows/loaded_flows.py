@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import TYPE_CHECKING, NamedTuple
 
 from ko_tui.backend.model.flows.logical import DatapathInfo
 from ko_tui.backend.model.flows.owners import find_owners
-from ko_tui.backend.model.flows.pipeline import RuleTable, TracedFlows, build_pipelines, cached_endpoints
+from ko_tui.backend.model.flows.pipeline import TracedFlows, build_pipelines, cached_endpoints
 from ko_tui.backend.model.names.port_group_owners import policy_port_groups
-from ko_tui.ovn.explain.rules import Twins
-from ko_tui.render.flows.pipeline import LogicalRules, flows_of
+from ko_tui.render.flows.pipeline import LogicalRules
 from ko_tui.render.flows.rows import Position
 from ko_tui.render.trace.rail import table_name
 
@@ -46,14 +44,10 @@ def load_flows(
     if pipelines.count > MAX_DESCRIBED_FLOWS:
         return LoadedFlows(rules, {}, flows.taken_at)
     if not session.live:
-        rules.owners = find_owners(session, flow_uuids(pipelines.tables), cancel)
+        rules.owners = find_owners(
+            session, rules.uuids([rule for table in pipelines.tables for rule in table.rules]), cancel
+        )
     return LoadedFlows(rules, _row_texts(rules), flows.taken_at)
-
-
-def flow_uuids(tables: Iterable[RuleTable[Twins]]) -> list[str]:
-    """Return the UUIDs of all flows in these tables."""
-    flows = (flow for table in tables for rule in table.rules for flow in flows_of(rule))
-    return sorted({flow.uuid for flow in flows if flow.uuid})
 
 
 def _row_texts(rules: LogicalRules) -> dict[bytes, str]:

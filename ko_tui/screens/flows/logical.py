@@ -2,27 +2,31 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar
 
 from msgspec.structs import replace
 
+from ko_tui.backend.model.flows.counts import CountedFlows, FlowCounts, openflow_selector
 from ko_tui.backend.model.flows.logical import DatapathInfo, known_datapaths, logical_flows
 from ko_tui.backend.model.flows.owners import FlowOwners, find_owners
-from ko_tui.backend.model.flows.pipeline import Pipelines, RuleTable, TracedFlows
+from ko_tui.backend.model.flows.pipeline import Pipelines, RuleTable, TracedFlows, uuid_of
 from ko_tui.backend.model.flows.subjects import Subjects, find_subjects, nodes_of_match, set_members
-from ko_tui.i18n import N_, tr
+from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.explain.dataflow import OUTPORT, is_register
 from ko_tui.ovn.explain.labels import object_label
 from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.ovn.explain.rules import Twins, holds_acls
 from ko_tui.render.flows.pipeline import LogicalRules, flows_of
+from ko_tui.render.flows.traffic import nodes_read_text
 from ko_tui.render.lines import Piece, named, table_lines
 from ko_tui.screens.flows.browser import BROWSER_COMMANDS, BrowserScreen
 from ko_tui.screens.flows.datapath_links import datapath_object, sbctl_command
-from ko_tui.screens.flows.loaded_flows import MAX_DESCRIBED_FLOWS, LoadedFlows, flow_uuids, load_flows
+from ko_tui.screens.flows.loaded_flows import MAX_DESCRIBED_FLOWS, LoadedFlows, load_flows
 from ko_tui.screens.flows.logical_filter import dropping, flow_test
+from ko_tui.screens.frame.flow_counter import FlowCounter
 from ko_tui.screens.frame.jumps import open_trace
 from ko_tui.screens.frame.tasks import TYPING_PAUSE
 from ko_tui.util.filters import read_filter
@@ -37,9 +41,8 @@ if TYPE_CHECKING:
     from ko_tui.ovn.output.lflow_list import Flow
     from ko_tui.screens.frame.links import ObjectLookup
 
-MAX_COOKIES = 50  # rules of a group whose OpenFlow flows can be shown together
+MAX_COOKIES = 50  # rules of a group whose OpenFlow flows are selected by cookie; with more, their table opens
 NODE_SIGN = "node: "
-MAX_OWNER_LOOKUPS = 500  # flows of a table whose objects are looked up automatically
 
 
 class FlowsScreen(BrowserScreen[Twins]):
@@ -88,7 +91,8 @@ class FlowsScreen(BrowserScreen[Twins]):
         self._traced = traced or TracedFlows()
         self._evaluated: Twins | None = None  # the last rule whose connections were requested
         self._offered_nodes: list[str] = []
-        self._looked_up: set[str] = set()  # UUIDs of the flows whose objects were requested
+        self._node_filter = ""  # for the OpenFlow flows of the node that is chosen
+        self._counter = FlowCounter(self, self._show_counts)
         self._subjects_by_text: dict[str, Subjects] = {}
 
     @property
@@ -103,6 +107,10 @@ class FlowsScreen(BrowserScreen[Twins]):
     def shown_flows(self) -> list[Flow]:
         """Return the matching flows of the selected table."""
         return _flows(self.browser.table.rules if self.browser.table else ())
+
+    def set_up(self) -> None:
+        super().set_up()
+        self._counter.start()
 
     def hints(self) -> Sequence[tuple[str, str]]:
         if not self.in_rules:
@@ -129,9 +137,9 @@ class FlowsScreen(BrowserScreen[Twins]):
     def show_result(self, result: LoadedFlows) -> None:
         self.keep_table()
         self.loaded = result
-        self.browser.renderer = result.rules
+        self.browser.rules.renderer = result.rules
         self.total = self.pipelines.count
-        self._looked_up = set(result.rules.owners.rows)
+        self._counter.read()
         self._subjects_by_text.clear()
         self.cancel_task("connections")
         self._evaluated = None
@@ -191,6 +199,11 @@ class FlowsScreen(BrowserScreen[Twins]):
 
     def _show(self, tables: Sequence[RuleTable[Twins]]) -> None:
         self.shown = tables
+        if self._counts_all_tables and self.loaded.rules.is_counted:
+            counted = ((table, self.loaded.rules.traffic(table.rules)) for table in tables)
+            tables = [
+                replace(table, packets=traffic.packets if traffic else None) for table, traffic in counted
+            ]
         empty = self.why_empty() or tr("This switch or router has no flows.")
         stages = [table.stage for table in tables]
         stage = next(
@@ -210,7 +223,8 @@ class FlowsScreen(BrowserScreen[Twins]):
         return [datapath for datapath in known_datapaths(self.session) if datapath.name in names]
 
     def show_details(self) -> None:
-        self._look_up_owners()
+        super().show_details()
+        self._watch_counts()
         rule = self.browser.rules.current if self.in_rules and not self.typing else None
         is_new = rule != self._evaluated and rule not in self.loaded.rules.uses
         # All rules share the first evaluation, so a move of the cursor does not cancel it.
@@ -256,30 +270,34 @@ class FlowsScreen(BrowserScreen[Twins]):
         else:
             self.notices.explain_key(tr("This rule decides no connection that was evaluated."))
 
-    def _look_up_owners(self) -> None:
-        """Look up the objects of a table's flows once its rules have the focus. Browsing tables reads nothing."""
-        table = self.browser.table
-        if table is None or not self.in_rules or self.typing or table.count > MAX_OWNER_LOOKUPS:
-            return
-        if "owners" not in self.tasks and (uuids := sorted(set(flow_uuids([table])) - self._looked_up)):
-            self._looked_up.update(uuids)
-            self.run_task(
-                "owners",
-                lambda session, cancel: find_owners(session, uuids, cancel),
-                partial(self._add_owners, table),
-            )
+    @property
+    def _counts_all_tables(self) -> bool:
+        return self.only_drops and self.total <= MAX_DESCRIBED_FLOWS
 
-    def _add_owners(self, table: RuleTable[Twins], added: FlowOwners) -> None:
-        """Show the objects of a table's flows, and let the filter find the flows by them."""
-        owners = self.loaded.rules.owners
-        owners.rows |= added.rows
-        owners.services |= added.services
-        row_texts = self.loaded.row_texts
-        for rule in table.rules:
-            for line, flow in zip(rule, flows_of(rule), strict=True):
-                row_texts[line] = f"{row_texts.get(line, '')} {owner_label(owners.of(flow))}"
-        self.browser.show_rules()
-        self.show_details()
+    def _watch_counts(self) -> None:
+        """Count the packets of the selected table; of all tables while their drops are listed."""
+        rule = self.browser.rules.current
+        self._counter.match = flows_of(rule)[0].match if rule else ""
+        position = None if self._counts_all_tables else _position(self.browser.table)
+        self._counter.watch(CountedFlows(self.datapath.uuid, position) if rule else None)
+        self.browser.counted_on = nodes_read_text(self._counter.counts)
+        self.browser.show_title()
+        if self.loaded.rules.counts is not self._counter.counts:
+            self.loaded.rules.counts = self._counter.counts
+            self.browser.rules.lines_changed()
+
+    def _show_counts(self) -> None:
+        self._watch_counts()
+        if self._counts_all_tables:
+            self.keep_table()
+            self._show(self.shown)
+
+    def add_owners(self, added: FlowOwners) -> None:
+        """Also let the filter find the flows by their owners."""
+        super().add_owners(added)
+        for line, text in self.loaded.row_texts.items():
+            if uuid_of(line) in added.rows:
+                self.loaded.row_texts[line] = f"{text} {owner_label(added.of(flows_of((line,))[0]))}"
 
     def activate_line(self) -> None:
         entry = self.browser.tables.current
@@ -348,27 +366,42 @@ class FlowsScreen(BrowserScreen[Twins]):
         return find
 
     def action_on_node(self) -> None:
-        """Show the OpenFlow flows of the selected rule. If several nodes can have them, prompt for one."""
-        if self.selected_rule() is None:
+        """Show the OpenFlow flows of the selected rule or table. If several nodes can have them, prompt for one."""
+        rules = self.browser.rules.selected
+        if not rules and self.selected_rule() is None:
             return
-        if len(self.browser.rules.selected) > MAX_COOKIES:
-            self.notices.explain_key(tr("Press Enter to unfold these rules, and select one."))
-            return
-        matches = " ".join(flow.match for flow in _flows(self.browser.rules.selected))
-        self.run_task(
-            "nodes",
-            lambda session, _cancel: nodes_of_match(session, matches, self.datapath.tunnel_key),
-            self._choose_node,
-            opens_screen=True,
-        )
+        flows = _flows(rules) if self.in_rules and len(rules) <= MAX_COOKIES else []
+        position = _position(self.browser.table)
 
-    def _choose_node(self, nodes: list[str]) -> None:
-        self._offered_nodes = nodes
+        def find(session: Cluster, _cancel: Cancel) -> tuple[list[str], str]:
+            nodes = nodes_of_match(session, " ".join(flow.match for flow in flows), self.datapath)
+            return nodes, openflow_selector(session, self.datapath, position).replace(",", " ")
+
+        self.run_task("nodes", find, lambda found: self._choose_node(flows, *found), opens_screen=True)
+
+    def _choose_node(self, flows: Sequence[Flow], nodes: list[str], table_filter: str) -> None:
+        """Offer the nodes, first the one on which the flows, or else their table, have the most packets."""
+        installed = (self._counter.counts or FlowCounts()).openflow(
+            flow.uuid for flow in flows or self.shown_flows()
+        )
+        packets = Counter[str]()
+        for node, rate in installed:
+            packets[node] += rate.flow.packets or 0
+        cookies = sorted({flow.uuid for flow in flows} | {rate.flow.cookie for _, rate in installed})
+        self._node_filter = " or ".join(f"cookie=0x{cookie}" for cookie in cookies) if flows else table_filter
+        self._offered_nodes = sorted(nodes, key=lambda node: -packets[node])
+        choices = [
+            (
+                node,
+                plural(packets[node], "{count:,} packet", "{count:,} packets") if node in packets else "node",
+            )
+            for node in self._offered_nodes
+        ]
         if len(nodes) == 1:
             self._open_node(nodes[0])
         else:
             self.prompt.open(
-                NODE_SIGN, "", completer=lambda text: [(node, "node") for node in nodes if text in node]
+                NODE_SIGN, "", completer=lambda text: [choice for choice in choices if text in choice[0]]
             )
 
     def prompt_submitted(self, sign: str, text: str) -> None:
@@ -381,8 +414,7 @@ class FlowsScreen(BrowserScreen[Twins]):
             self.notices.warn(tr("Unknown node: {node}. Nodes: {nodes}", node=name, nodes=nodes))
 
     def _open_node(self, node: str) -> None:
-        cookies = " or ".join(f"cookie=0x{flow.uuid}" for flow in _flows(self.browser.rules.selected))
-        self.navigator.begin_visit("openflow", f"{node} {cookies}")
+        self.navigator.begin_visit("openflow", f"{node} {self._node_filter}")
 
     def copy_text(self) -> str:
         return _lflow_list(_flows(self.browser.rules.selected) if self.in_rules else self.shown_flows())
@@ -401,6 +433,10 @@ class FlowsScreen(BrowserScreen[Twins]):
 
 def _flows(rules: Iterable[Twins]) -> list[Flow]:
     return [flow for rule in rules for flow in flows_of(rule)]
+
+
+def _position(table: RuleTable[Twins] | None) -> tuple[str, int] | None:
+    return (table.pipeline, table.number or 0) if table else None
 
 
 def _decides(rule: Twins) -> bool:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar, NamedTuple
@@ -12,13 +12,14 @@ from msgspec.structs import replace
 from ko_tui.backend.access.source import NODES
 from ko_tui.backend.commands.drops.tables import counted_tables
 from ko_tui.backend.model.facts.drop_counters import can_drop
-from ko_tui.backend.model.flows.openflow import NodeFlows, dump_flows, southbound_rows
+from ko_tui.backend.model.flows.openflow import NodeFlows, dump_flows
 from ko_tui.backend.model.flows.openflow_tables import BUSIEST, busiest_table, stage_of
 from ko_tui.backend.model.flows.pipeline import RuleTable
 from ko_tui.backend.model.names.name_suggestions import require_node
 from ko_tui.backend.model.names.printed_names import whole_name
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
+from ko_tui.ovn.explain.objects import describe_object
 from ko_tui.ovn.explain.openflow.tables import openflow_table
 from ko_tui.ovn.output.dump_flows import OpenFlow, Rate, rates
 from ko_tui.ovn.versions import DEFAULT
@@ -118,7 +119,8 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
     def show_result(self, result: LoadedDump) -> None:
         self.keep_table()
         self.loaded = result
-        self.browser.renderer = result.rules
+        self.browser.rules.renderer = result.rules
+        self.browser.counted_on = self.node
         self.total = len(result.rates)
         self.mark_loaded("", self.dump.taken_at)
         self.apply_filter()
@@ -155,66 +157,42 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
         stage = self.stage if is_listed else next((table.stage for table in self.shown), "")
         self.browser.show(tables, total=len(self.loaded.tables), stage=stage, empty=empty)
         self.update_title()
+        self.show_details()
 
-    def explain_rule(self, rule: Rate) -> None:
-        cookie = rule.flow.cookie
-        if cookie in self.dump.by_cookie or not cookie.strip("0"):
-            self._show_explanation(rule, "")
-            return
-        self.run_task(
-            "rows",
-            lambda session, _cancel: southbound_rows(session).get(cookie, ""),
-            partial(self._show_explanation, rule),
-            on_error=lambda _error: self._show_explanation(rule, ""),
-            opens_screen=True,
-        )
-
-    def _show_explanation(self, rate: Rate, row: str) -> None:
+    def explain_rule(self, rate: Rate) -> None:
         flow = rate.flow
         context = self.loaded.rules.context(flow)
         stage = stage_of(self.dump, flow)
         title = openflow_table(flow.table or 0, self.dump.version, stage.startswith("lr_")).title
         logical = self.dump.by_cookie.get(flow.cookie)
         names = self.loaded.rules.key_names(flow)
+        row = self._origin(flow)
         self.show_text(
             stage, lines=openflow_lines(flow, context, title, logical, rate.per_second, row=row, names=names)
         )
 
     def action_logical(self) -> None:
-        if (rate := self.selected_rule()) is not None:
-            flow = rate.flow
-            self._with_stage(
-                flow.cookie, lambda stage: open_logical_flow(self, flow.match, stage, flow.cookie)
-            )
+        if flow := self._flow_with_stage():
+            open_logical_flow(self, flow.match, stage_of(self.dump, flow), flow.cookie)
 
     def action_object(self) -> None:
-        if (rate := self.selected_rule()) is not None:
-            self._with_stage(rate.flow.cookie, lambda _stage: self.inspector.action_object())
+        if self._flow_with_stage():
+            self.inspector.action_object()
 
-    def _with_stage(self, cookie: str, then: Callable[[str], None]) -> None:
-        """Call ``then`` with the stage of a cookie's logical flow. If it has none, show where it comes from."""
-        dump = self.dump
+    def _origin(self, flow: OpenFlow) -> str:
+        row = self.dump.other_rows.get(flow.cookie)
+        return describe_object(row).strip() if row else ""
 
-        def show_origin(row: str) -> None:
-            if row:
-                self.notices.warn(
-                    tr("No logical flow: ovn-controller created this flow from {row}.", row=row)
-                )
-            else:
-                self.notices.warn(tr("No logical flow: ovn-controller created this flow itself."))
-
-        if cookie in dump.by_cookie:
-            then(dump.by_cookie[cookie][0])
-        elif cookie.strip("0"):
-            self.run_task(
-                "logical",
-                lambda session, _: southbound_rows(session).get(cookie, ""),
-                show_origin,
-                label=tr("looking up its logical flow"),
-                on_error=self.error_banner.show,
-            )
+    def _flow_with_stage(self) -> OpenFlow | None:
+        """Return the selected flow if it has a logical flow. Otherwise, show where it comes from."""
+        rate = self.selected_rule()
+        if rate is None or rate.flow.cookie in self.dump.by_cookie:
+            return rate.flow if rate else None
+        if row := self._origin(rate.flow):
+            self.notices.warn(tr("No logical flow: ovn-controller created this flow from {row}.", row=row))
         else:
-            show_origin("")
+            self.notices.warn(tr("No southbound row was found for this flow."))
+        return None
 
     def current_object(self) -> ObjectLookup:
         rate = self.browser.rules.current

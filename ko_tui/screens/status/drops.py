@@ -16,7 +16,8 @@ from ko_tui.backend.commands.query import Result, to_json
 from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.query_parser import CommandLineParser
 from ko_tui.render.columns import Column, node_column
-from ko_tui.render.drops import age_text, drop_lines, drop_tone, rate_text, top_rule, uncounted_text
+from ko_tui.render.drops import age_text, drop_lines, drop_tone, top_rule, uncounted_text
+from ko_tui.render.flows.traffic import rate_text
 from ko_tui.render.lines import Piece
 from ko_tui.render.sparkline import sparkline
 from ko_tui.screens.frame.age import age_piece, is_old
@@ -81,7 +82,13 @@ class DropsScreen(DetailsScreen[RuleDrops]):
     def body(self) -> Iterable[Widget]:
         columns: list[Column[RuleDrops]] = [
             Column(
-                N_("RATE"), rate_text, "strong", 6, 10, right=True, key=lambda row: -(row.per_second or 0)
+                N_("RATE"),
+                lambda row: rate_text(row.per_second),
+                "strong",
+                6,
+                10,
+                right=True,
+                key=lambda row: -(row.per_second or 0),
             ),
             Column(N_("LAST MINUTE"), self._trend, "accent", 11, TREND_CELLS, rank=5),
             Column(

@@ -40,7 +40,12 @@ from tests.integration.screens.recorded import open_recorded
 DEADLINE = float(os.environ.get("KO_TUI_TEST_DEADLINE", "60"))
 
 TIMING = Timing(
-    first_paint=0.01, reaction=0.0, connections_delay=3600.0, progress_delay=3600.0, status_refresh=3600.0
+    first_paint=0.01,
+    reaction=0.0,
+    connections_delay=3600.0,
+    progress_delay=3600.0,
+    status_refresh=3600.0,
+    counts_refresh=3600.0,
 )
 """Tests press a key when its target is there. The network column of Pods does not change at a random moment."""
 ALL_POD_STATES = TIMING._replace(connections_delay=0.01)

@@ -23,3 +23,28 @@ async def test_acls_that_deny_are_drops_and_their_hints_are_not(running: Running
         assert "ls_out_acl_eval" in stages()
         await driven.press("escape")
         await driven.until(lambda: "ls_out_acl_hint" in stages())
+
+
+async def test_the_drop_that_is_hit_leads_to_its_table_on_the_busiest_node(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.command("flows ovn-default")
+        await driven.sees("3 of 3 nodes")
+        await driven.press("exclamation_mark")
+        await driven.until(lambda: driven.app.screen.browser.table.packets == 337)
+        await driven.settled()
+        await driven.press("F")
+        await driven.sees("337 packets")
+        await driven.press("enter")
+        await driven.until(
+            lambda: driven.app.current_mode == "openflow" and getattr(driven.app.screen, "shown", ())
+        )
+        assert driven.app.screen.node == "kube-ovn-worker2"
+        assert [table.stage for table in driven.app.screen.shown] == ["ls_out_acl_eval"]
+
+
+async def test_the_first_list_opens_a_node(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.command("flows")
+        await driven.sees("TUNNEL KEY", "kube-ovn-worker2")
+        await driven.press("end", "enter")
+        await driven.until(lambda: getattr(driven.app.screen, "node", None) == "kube-ovn-worker2")

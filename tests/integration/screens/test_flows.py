@@ -47,7 +47,7 @@ async def test_a_pod_finds_flows_whose_sets_and_groups_have_it(running: Running)
             assert not any("10.16.0.101" in flow.match or "@ovn.sg.sg1" in flow.match for flow in shown())
         await driven.go(BY_MODE["flows"])
         await driven.press("slash", *"api", "enter")
-        await driven.sees("15 of 268", "3 of 9 datapaths")
+        await driven.sees("15 of 268", "3 of 12 rows")
 
 
 @pytest.mark.parametrize(

@@ -140,7 +140,7 @@ def test_ages(seconds: float, words: str) -> None:
 async def test_a_filter_says_how_many_of_how_many(running: Running) -> None:
     async with running((100, 30), open_session=open_model) as driven:
         for line, typed, words in (
-            ("lflow", "router", "2 of 9 datapaths"),
+            ("lflow", "router", "2 of 12 rows"),
             ("lflow ovn-cluster", "lr_in_admission", "12 of 225 flows"),
             ("openflow", "worker2", "1 of 3 nodes"),
             ("pods", "web-", "2 of 52"),

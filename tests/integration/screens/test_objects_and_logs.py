@@ -14,7 +14,7 @@ from tests.support.saved import open_model
 
 
 @pytest.mark.slow
-@drives("pods.object", "datapaths.object", "nodes.object")
+@drives("pods.object", "datapaths.object")
 async def test_o_opens_any_object_as_yaml_and_esc_returns(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         for place, row, words in (
@@ -49,7 +49,7 @@ async def test_the_logs_start_at_the_pod_wrap_and_explain_the_current_line(runni
 
 
 @pytest.mark.slow
-@drives("logs.details", "pods.logs", "nodes.logs", "trace.logs", "openflow.logs", "status.logs")
+@drives("logs.details", "pods.logs", "datapaths.logs", "trace.logs", "openflow.logs", "status.logs")
 async def test_the_logs_of_the_right_node_are_followed(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -35,8 +35,8 @@ async def pipeline(
 @drives("list.choose", "list.bottom", "app.back")
 async def test_from_the_datapaths_to_the_tables_and_the_flows(running: Running) -> None:
     async with pipeline(running) as driven:
-        await driven.sees("9 datapaths, 1,275 flows", "Vpc ovn-cluster", "Subnet ovn-default")
-        await driven.press("G")
+        await driven.sees("12 rows, 1,275 flows", "Vpc ovn-cluster", "Subnet ovn-default")
+        await driven.press("G", "up", "up", "up")
         assert driven.heard(LineView.Moved)[-1].index == 8
         await driven.press("enter")
         await driven.sees("› vpc2", "lr_in_policy")
@@ -68,7 +68,7 @@ async def test_an_address_is_found_in_the_flows_of_all_datapaths(running: Runnin
         await driven.press("slash", "ctrl+u")
         await driven.paste("203.0.113.10")
         await driven.press("enter")
-        await driven.sees("of 9 datapaths", "› /203.0.113.10")
+        await driven.sees("of 12 rows", "› /203.0.113.10")
         assert "ovn-cluster" in {each.name for each in driven.app.screen.table.shown()}
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, FlowsScreen) and driven.app.screen.taken_at)
@@ -264,7 +264,7 @@ async def test_tables_are_sorted_by_any_column(running: Running) -> None:
         assert [d.name for d in table.shown()] == sorted(names, reverse=True)
         await driven.press("S", "S")
         await driven.sees("FLOWS")
-        counts = [driven.app.screen.counts[d.uuid] for d in table.shown()]
+        counts = [driven.app.screen.counts.get(d.uuid, 0) for d in table.shown()]
         assert counts == sorted(counts, reverse=True), "by number, not by text"
 
 
@@ -277,7 +277,7 @@ async def test_the_line_takes_datapath_stage_and_filter(running: Running) -> Non
         await driven.sees(" of 268 flows", "ls_out_acl")
         assert all("acl" in f.raw for f in driven.app.screen.shown_flows())
         await driven.command("lflow vpc2 lr_in_ip_routing")
-        await driven.sees("› vpc2", "· lr_in_ip_routing")
+        await driven.sees("› vpc2", "lr_in_ip_routing ·")
         await driven.command("lflow nowhere")
         await driven.sees("router 'nowhere' not found. All names:", "ovn-default")
         await driven.command("lflow vpc")

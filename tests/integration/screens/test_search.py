@@ -45,7 +45,7 @@ async def test_policies_and_groups_are_listed_with_their_rules(running: Running)
 
 
 @pytest.mark.slow
-@drives("datapaths.openflow", "nodes.logical", "app.back")
+@drives("app.back")
 async def test_esc_goes_back_to_where_one_came_from(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         pods = driven.app.screen
@@ -66,9 +66,7 @@ async def test_esc_goes_back_to_where_one_came_from(running: Running) -> None:
         await driven.traced("default/client default/web-0 icmp")
         await driven.press("escape")
         await driven.until(lambda: driven.app.screen is pods, "from a trace too")
-        await driven.press("4", "4", "F")
-        await mode(driven, "openflow")
-        await driven.press("P")
+        await driven.press("4", "4")
         await mode(driven, "flows")
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, FlowsScreen))

@@ -51,7 +51,9 @@ def screen_on_lab(running: Running, running_lab: RunningLab, clock: ScreenClock)
         async with running(
             open_session=lambda: open_session(options),
             settings=Settings(start=mode),
-            timing=ALL_POD_STATES._replace(status_refresh=Timing().status_refresh),
+            timing=ALL_POD_STATES._replace(
+                status_refresh=Timing().status_refresh, counts_refresh=Timing().counts_refresh
+            ),
             settle=False,
         ) as driven:
             await driven.until(lambda: driven.app.screen.load_started, "the first load")
@@ -78,6 +80,7 @@ def screen_on_lab(running: Running, running_lab: RunningLab, clock: ScreenClock)
                 ("pods", ""),
                 ("drops", ""),
                 ("status", "logs"),
+                ("flows", "flows ovn-default"),
                 *((mode, "") for mode in QUIET),
             )
         ),

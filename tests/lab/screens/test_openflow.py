@@ -15,7 +15,7 @@ from tests.support.lab.running import RunningLab
 
 @pytest.mark.slow
 @pytest.mark.lab
-@drives("openflow.filter", "app.raw")
+@drives("datapaths.filter", "app.raw")
 async def test_the_flows_of_a_real_node_by_their_keys(running: Running, running_lab: RunningLab) -> None:
     options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin")
     start = Settings(start="openflow")

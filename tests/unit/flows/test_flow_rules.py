@@ -33,9 +33,10 @@ from ko_tui.ovn.explain.match import MatchContext
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.openflow.fields import OpenFlowContext, assigned_values, whole_actions
 from ko_tui.ovn.explain.rules import Twins, merge_twins
-from ko_tui.ovn.output.dump_flows import rates
+from ko_tui.ovn.output.dump_flows import Traffic, rates
 from ko_tui.ovn.output.lflow_list import Flow, FlowStore, StageFlows, parse_flows
 from ko_tui.ovn.versions import DEFAULT
+from ko_tui.render.flows.layout import rule_layout
 from ko_tui.render.flows.openflow_rules import OpenFlowRules
 from ko_tui.render.flows.pipeline import LogicalRules, flows_of
 from ko_tui.render.flows.rows import Position, TableRows
@@ -46,7 +47,7 @@ from tests.support.folders import FIXTURES
 from tests.support.saved import open_model
 
 SNAPSHOTS = [Path(demo_path()), *sorted(FIXTURES.rglob("*.kosnap"))]
-WIDTH = 53  # cells of a row in a terminal of 80 columns
+WIDTHS = (53, 77)  # cells of a row in a terminal of 80 columns: beside the tables, and alone
 
 
 @pytest.fixture(scope="module")
@@ -144,9 +145,12 @@ def repeated_rows(rows: TableRows[Any]) -> list[str]:
     texts = Counter[tuple[int | None, str]]()
     for index, group in enumerate(rows.groups):
         for member in (None, *range(len(group.rules) if group.examples else 0)):
-            lines = list(map(plain, rows.lines(Position(index, member), WIDTH)))
-            assert max(map(cell_len, lines)) <= WIDTH
-            texts[None if member is None else index, " ".join(" ".join(lines).split())] += 1
+            row = rows.row(Position(index, member))
+            for width in WIDTHS:
+                layout = rule_layout([row], width, has_rates=True)
+                cells = [*layout.line(row), *layout.counts(Traffic(999_999, 0.01))]
+                assert cell_len(plain(cells)) == cell_len(plain(layout.heading())) == width
+            texts[None if member is None else index, f"{row.priority} {row.text}"] += 1
     return [text for (_, text), count in texts.items() if count > 1]
 
 
@@ -275,9 +279,9 @@ def test_the_search_of_all_flows_finds_what_each_datapath_finds(model: Cluster) 
 
 
 def test_the_nodes_of_a_match_are_those_of_its_ports(model: Cluster) -> None:
-    (key,) = (datapath.tunnel_key for datapath in datapaths(model).value if datapath.name == "ovn-default")
-    assert nodes_of_match(model, "outport == @np1.prod && ip", key) == ["kube-ovn-worker2"]
-    assert len(nodes_of_match(model, "ip", key)) == 3
+    (switch,) = (datapath for datapath in datapaths(model).value if datapath.name == "ovn-default")
+    assert nodes_of_match(model, "outport == @np1.prod && ip", switch) == ["kube-ovn-worker2"]
+    assert len(nodes_of_match(model, "ip", switch)) == 3
 
 
 def test_every_word_of_a_filter_must_match() -> None:

@@ -415,9 +415,12 @@ def _find_records(listing: str, condition: str) -> str | None:
 
 
 def _table_flows(dump: str, condition: str) -> str | None:
-    """Return the flows of a dump; None unless the condition is "" or table=NUMBER. --no-stats omits table 0."""
+    """Return the flows of a dump; None unless the condition is "", table=NUMBER, metadata=KEY or both."""
     if condition in ("", "table=255"):  # all tables
         return dump
-    if not re.fullmatch(r"table=(0|[1-9][0-9]{0,2})", condition):
+    terms = re.fullmatch(r"(table=(?:0|[1-9][0-9]{0,2}))?,?(metadata=0x[1-9a-f][0-9a-f]*)?", condition)
+    if terms is None:
         return None
-    return "".join(f"{flow.raw}\n" for flow in parse_dump(dump) if f"table={flow.table}" == condition)
+    if terms[2]:  # parsing all flows takes much longer
+        dump = "\n".join(filter(re.compile(rf"{terms[2]}\b.*actions=").search, dump.splitlines()))
+    return "".join(f"{flow.raw}\n" for flow in parse_dump(dump) if terms[1] in (None, f"table={flow.table}"))

@@ -11,8 +11,6 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.all_nodes import NODES_READ, NotStartedError, map_parallel
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.pods import OVS_LABELS
-from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import Cancel, ExecCancelledError, NotInSnapshotError, SnapshotError
 from ko_tui.backend.commands.drops.rules import ROUTINE_REASONS, RuleResolver
 from ko_tui.backend.model.facts import kernel_counters
@@ -24,6 +22,7 @@ from ko_tui.backend.model.facts.drop_counters import (
 )
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import finding_of, join_first
+from ko_tui.backend.model.flows.openflow import ovs_nodes
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.nodes.tunnels import device_problem
 from ko_tui.errors import KoError
@@ -56,8 +55,9 @@ class RuleDrops(Struct, frozen=True):
     flow: OpenFlow  # the rule's OpenFlow flow with the most packets
     logical_match: str = ""
     has_grown: bool = False  # whether it was ``growing`` in any report so far
+    all_owners: str | None = None  # their kind and names, if several objects give the flow
 
-    not_in_json: ClassVar = ("owner", "seconds", "flow", "has_grown")
+    not_in_json: ClassVar = ("owner", "seconds", "flow", "has_grown", "all_owners")
     also_in_json: ClassVar = ("object", "counted_seconds", "routine", "uuid", "openflow")
 
     @property
@@ -67,7 +67,7 @@ class RuleDrops(Struct, frozen=True):
             self.node,
             self.where,
             self.flow.cookie,
-            self.flow.match if self.flow.cookie == NO_COOKIE else "",
+            self.flow.match if self.flow.cookie == NO_COOKIE else self.all_owners or "",
         )
 
     @property
@@ -101,7 +101,7 @@ class RuleDrops(Struct, frozen=True):
     @property
     def owner_label(self) -> str:
         """The object behind the rule, such as ``NetworkPolicy prod/np1``; "" if there is none."""
-        return owner_label(self.owner)
+        return self.all_owners or owner_label(self.owner)
 
     @property
     def object(self) -> Mapping[str, str] | None:
@@ -211,7 +211,7 @@ def read_drop_counters(
     NotInSnapshotError for a saved cluster without flows, SnapshotError for damaged ones, and ClusterError if the pods
     cannot be listed.
     """
-    nodes = sorted(only or {Pod(pod).node for pod in cluster.app_pods(*OVS_LABELS)} - {""})
+    nodes = sorted(only or ovs_nodes(cluster))
     taken_at = now()
     before = previous or DropReport(taken_at)
     if same_nodes:
@@ -365,6 +365,7 @@ def node_drops(
             per_second=per_second,
             flow=hottest,
             logical_match=rule.match,
+            all_owners=rule.all_owners,
         )
         yield replace(row, has_grown=row.growing)
 
@@ -379,7 +380,7 @@ def _group_by_rule(counters: NodeCounters, rules: RuleResolver) -> list[list[Ope
         table = (
             None if flow.actions == PORT_SECURITY_ACTIONS else flow.table
         )  # port security uses several tables
-        groups[rule, logical_keys(flow.match).get("metadata"), table].append(flow)
+        groups[rule, rules.sharing(flow), logical_keys(flow.match).get("metadata"), table].append(flow)
     return list(groups.values())
 
 

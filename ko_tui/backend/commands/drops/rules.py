@@ -35,6 +35,7 @@ from ko_tui.backend.model.flows.logical import (
 )
 from ko_tui.backend.model.flows.owners import NorthboundRows
 from ko_tui.backend.model.flows.services import services_by_address
+from ko_tui.backend.model.flows.shared import SharedFlows, shared_flows
 from ko_tui.backend.model.names.lookup import owner_of_port
 from ko_tui.backend.model.session_state import Explanations, session_state, state_since_refresh
 from ko_tui.catalog import text_for
@@ -75,6 +76,7 @@ class DropRule(Struct, frozen=True):
     text: str
     owner: ObjectRef | None = None
     match: str = ""  # of the logical flow
+    all_owners: str | None = None  # their kind and names, if there are several
 
 
 class CookieRows(Struct, frozen=True):
@@ -112,12 +114,19 @@ class RuleResolver:
         self._datapaths: dict[int, DatapathInfo] = {}
         self._owners: dict[str, ObjectRef | None] = {}
         self._cookies_without_row: set[str] = set()
+        self._shared: SharedFlows | None = None
 
     def load(self, flows: Iterable[OpenFlow]) -> None:
         """Read the database rows behind these flows. Raises ClusterError."""
+        flows = list(flows)
         cookies = sorted({flow.cookie for flow in flows} - {NO_COOKIE})
         self._datapaths = {datapath.tunnel_key: datapath for datapath in datapaths(self._cluster).value}
         new = self._rows.load(self._cluster, cookies)
+        if any("@" in self._rows.logical_flows.get(cookie, {}).get("match", "") for cookie in cookies):
+            self._shared = shared_flows(self._cluster)
+            others = sorted({cookie for flow in flows for cookie in self.sharing(flow)})
+            new += self._rows.load(self._cluster, others)
+            cookies += others
         self._cookies_without_row = set(new).difference(self._rows.logical_flows, self._rows.ports)
         self._load_owners(cookies, NorthboundRows(self._cluster))
         # A policy may be newer than the cached northbound tables.
@@ -125,6 +134,17 @@ class RuleResolver:
             cookie for cookie in new if cookie in self._owners and not _is_resolved(self._owners[cookie])
         ]
         self._load_owners(unresolved, NorthboundRows.fresh(self._cluster))
+
+    def sharing(self, flow: OpenFlow) -> tuple[str, ...]:
+        """Return the cookies of the other logical flows that give this flow."""
+        return tuple(self._shared.of_openflow(flow)) if self._shared else ()
+
+    def _all_owners(self, flow: OpenFlow) -> str | None:
+        """Return ``NetworkPolicy prod/a, prod/b`` if several objects of one kind give this flow."""
+        rows = map(self._owners.get, (flow.cookie, *self.sharing(flow)))
+        owners = [row.owner for row in rows if row and row.owner]
+        names = sorted({owner.path for owner in owners if owner.kind == owners[0].kind})
+        return f"{owners[0].kind} {', '.join(names)}" if len(names) > 1 else None
 
     def has_logical_flow(self, flow: OpenFlow) -> bool:
         """Return whether a flow was made from a logical flow."""
@@ -183,7 +203,9 @@ class RuleResolver:
         if owner is None or (owner.owner or owner).kind in ("Subnet", "Vpc"):
             # Equal flows of several datapaths share one row, which has the hint of only one of them.
             owner = _datapath_owner(datapath) or owner
-        return DropRule(f"{datapath_name} {name}".strip(), name, reason, text, owner, match)
+        if all_owners := self._all_owners(flow):
+            text = tr("blocked by {owners}", owners=all_owners)
+        return DropRule(f"{datapath_name} {name}".strip(), name, reason, text, owner, match, all_owners)
 
     def _specific_owner(
         self, flow: OpenFlow, match: str, reason: str, datapath: DatapathInfo | None

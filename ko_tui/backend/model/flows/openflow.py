@@ -12,13 +12,16 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.pods import OVS_LABELS
 from ko_tui.backend.access.cluster.tool_errors import require_success
+from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import Cancel, ContainerNotFoundError
 from ko_tui.backend.model.flows.logical import DatapathInfo, cookie_of, datapaths, flow_rows, stage_name
+from ko_tui.backend.model.flows.shared import SharedFlows, shared_flows
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
-from ko_tui.ovn.explain.openflow.release import release_of_stages
+from ko_tui.ovn.explain.openflow.release import has_cookie, release_of_stages
 from ko_tui.ovn.explain.releases import infer_version
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.dump_flows import OpenFlow, parse_dump
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
@@ -33,9 +36,9 @@ _FLOW_COLUMNS = ("_uuid", "external_ids", "match", "table_id")
 # The other southbound tables that flows are made from, each with the columns that describe a row.
 _DESCRIBING_COLUMNS = {
     "Port_Binding": ("logical_port",),
-    "Multicast_Group": ("name", "datapath"),
+    "Multicast_Group": ("name",),
     "MAC_Binding": ("logical_port", "ip", "mac"),
-    "FDB": ("mac", "dp_key", "port_key"),
+    "FDB": ("mac",),
     "Load_Balancer": ("name",),
     "Chassis": ("hostname",),
 }
@@ -56,6 +59,26 @@ class NodeFlows(Struct, frozen=True):
     )  # (metadata, reg14 or reg15) -> logical port
     command: str = ""
     unnamed: str = ""  # why the databases could not be read, so that all names are missing
+    other_rows: Mapping[str, ObjectRef] = {}  # by cookie, the southbound rows that are not logical flows
+    shared: SharedFlows | None = None  # None if the database was not read
+
+    def logical_cookies(self, flow: OpenFlow) -> list[str]:
+        """Return the cookies of all logical flows that give a flow."""
+        return (
+            [flow.cookie, *self.shared.of_openflow(flow)]
+            if self.shared and flow.cookie in self.by_cookie
+            else []
+        )
+
+    def lacks_row(self, flow: OpenFlow) -> bool:
+        """Return whether a flow has a cookie that is in no table of the southbound database."""
+        has_row = flow.cookie in self.by_cookie or flow.cookie in self.other_rows
+        return self.shared is not None and has_cookie(flow) and not has_row
+
+
+def ovs_nodes(cluster: Cluster) -> list[str]:
+    """Return the nodes that have an Open vSwitch pod, sorted. Raises ClusterError."""
+    return sorted({Pod(pod).node for pod in cluster.app_pods(*OVS_LABELS)} - {""})
 
 
 def dump_flows(cluster: Cluster, node: str, *, named: bool = True, cancel: Cancel | None = None) -> NodeFlows:
@@ -80,15 +103,14 @@ def flows_by_cookie(cluster: Cluster, cookies: Sequence[str]) -> dict[str, tuple
     return _by_cookie(flow_rows(cluster, cookies, _FLOW_COLUMNS))
 
 
-def southbound_rows(cluster: Cluster) -> dict[str, str]:
-    """Return a description such as ``Port_Binding client.default`` by cookie, for tables other than Logical_Flow."""
-    datapath_names = {datapath.uuid: datapath.name for datapath in datapaths(cluster).value}
-    descriptions = {}
-    for table, columns in _DESCRIBING_COLUMNS.items():
-        for row in cluster.rows("sb", table, ("_uuid", *columns), max_age=_MAX_AGE).value:
-            cells = (_describe_cell(column, str(row.get(column) or ""), datapath_names) for column in columns)
-            descriptions[cookie_of(row)] = " ".join([table, *filter(None, cells)])
-    return descriptions
+def _other_rows(cluster: Cluster, cookies: Sequence[str]) -> dict[str, ObjectRef]:
+    """Return the rows of these cookies in all tables other than Logical_Flow."""
+    rows = {}
+    for table in cluster.database("sb").tables.keys() - {"Logical_Flow"}:
+        columns = _DESCRIBING_COLUMNS.get(table, ())
+        for row in flow_rows(cluster, cookies, ("_uuid", *columns), table):
+            rows[cookie_of(row)] = ObjectRef(table, " ".join(str(row[column]) for column in columns))
+    return rows
 
 
 def port_names(cluster: Cluster, all_datapaths: Sequence[DatapathInfo]) -> dict[tuple[int, int], str]:
@@ -117,14 +139,10 @@ def _with_names(cluster: Cluster, dump: NodeFlows) -> NodeFlows:
         version=version,
         datapaths={datapath.tunnel_key: f"{datapath.kind} {datapath.name}" for datapath in all_datapaths},
         ports=port_names(cluster, all_datapaths),
+        other_rows=_other_rows(cluster, list({flow.cookie for flow in dump.flows} - by_cookie.keys())),
+        shared=shared_flows(cluster),
     )
 
 
 def _by_cookie(flows: Iterable[Row]) -> dict[str, tuple[str, str]]:
     return {cookie_of(flow): (stage_name(flow), str(flow["match"])) for flow in flows}
-
-
-def _describe_cell(column: str, value: str, datapath_names: Mapping[str, str]) -> str:
-    if column == "datapath":
-        return tr("of {names}", names=datapath_names[value]) if value in datapath_names else ""
-    return f"{column} {value}" if column in ("dp_key", "port_key") else value

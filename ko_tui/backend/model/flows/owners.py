@@ -96,16 +96,21 @@ class FlowOwners(Struct):
 
     rows: dict[str, ObjectRef] = field(default_factory=dict)
     services: dict[str, ObjectRef] = field(default_factory=dict)
+    requested: set[str] = field(default_factory=set)  # the cookies that were looked up
 
     def of(self, flow: Flow) -> ObjectRef | None:
-        """Return the northbound row behind a flow, with the object that owns it; None if the flow names no row.
+        """Return the northbound row behind a flow, with the object that owns it; None if the flow names no row."""
+        return self.of_cookie(flow.uuid, f"{flow.match} {flow.actions}")
+
+    def of_cookie(self, cookie: str, text: str) -> ObjectRef | None:
+        """Return the same for the logical flow with this cookie and text.
 
         Kube-OVN puts all Services of a VPC into a few load balancers, so the flow's address identifies the Service.
         """
-        row = self.rows.get(flow.uuid)
+        row = self.rows.get(cookie)
         if row is None or row.kind != "Load_Balancer" or is_of_other_platform(row):
             return row
-        addresses = _ADDRESS.findall(f"{flow.match} {flow.actions}")
+        addresses = _ADDRESS.findall(text)
         service = next((self.services[address] for address in addresses if address in self.services), None)
         return replace(row, owner=service)
 
@@ -119,7 +124,7 @@ def find_owners(cluster: Cluster, cookies: Sequence[str], cancel: Cancel | None 
             KoError
         ):  # a database file has no Services, so its load balancers are shown without one
             services = services_by_address(cluster)
-    return FlowOwners(rows, dict(services))
+    return FlowOwners(rows, dict(services), set(cookies))
 
 
 def flow_objects(

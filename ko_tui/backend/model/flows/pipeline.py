@@ -23,8 +23,6 @@ from ko_tui.ovn.versions import DEFAULT, OvnVersion
 
 R = TypeVar("R")
 
-_UUID = slice(9, 17)  # of a line that starts with "  uuid=0x"
-
 
 class RuleTable(Struct, Generic[R], frozen=True):
     """One table with its rules, the highest priority first. ``count`` is the number of their flows.
@@ -40,8 +38,8 @@ class RuleTable(Struct, Generic[R], frozen=True):
     taken: Sequence[int] = ()
     first_own: int = 0  # the index of the first group that is not one of OVN's built-in ACLs
     is_idle: bool = False  # it only continues to the next table
-    packets: int | None = None  # that its flows have matched; only OpenFlow counts them
-    drops: int = 0
+    packets: int | None = None  # that its flows have matched, if they were counted
+    drops: int | None = None
 
     @property
     def rules(self) -> list[R]:
@@ -79,8 +77,13 @@ def _matching(group: RuleGroup[Twins], test: Callable[[bytes], object]) -> list[
     return [group] if rules == group.rules else group_rules(rules, rule_shape)
 
 
+def uuid_of(line: bytes) -> str:
+    """Return the first digits of the UUID on a line of lflow-list, which starts with "  uuid=0x"."""
+    return line[9:17].decode(errors="replace")
+
+
 def _is_taken(rule: Twins, taken: frozenset[str]) -> bool:
-    return bool(taken) and any(line[_UUID].decode(errors="replace") in taken for line in rule)
+    return bool(taken) and any(uuid_of(line) in taken for line in rule)
 
 
 def _grouped(rules: Sequence[Twins], taken: frozenset[str]) -> list[RuleGroup[Twins]]:
@@ -115,7 +118,7 @@ class TracedFlows(Struct, frozen=True):
         for stage in stages:
             if (stage.pipeline, stage.table) in self.omitted:
                 defaults = [line for line in stage.lines if line.endswith(b"match=(1), action=(next;)")]
-                uuids.update(line[_UUID].decode() for line in defaults[:1])
+                uuids.update(uuid_of(line) for line in defaults[:1])
         return frozenset(uuids - {""})
 
 

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 
 from msgspec import Struct
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.model.flows.logical import DatapathInfo
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.util.regex import regex
 
@@ -112,17 +114,24 @@ def set_members(cluster: Cluster, name: str, tunnel_key: int) -> list[str] | Non
     return _members(cluster, "Port_Group", "ports", f"{tunnel_key}_{name[1:]}")
 
 
-def nodes_of_match(cluster: Cluster, match: str, tunnel_key: int) -> list[str]:
-    """Return the nodes of the ports and port groups in a match; all nodes if it has none. Raises ClusterError.
+def nodes_of_match(cluster: Cluster, match: str, datapath: DatapathInfo) -> list[str]:
+    """Return the nodes of the ports and port groups in a match. Raises ClusterError.
 
+    If it has none, return all nodes, first those with the most ports in the datapath.
     ovn-controller installs a flow for a port only on the node of that port.
     """
     ports = set(_PORT.findall(match))
     for group in _PORT_GROUP.findall(match):
-        ports.update(set_members(cluster, group, tunnel_key) or ())
+        ports.update(set_members(cluster, group, datapath.tunnel_key) or ())
     endpoints = cluster.inventory().endpoints
     nodes = {endpoint.node for endpoint in endpoints if endpoint.lsp in ports and endpoint.node}
-    return sorted(nodes or (endpoint.name for endpoint in endpoints if endpoint.kind == "node"))
+    sizes = Counter(
+        endpoint.node for endpoint in endpoints if datapath.name in (endpoint.switch, endpoint.vpc)
+    )
+    return sorted(
+        nodes or (endpoint.name for endpoint in endpoints if endpoint.kind == "node"),
+        key=lambda node: (-sizes[node], node),
+    )
 
 
 def _members(cluster: Cluster, table: str, column: str, name: str) -> list[str] | None:

@@ -51,6 +51,10 @@ def diagnosis(connection: ConnectionData) -> Diagnosis:
 def headline(connection: ConnectionData, found: Diagnosis) -> str:
     """Return the outcome and its reason in one line."""
     outcome = judge.outcome(connection)
+    policies = found.causes[0].facts.get("policies") if found.causes else None
+    if policies and found.is_by_flows and not (found.summary or found.hop.doubt):
+        text = tr("Blocked by {kind} {name}.", kind="NetworkPolicy", name=abbreviate(policies, MAX_NAMED))
+        return text if outcome is Outcome.BLOCKED else outcome.headline(text)
     if outcome is Outcome.BLOCKED and found.cause_object and not found.summary:
         return tr("Blocked by {kind} {name}.", kind=found.cause_object.kind, name=found.cause_object.path)
     if outcome is Outcome.ALLOWED and connection.path.reply_leg and not connection.path.is_read:

@@ -26,11 +26,13 @@ from ko_tui.backend.model.facts.policies import namespace_labels
 from ko_tui.backend.model.facts.services import host_of, load_balancer_backends
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.flows.owners import flow_objects
+from ko_tui.backend.model.flows.shared import shared_flows
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.kinds import kubernetes_owner
 from ko_tui.backend.model.names.lookup import endpoint_of_port, known_names, owner_of_address
 from ko_tui.backend.model.rows import address_set, northbound_rows
 from ko_tui.backend.model.shared_facts import object_fact
+from ko_tui.backend.model.simulator import southbound_is_cached
 from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.backend.network.policies.explanations import (
     denying_rule,
@@ -55,7 +57,7 @@ from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket, chosen_ho
 from ko_tui.backend.paths.diagnosis.unused_rows import unused_route
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.addresses import in_networks
-from ko_tui.ovn.explain.objects import owner_label
+from ko_tui.ovn.explain.objects import ObjectNames, owner_label
 from ko_tui.ovn.explain.other_platforms import is_of_other_platform
 from ko_tui.ovn.explain.priorities import acl_use, port_group
 from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN
@@ -180,7 +182,10 @@ class _CauseSearch(Struct, frozen=True):
         cause = self._router_policy(stage) if stage.name == "lr_in_policy" else self._acl(stage, refused)
         if cause is None:
             return None
-        return replace(cause, facts={"peer": asdict(refused.peer), "direction": direction, "target": target})
+        return replace(
+            cause,
+            facts={**cause.facts, "peer": asdict(refused.peer), "direction": direction, "target": target},
+        )
 
     def _router_policy(self, stage: Stage) -> Finding:
         vpc = ObjectRef("Vpc", self.outcome.datapath)
@@ -199,7 +204,7 @@ class _CauseSearch(Struct, frozen=True):
             names = known_names(self.cluster, self.trace.source, self.trace.destination)
             policy = names.known_port_group(group[1])
             if policy is not None and policy.kind == "NetworkPolicy":
-                return self._network_policy(policy, refused)
+                return self._network_policies([policy, *self._other_policies(stage, refused, names)], refused)
         return self._other_acl(stage, refused, is_of_switch=group is None)
 
     def _security_groups(self, stage: Stage, refused: Blocker) -> Finding | None:
@@ -232,6 +237,28 @@ class _CauseSearch(Struct, frozen=True):
         target = refused.target if refused.direction == "ingress" else ""
         text = explain_private_subnet(subnet, refused.peer, target, mention_peer=self._mentions_peer)
         return _cause("private_subnet", text, reference)
+
+    def _other_policies(self, stage: Stage, refused: Blocker, names: ObjectNames) -> list[ObjectRef]:
+        """Return the other NetworkPolicies that isolate the same pod. This alone does not load the database."""
+        if not self._mentions_peer or not southbound_is_cached(self.cluster):
+            return []
+        port = self.trace.egress_port if refused.direction == "ingress" else self.trace.packet.inport
+        shared = shared_flows(self.cluster)
+        owners = map(names.known_port_group, shared.port_groups(shared.of_port(stage.uuid, port, {})))
+        return [owner for owner in owners if owner and owner.kind == "NetworkPolicy"]
+
+    def _network_policies(self, policies: Sequence[ObjectRef], refused: Blocker) -> Finding:
+        """Return why none of the policies allows the packet. Several are listed in the fact ``policies``."""
+        causes = {policy.path: self._network_policy(policy, refused) for policy in policies}
+        first = min(causes.values(), key=lambda cause: cause.cause is None)  # one that still exists
+        if len(causes) == 1:
+            return first
+        titles = (
+            f"{name}: {cause.title}" if cause.cause else cause.title
+            for name, cause in sorted(causes.items())
+            if cause.title
+        )
+        return replace(first, title=join(" ", titles), facts={"policies": sorted(causes)})
 
     def _network_policy(self, policy: ObjectRef, refused: Blocker) -> Finding:
         direction = refused.direction

@@ -30,5 +30,8 @@ class Timing(NamedTuple):
     status_refresh: float = 10.0
     """Between two readings of Status while it is in use."""
 
+    counts_refresh: float = 5.0
+    """Between two readings of the packets of logical flows while their screen is in use."""
+
     start_task: Callable[[Callable[[], None], str], None] = start_thread
     """Starts a task, given its function and a thread name."""

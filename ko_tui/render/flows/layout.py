@@ -1,0 +1,98 @@
+"""The columns that logical flows and OpenFlow share: priority, match, action, owner, packets and rate."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from statistics import median_high
+from typing import NamedTuple
+
+from rich.cells import cell_len
+
+from ko_tui.i18n import tr
+from ko_tui.ovn.output.dump_flows import Traffic
+from ko_tui.render.flows.rows import RuleRow
+from ko_tui.render.flows.traffic import packets_text, rate_text
+from ko_tui.render.glyphs import adapt_glyphs
+from ko_tui.render.lines import Line, cut, padded
+from ko_tui.util.escaping import one_line
+
+# In cells.
+GAP = 2
+PRIORITY = 5
+PACKETS = 7
+RATE = 7
+MIN_TEXT = 10
+ACTION_FROM = 50
+ALL_COLUMNS_FROM = 70
+OWNER_FROM = 100
+
+
+class RuleLayout(NamedTuple):
+    """The width of each column with its gap; 0 hides it. A list of flows from several tables has no priorities."""
+
+    table: int
+    match: int
+    action: int
+    owner: int
+    rate: int
+
+    def heading(self) -> Line:
+        first = padded(tr("TABLE"), self.table) if self.table else _right(tr("PRIO"), PRIORITY)
+        titles = ((tr("MATCH"), self.match), (tr("ACTION"), self.action), (tr("OWNER"), self.owner))
+        middle = "".join(padded(title, width) for title, width in titles if width)
+        return [(f"{first}  {middle}{_right(tr('PACKETS'), PACKETS)}{_right(tr('RATE'), self.rate)}", "dim")]
+
+    def line(self, row: RuleRow) -> Line:
+        """Return a row up to its counts."""
+        priority = "" if row.priority is None else str(row.priority)
+        when = row.when
+        if self.owner and row.owner and cell_len(when) > self.match - GAP:
+            when = when.replace(tr("pods of {owner}", owner=row.owner), tr("its pods"))
+        return [
+            (
+                padded(cut(row.table, self.table), self.table) if row.table else _right(priority, PRIORITY),
+                "dim",
+            ),
+            row.sign,
+            (f" {_cell(when, self.match)}", ""),
+            (_cell(row.action, self.action), row.tone),
+            (_cell(row.owner, self.owner), "warn" if row.warning else "dim"),
+        ]
+
+    def counts(self, traffic: Traffic | None) -> Line:
+        """Return the last two cells of a row. Those of a flow that is being hit stand out."""
+        packets = _right(packets_text(traffic), PACKETS)
+        if traffic and traffic.per_second:
+            return [(packets + _right(rate_text(traffic.per_second), self.rate), "accent")]
+        return [(packets, "" if traffic and traffic.packets else "dim")]
+
+
+def rule_layout(rows: Sequence[RuleRow], width: int, *, has_rates: bool) -> RuleLayout:
+    """Return the layout of these rows in ``width`` cells.
+
+    Where room is short, owners are shown only beside short actions, such as verdicts: other rows name their objects.
+    """
+    table = min(max(MIN_TEXT + GAP, width // 6), _longest(row.table or "" for row in rows))
+    rate = RATE if has_rates and width >= ALL_COLUMNS_FROM else 0
+    usual_action = median_high([cell_len(row.action) for row in rows] or [0])
+    has_owners = width >= (ALL_COLUMNS_FROM if usual_action <= MIN_TEXT else OWNER_FROM)
+    owners = _longest(row.owner for row in rows if has_owners or (row.warning and width >= ALL_COLUMNS_FROM))
+    owner = min(width // 5 - 1, max(MIN_TEXT, owners + GAP)) if owners else 0
+    room = max(2 * MIN_TEXT, width - (table or PRIORITY) - GAP - owner - PACKETS - rate)
+    spare = room - max(MIN_TEXT, _longest(row.when for row in rows) + GAP)
+    share = MIN_TEXT + GAP if usual_action <= MIN_TEXT else room * 9 // 20
+    wanted = max(MIN_TEXT, _longest(row.action for row in rows) + GAP)
+    action = min(wanted, max(spare, share)) if width >= ACTION_FROM else 0
+    return RuleLayout(table, room - action, action, owner, rate)
+
+
+def _longest(texts: Iterable[str]) -> int:
+    return max(map(cell_len, texts), default=0)
+
+
+def _right(text: str, width: int) -> str:
+    return " " * (width - cell_len(text)) + text if width else ""
+
+
+def _cell(text: str, width: int) -> str:
+    return padded(cut(adapt_glyphs(one_line(text)), width - GAP), width) if width else ""
