@@ -39,6 +39,9 @@ class Glyphs(NamedTuple):
     box_bl: str = "└"
     box_br: str = "┘"
     heavy: str = "━"
+    read: str = "◀"
+    tested: str = "◁"
+    alike: str = "═"
     head: str = "▶"
     ellipsis: str = "…"
     spark: str = "▁▂▃▄▅▆▇█"
@@ -49,7 +52,7 @@ ASCII = Glyphs(
     square="o", diamond="#", allowed=">", blocked="/",
     ok="+", bad="X", warn="!", unknown="?", changed="*", dot="-", arrow="->", crumb=">", open="v", closed=">",
     bullet="*", line="-", down="|", corner="`", tee="|", tee_left="|", box_tl="+", box_tr="+", box_bl="+",
-    left="<-", filled="@", hollow="o", dashed=":",
+    read="<", tested="(", alike="=", left="<-", filled="@", hollow="o", dashed=":",
     box_br="+", heavy="=", head=">", ellipsis="..", spark="_.-=+*#@",
 )  # fmt: skip
 ASCII_SIGNS = str.maketrans(

@@ -12,7 +12,7 @@ from typing import Literal
 from rich.cells import cell_len, set_cell_size
 
 from ko_tui.i18n import abbreviate, tr
-from ko_tui.render.glyphs import ASCII_SIGNS, glyphs
+from ko_tui.render.glyphs import ASCII_SIGNS, adapt_glyphs, glyphs
 from ko_tui.util.escaping import one_line, visible
 
 Tone = Literal[
@@ -116,6 +116,22 @@ def cut(text: str, width: int, *, middle: bool = False) -> str:
     while cell_len(end) > tail:
         end = end[1:]
     return set_cell_size(text, room - cell_len(end)) + mark + end
+
+
+def cut_line(line: Line, width: int) -> Line:
+    """Return at most ``width`` cells of a line, with an ellipsis if it is cut."""
+    rest = cut(plain(line), max(0, width))
+    pieces: list[Piece] = []
+    for text, tone in line:
+        pieces.append((rest[: len(text)], tone))
+        rest = rest[len(text) :]
+    return pieces
+
+
+def sized_line(line: Line, width: int) -> Line:
+    """Return a line that is cut or padded to ``width`` cells."""
+    line = cut_line([(adapt_glyphs(one_line(text)), tone) for text, tone in line], width)
+    return [*line, (" " * (width - cell_len(plain(line))), "")]
 
 
 def short_count(count: int) -> str:

@@ -13,7 +13,6 @@ from ko_tui.render.lines import BLANK, Line, Tone, points, section, spaced, text
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.paths.trace.ofproto_counts import FlowCount
     from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
 
 _FIT_TEXTS: dict[str, tuple[str, Tone]] = {
@@ -72,10 +71,8 @@ def pass_lines(node_pass: NodePass) -> list[Line]:
     ]
 
 
-def step_lines(
-    trace: DatapathTrace, node_pass: NodePass, lookup: TableLookup, count: FlowCount | None = None
-) -> list[Line]:
-    """Return the details of one lookup: how it fits the logical trace, its counters, its flow and its actions."""
+def step_lines(trace: DatapathTrace, node_pass: NodePass, lookup: TableLookup) -> list[Line]:
+    """Return the details of one lookup: how it fits the logical trace, its flow and its actions."""
     title = lookup.title or lookup.stage or tr("A table of bridge {bridge}", bridge=lookup.bridge)
     place = tr(
         "OpenFlow table {table} of {bridge} on {node}",
@@ -87,7 +84,6 @@ def step_lines(
         [(one_line(title), "head")],
         [(one_line(lookup.stage or lookup.bridge), "name"), (f"  {one_line(place)}", "dim")],
         *_fit_lines(trace, lookup),
-        *_count_lines(count),
         *_match_lines(lookup),
         *_origin_lines(lookup),
         *section(tr("Then"), _action_lines(lookup)),
@@ -133,15 +129,6 @@ def _fit_lines(trace: DatapathTrace, lookup: TableLookup) -> list[Line]:
         if lookup.fit == "parts" or 0 <= lookup.stage_index == first.facts["stage"]:
             lines += section(tr("Next steps"), [[(visible(first.next_step), "")]])
     return lines
-
-
-def _count_lines(count: FlowCount | None) -> list[Line]:
-    if count is None:
-        return []
-    grown = "" if count.grown is None else tr(", {grown:,} since the last refresh", grown=count.grown)
-    return section(
-        tr("Counters"), [[(tr(" {packets:,} packets{grown}", packets=count.packets, grown=grown), "")]]
-    )
 
 
 def _match_lines(lookup: TableLookup) -> list[Line]:

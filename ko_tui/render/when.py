@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from ko_tui.backend.paths.debugger.fork import compare_connections
 from ko_tui.i18n import N_, tr
 from ko_tui.render.database_log import change_line, moment_text, origin_notes, shortened
 from ko_tui.render.lines import BLANK, Line, Tone, text_lines
 from ko_tui.render.outcome import outcome_piece
-from ko_tui.render.trace.comparison import two_traces_lines
+from ko_tui.render.trace.fork import comparison_lines
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
@@ -27,7 +28,7 @@ def render_when(result: WhenResult, query: When, page: Page) -> list[Line]:
     if result.history.states[0].works is False:
         command = page.options.command_line("fix", *query.words)
         lines += text_lines(tr("Find a repair: {command}", command=command))
-    return lines + _comparison_lines(result.history, result.now) if query.compare else lines
+    return lines + _comparison_lines(result.history, result.now, page.width) if query.compare else lines
 
 
 def connection_history_lines(history: ConnectionHistory, now: float) -> list[Line]:
@@ -106,7 +107,7 @@ def _periods(states: Sequence[StateChange]) -> list[list[StateChange]]:
     return periods
 
 
-def _comparison_lines(history: ConnectionHistory, now: float) -> list[Line]:
+def _comparison_lines(history: ConnectionHistory, now: float, width: int) -> list[Line]:
     """Return the traces before and after the last lasting change, side by side."""
     lasting = [state for state in history.states if not state.brief]
     if len(lasting) < 2:
@@ -116,5 +117,10 @@ def _comparison_lines(history: ConnectionHistory, now: float) -> list[Line]:
         return []
     return [
         BLANK,
-        *two_traces_lines(old.result, new.result, (moment_text(old.time, now), moment_text(new.time, now))),
+        *comparison_lines(
+            compare_connections(old.result, new.result),
+            (moment_text(old.time, now), moment_text(new.time, now)),
+            width,
+            (old.result, new.result),
+        ),
     ]

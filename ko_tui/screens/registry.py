@@ -40,7 +40,7 @@ _SCREENS = _MODE_SCREENS | {
     "text": "frame.text:TextScreen",
     "output": "frame.output:OutputScreen",
     "repairs": "trace.repairs:RepairsScreen",
-    "why not": "trace.why_not:WhyNotScreen",
+    "fork": "trace.fork:ForkScreen",
     "explanation": "flows.explanation:ExplanationScreen",
     "commands": "frame.text:CommandsScreen",
     "help": "frame.help:HelpScreen",

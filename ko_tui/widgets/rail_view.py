@@ -1,21 +1,25 @@
-"""The rail of a trace as a list with a cursor, and the keys that follow a register through it."""
+"""The rail of a trace as a list with a cursor, and with a column for each watched register or field."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Container, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING, ClassVar
 
+from rich.cells import cell_len
 from textual import events
 from textual.message import Message
 
-from ko_tui.i18n import N_, tr
-from ko_tui.ovn.explain.dataflow import find_next_reader, find_setter, values_first
+from ko_tui.i18n import N_
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.trace.rail import RailRow
-from ko_tui.render.lines import Line, plain
-from ko_tui.render.trace.rail import set_register_names
+from ko_tui.ovn.output.trace_model import Stage
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import Line, plain, sized_line
+from ko_tui.render.trace.rail import table_name
+from ko_tui.render.trace.watches import Watch, watch_cells, watch_legend
 from ko_tui.render.trace.whole_path import path_line
 from ko_tui.widgets.commands import Command, bindings
 from ko_tui.widgets.line_view import MOVES, LineView
@@ -23,17 +27,11 @@ from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
     from ko_tui.backend.paths.connection.rows import WholePath
-    from ko_tui.backend.paths.trace.ofproto_counts import LiveCounts
     from ko_tui.ovn.explain.model import ExplainedStage, PathStep
     from ko_tui.util.filters import Filter
 
 STEPPING: tuple[Command, ...] = (
     Command("stages.unfold", Shortcut.UNFOLD, N_("Unfold or fold the bookkeeping stages")),
-    Command("stages.setter", Shortcut.SETTER, N_("Go to the stage that set the marked register")),
-    Command("stages.reader", Shortcut.READER, N_("Go to the next stage that reads the marked register")),
-    Command(
-        "stages.register", Shortcut.MARK, N_("Mark the next register of this stage"), action="next_register"
-    ),
     Command(
         "stages.left", Shortcut.LEFT, N_("Show the previous endpoint of the Service"), action="endpoint(-1)"
     ),
@@ -43,6 +41,7 @@ STEPPING: tuple[Command, ...] = (
 )
 _SIDEWAYS = ("list.left", "list.right")
 _KEYS = (*STEPPING, *(move for move in MOVES if move.id not in _SIDEWAYS))
+MIN_ROW_CELLS = 36  # that watches leave
 UNCUT = 1000  # cells of a row that is searched or copied
 
 
@@ -51,12 +50,6 @@ class RailView(LineView, inherit_bindings=False):
 
     commands: ClassVar[tuple[Command, ...]] = _KEYS
     BINDINGS = bindings(_KEYS)
-
-    @dataclass
-    class Refused(Message):
-        """A key had no effect, for this ``reason``."""
-
-        reason: str
 
     @dataclass
     class EndpointWanted(Message):
@@ -71,17 +64,20 @@ class RailView(LineView, inherit_bindings=False):
         super().__init__(id=id)
         self.rail = rail
         self.rows: list[RailRow] = []
-        self.counts: LiveCounts | None = None  # of the OpenFlow flows
+        self.watches: Sequence[Watch] = ()
+        self.fork: Stage | None = None  # where it parts from the previous trace
         self.keys: Mapping[str, str] = {}  # of the screen's shortcuts, by their ids
         self._unfolded: bool | None = None  # None: as the height allows
         self._revealed: set[int] = set()  # folded stages that are shown anyway
-        self._followed = (-1, "")  # a stage, and the register that was marked there
+        self._watched: set[int] = set()  # the same, for the pinned watches
 
     def show(self, rail: WholePath) -> None:
         """Show a rail with the cursor on its deciding stage."""
         self.rail = rail
-        self._revealed = {rail.deciding_stage()}
-        self._followed = (-1, "")
+        forks = (index for index, stage in enumerate(rail.stages) if stage.stage is self.fork)
+        self._revealed = {rail.deciding_stage(), *forks}
+        self.watches = ()
+        self._watched = set()
         self._list_rows(rail.deciding_row())
 
     def extend(self, rail: WholePath, row: RailRow | None = None) -> None:
@@ -115,14 +111,11 @@ class RailView(LineView, inherit_bindings=False):
 
     @property
     def folded_count(self) -> int:
-        """The number of stages without a row."""
-        return len(self.rail.stages) - sum(row.kind == "stage" for row in self.rows)
-
-    @property
-    def register(self) -> str:
-        """The marked register: the one that was followed to this stage, else the first that it reads or sets."""
-        stage, name = self._followed
-        return name if stage == self.current_number else next(iter(self._register_names()), "")
+        """The number of stages that unfolding would add."""
+        shown = {row.stage for row in self.rows if row.kind == "stage"}
+        return sum(
+            not stage.is_idle_tier for index, stage in enumerate(self.rail.stages) if index not in shown
+        )
 
     def line_count(self) -> int:
         return len(self.rows)
@@ -130,16 +123,28 @@ class RailView(LineView, inherit_bindings=False):
     def selectable(self, index: int) -> bool:
         return self.rows[index].kind in ("stage", "step", "checks", "table")
 
+    def header(self, row: int) -> Line:
+        return self._with_watches(None, lambda _: watch_legend())
+
     def line(self, index: int) -> Line:
-        return path_line(
-            self.rail, self.rows[index], self.scrollable_content_region.width, self.keys, self.counts
+        row = self.rows[index]
+        line = self._with_watches(
+            row, partial(path_line, self.rail, row, self.scrollable_content_region.width, self.keys)
         )
+        is_fork = row.kind == "stage" and self.rail.stages[row.stage].stage is self.fork
+        return [(glyphs().diamond, "accent"), *line[1:]] if is_fork else line
+
+    def _with_watches(self, row: RailRow | None, line_with_margin: Callable[[int], Line]) -> Line:
+        width = self.scrollable_content_region.width
+        cells = watch_cells(self.watches, row, width - MIN_ROW_CELLS)
+        margin = cell_len(plain(cells))
+        return [*sized_line(line_with_margin(margin), width - margin), *cells]
 
     def plain(self, index: int) -> str:
-        """Return a row with the name of its table and all its registers, for searching."""
+        """Return a row in full, with the title of its table, for searching."""
         row = self.rows[index]
         stage = self.rail.stages[row.stage]
-        hidden = [stage.stage.name, *set_register_names(stage)] if row.kind == "stage" else []
+        hidden = [table_name(stage.stage.name)] if row.kind == "stage" else []
         return " ".join([*plain(path_line(self.rail, row, UNCUT, self.keys)).split(), *hidden, ""])
 
     def set_filter(self, text: str) -> Filter:
@@ -150,9 +155,7 @@ class RailView(LineView, inherit_bindings=False):
 
     def on_resize(self, _: events.Resize) -> None:
         if self.rows:
-            with self.prevent(self.Moved):  # it would clear the message whose lines changed the height
-                self._list_rows(self.current_row)
-            self.post_message(self.Refitted())
+            self._refit()
 
     def keep_cursor_in_sight(self) -> None:
         """Scroll to the cursor; on the first and last stage, also to the sender and the receiver."""
@@ -174,45 +177,32 @@ class RailView(LineView, inherit_bindings=False):
             self.action_edge(1 if pages > 0 else -1)
 
     def action_unfold(self) -> None:
-        self._unfolded = self.rows != self.rail.rows(Weight.IDLE, is_unfolded=True)
+        self._unfolded = len(self.rows) < len(
+            self.rail.rows(Weight.IDLE, self._revealed | self._watched, is_unfolded=True)
+        )
         self._revealed = {self.rail.deciding_stage()}
         self._list_rows(self.current_row)
 
     def action_endpoint(self, step: int) -> None:
         self.post_message(self.EndpointWanted(step))
 
-    def action_next_register(self) -> None:
-        if names := self._register_names():
-            position = names.index(self.register) + 1 if self.register in names else 0
-            self._followed = (self.current_number, names[position % len(names)])
-            self.post_message(self.Moved(self, self.cursor))
-        else:
-            self._follow(None, "")
-
-    def action_setter(self) -> None:
-        name = self.register
-        stage = find_setter(self.rail.stages, self.current_number, name) if name else None
-        self._follow(stage, tr("No earlier stage of this pipeline sets {register}.", register=name))
-
-    def action_reader(self) -> None:
-        name = self.register
-        stage = find_next_reader(self.rail.stages, self.current_number, name) if name else None
-        self._follow(stage, tr("No later stage of this pipeline reads {register}.", register=name))
-
-    def _register_names(self) -> list[str]:
-        stage = self.current
-        registers = [*stage.reads, *values_first(stage)] if stage is not None else []
-        return list(dict.fromkeys(register.name for register in registers))
-
-    def _follow(self, stage: int | None, refusal: str) -> None:
-        """Go to a stage and keep the marked register; without a stage, report the ``refusal``."""
-        name = self.register
-        if stage is None:
-            self.post_message(self.Refused(refusal if name else tr("This stage uses no register.")))
-            return
-        self._followed = (stage, name)
+    def go_to(self, stage: int) -> None:
+        """Put the cursor on a stage, even if it is folded."""
         self._revealed.add(stage)
         self._list_rows(RailRow("stage", stage))
+
+    def show_watches(self, watches: Sequence[Watch], pinned: Container[str]) -> None:
+        """Show these columns, and unfold the stages that use the ``pinned`` names."""
+        self.watches = watches
+        self.header_rows = 1 if watches else 0
+        self._watched = {index for watch in watches if watch.name in pinned for index in watch.key_stages}
+        self._refit()
+
+    def _refit(self) -> None:
+        self._revealed |= {self.current_number} if self.current_row.kind == "stage" else set()
+        with self.prevent(self.Moved):  # it would clear the message whose lines changed the height
+            self._list_rows(self.current_row)
+        self.post_message(self.Refitted())
 
     def _list_rows(self, wanted: RailRow) -> None:
         """List the rows, with the cursor on the ``wanted`` one, or on the next stage if that is folded."""
@@ -228,13 +218,16 @@ class RailView(LineView, inherit_bindings=False):
 
     def _fitting_rows(self) -> list[RailRow]:
         if self._unfolded:
-            return self.rail.rows(Weight.IDLE, is_unfolded=True)
+            return self.rail.rows(Weight.IDLE, self._revealed | self._watched, is_unfolded=True)
         weights = [weight for weight in Weight if self._unfolded is None or weight >= Weight.MINOR]
-        opening = {self.rail.deciding_stage()}
-        fitting = (weight for weight in weights if len(self.rail.rows(weight, opening)) <= self.size.height)
+        opening = {self.rail.deciding_stage(), *self._watched}
+        fitting = (weight for weight in weights if len(self.rail.rows(weight, opening)) <= self.page)
         least = next(fitting, Weight.CRUCIAL)
-        free = self.size.height - len(self.rail.rows(least, opening))
+        free = self.page - len(self.rail.rows(least, opening))
         fills = self._unfolded is None and least is Weight.MINOR
         return self.rail.rows(
-            least, self._revealed | set(self.rail.request.register_setters()[:free] if fills else ())
+            least,
+            self._revealed
+            | self._watched
+            | set(self.rail.request.register_setters()[:free] if fills else ()),
         )

@@ -73,6 +73,8 @@ class Shortcut(Enum):
     LOGICAL_FLOWS = "P", N_("Show its logical flows")
     OPENFLOW = "F", N_("Show its OpenFlow flows")
     MARK = "x", N_("Mark the next register")
+    WATCH = "X", N_("Watch the marked register")
+    FORK = "equals_sign", N_("Show both traces")
     SETTER = "less_than_sign", N_("Where the register is set")
     READER = "greater_than_sign", N_("Where the register is read")
 

@@ -18,7 +18,6 @@ from ko_tui.backend.model.facts.switch_ports import switch_ports
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.ofproto import NoDatapathTrace, trace_datapath
-from ko_tui.backend.paths.trace.ofproto_counts import live_counts
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
 from ko_tui.backend.paths.trace.outdated import trace_requested_datapath
 from ko_tui.backend.paths.trace.request import TraceRequest, parse_line
@@ -27,7 +26,6 @@ from ko_tui.errors import ClusterError
 from ko_tui.ovn.output.ofproto_trace import parse
 from tests.support.admission import as_sent
 from tests.support.folders import ROOT
-from tests.support.lab.cluster import Lab
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.vips import vip_without_backends
@@ -167,32 +165,11 @@ def test_what_runs_passes_the_policy_that_a_cluster_can_enforce(session: Cluster
     """The admission policy is made of these expressions."""
     result = traced(session, "default/client default/web-0 icmp", family=6)
     assert result.datapath is not None
-    counted = live_counts(session, result.datapath)
-    runs = [*result.datapath.commands, *counted.runs]
-    assert {run.tool for run in runs} == {"ovs-vsctl", "ovs-appctl", "ovs-ofctl"}
+    runs = result.datapath.commands
+    assert {run.tool for run in runs} == {"ovs-vsctl", "ovs-appctl"}
     lines = [re.compile(line.expression) for line in read_only_patterns()]
     for run in runs:
         assert any(line.match(SEPARATOR.join(as_sent(run.argv))) for line in lines), run.argv
-
-
-def test_counts_have_the_rates_of_the_last_looks(session: Cluster, lab_cluster: Lab) -> None:
-    result = traced(session, "default/client default/web-0 icmp")
-    assert result.datapath is not None
-    counted = live_counts(session, result.datapath)
-    first = counted.steps[0, 0]
-    assert first.grown is None
-
-    def grown() -> bool:
-        """The switch writes its counters now and then."""
-        nonlocal counted
-        assert lab_cluster.ping("default/client", "10.16.0.12", 3)
-        assert result.datapath is not None
-        counted = live_counts(session, result.datapath, counted)
-        return counted.grown
-
-    until(grown, "a count of the packets")
-    last = counted.steps[0, 0]
-    assert last.grown
 
 
 def test_a_saved_cluster_has_no_switch(capsys: pytest.CaptureFixture[str]) -> None:

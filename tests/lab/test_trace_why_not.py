@@ -3,12 +3,21 @@
 from __future__ import annotations
 
 import json
+from contextlib import closing
 
 import pytest
 
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.guard.modes import READ_ONLY, STRICT, Mode
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.paths.connection.tracing import trace_request
+from ko_tui.backend.paths.debugger.fork import compare_connections, trace_on_copy
+from ko_tui.backend.paths.debugger.nearest_packet import nearest_request
+from ko_tui.backend.paths.debugger.rivals import count_testers, find_visit, list_rivals
+from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.cli.entry import main
+from ko_tui.ovn.explain.objects import ObjectNames
 from tests.lab.command_line import CommandLine
-from tests.support.lab.release import stage
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import pod
 
@@ -20,8 +29,8 @@ def test_the_policy_is_named(running_lab: RunningLab, capsys: pytest.CaptureFixt
     words = ["--kubeconfig", str(running_lab.kubeconfig), "--context", "admin", "trace", "default/client"]
     assert main([*words, "prod/api-6b9f7", "tcp", "8080", "--why-not"]) == 1
     said = " ".join(capsys.readouterr().out.split())
-    assert f"Other flows of {stage('ls_out_acl')}, closest first priority 3001" in said
-    assert "NetworkPolicy prod/np1" in said
+    assert "▶ 3000 drop prod/np1" in said
+    assert "✖ 3001 allow prod/np1 needs tcp.dst == 80, not 8080" in said
 
 
 def test_as_json(running_lab: RunningLab, capsys: pytest.CaptureFixture[str]) -> None:
@@ -46,3 +55,20 @@ def test_a_drop_at_one_endpoint_of_a_service_is_explained(running_lab: RunningLa
         "⊘ Blocked: 1 of 2 endpoints of 10.96.0.150 are reachable."
     )
     assert "NetworkPolicy prod/np1" in done.out and "No flow drops this packet." not in done.out
+
+
+@pytest.mark.parametrize("mode", [READ_ONLY, STRICT])
+def test_debugger_runs_no_exec(running_lab: RunningLab, mode: Mode, monkeypatch: pytest.MonkeyPatch) -> None:
+    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin", mode=mode)
+    with closing(open_session(options)) as cluster:
+        trace = trace_request(cluster, parse_line("default/server prod/api-6b9f7 tcp 80"))
+        cluster.cache.renew()  # as if the user had studied the trace for a while
+        monkeypatch.setattr(cluster.source, "exec", lambda *args, **_: pytest.fail(f"exec: {args}"))
+        stages = trace.explained.stages
+        visit = find_visit(trace, next(each for each in stages if each.stage.priority == 3000))
+        assert visit is not None
+        request = nearest_request(cluster, trace.leg, list_rivals(visit, ObjectNames())[0].flows[1].rival)
+        other = trace_on_copy(cluster, request, trace)
+        assert other is not None and other.works
+        assert compare_connections(trace, other).fields == ["ip4.src"]
+        assert count_testers(trace, stages, "reg0[7]")

@@ -20,7 +20,6 @@ from ko_tui.ovn.simulate.simulator import Simulator
 from ko_tui.ovn.simulate.southbound import TRACED_TABLES
 
 MAX_AGE = 300.0  # seconds for which the copy of a live cluster is used; a trace has a note with its age
-REPLAY_AGE = 30.0  # seconds; an older copy may lack a change that the trace has shown
 TRACE_AGE = 1.0  # seconds: a trace shows a change that was made just before it
 SIMULATOR_LOCK = threading.Lock()  # a simulator runs one trace at a time
 _KEY = "simulator"
@@ -49,11 +48,6 @@ def load_simulator(
 def load_for_trace(cluster: Cluster, cancel: Cancel | None) -> None:
     """Load the changes up to the start of the question. Raises ClusterError."""
     load_simulator(cluster, cancel=cancel, max_age=TRACE_AGE)
-
-
-def load_for_replay(cluster: Cluster, cancel: Cancel | None) -> None:
-    """Load the changes that a recent trace may have shown. Raises ClusterError."""
-    load_simulator(cluster, cancel=cancel, max_age=REPLAY_AGE)
 
 
 def reload_simulator(cluster: Cluster, cancel: Cancel | None) -> None:

@@ -6,7 +6,7 @@ ingress to the egress pipeline of a datapath (ovn-sb(5), "Logical_Flow"). Stages
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
 from functools import lru_cache
 
 from msgspec.structs import replace
@@ -22,6 +22,7 @@ _REGISTER = regex(rf"(?<![\w.$@]){_NAME}(?![\w.\[])")
 _ASSIGNED = regex(rf"{_NAME} = ")
 _STRING = regex(r'"(?:[^"\\]|\\.)*"')
 _JUMP = regex(r"\bnext\(")
+_FIELD = regex(r"(?<![\w.$@:])(?:[a-z]\w*\.[a-z]\w*|inport|ct_(?:state|mark|label))")
 _NUMBER = regex(r"\d+")
 
 
@@ -41,14 +42,25 @@ def registers_read(match: str, actions: tuple[str, ...]) -> tuple[str, ...]:
     return tuple(sorted(dict.fromkeys(_REGISTER.findall(operands)), key=lambda name: name == _ACL_TIER))
 
 
+def names_read(match: str, actions: tuple[str, ...] = ()) -> list[str]:
+    """Return the registers that a flow reads, and then the fields that its match tests."""
+    return list(dict.fromkeys((*registers_read(match, actions), *_FIELD.findall(_STRING.sub("", match)))))
+
+
 def registers_written(actions: str) -> list[str]:
     """Return the registers that the actions of a flow assign."""
     return [assigned.removesuffix(" = ") for assigned in _ASSIGNED.findall(_STRING.sub("", actions))]
 
 
 def share_bits(name: str, other: str) -> bool:
-    """Return whether two registers are the same, or overlap."""
-    return name == other or bool(register_bits(name) & register_bits(other))
+    """Return whether two registers or fields are the same, or overlap."""
+    is_part = name == _whole_field(other) or other == _whole_field(name)
+    return name == other or is_part or bool(register_bits(name) & register_bits(other))
+
+
+def _whole_field(name: str) -> str:
+    """Return ``ct_state`` for ``ct.new``, and ``ct_mark`` for ``ct_mark.blocked``."""
+    return "ct_state" if name.startswith("ct.") else name.partition(".")[0]
 
 
 def registers_set(stage: ExplainedStage) -> list[RegisterValue]:
@@ -63,9 +75,22 @@ def values_first(stage: ExplainedStage) -> list[RegisterValue]:
     )
 
 
-def overlaps(name: str, registers: Iterable[RegisterValue]) -> bool:
-    """Return whether any of the registers shares a bit with ``name``."""
-    return any(share_bits(name, other.name) for other in registers)
+def values_set(stage: ExplainedStage, name: str) -> dict[str, str]:
+    """Return what a stage writes to a register or field, by the name of each part."""
+    written = {
+        field: stage.packet.get(field, "?")
+        for field in stage.changed
+        if "." in field and not is_register(field)
+    }
+    if stage.effect.key.startswith("tracked."):  # the trace shows the result only at the next stage
+        written["ct_state"] = stage.effect.key.removeprefix("tracked.")
+    written |= {register.name: register.value for register in values_first(stage)}
+    return {part: value for part, value in written.items() if share_bits(name, part)}
+
+
+def is_read(name: str, match: str, actions: Sequence[str] = ()) -> bool:
+    """Return whether a flow reads a register or field, or a part of it."""
+    return any(share_bits(name, other) for other in names_read(match, tuple(actions)))
 
 
 def earlier_stages(stages: Sequence[ExplainedStage], index: int) -> Iterator[int]:
@@ -93,26 +118,30 @@ def find_setter(stages: Sequence[ExplainedStage], index: int, name: str) -> int 
     for earlier in earlier_stages(stages, index):
         if not _share_register(stages[earlier], stages[index], name):
             return None
-        if overlaps(name, stages[earlier].registers):
+        if values_set(stages[earlier], name):
             return earlier
     return None
 
 
-def find_next_reader(stages: Sequence[ExplainedStage], index: int, name: str) -> int | None:
-    """Return the next stage that reads the register before OVN clears it; None if there is none."""
+def find_next_reader(
+    stages: Sequence[ExplainedStage], index: int, name: str, tested: Container[int] = ()
+) -> int | None:
+    """Return the next stage that reads the register or is ``tested``, before OVN clears it; None if there is none."""
     reached = {index}
     for later in range(index + 1, len(stages)):
         stage = stages[later]
         previous = later - stage.distance
         if previous in reached and _share_register(stages[previous], stage, name):
-            if overlaps(name, stage.reads):
+            if not stage.is_idle_tier and (
+                later in tested or is_read(name, stage.stage.match, stage.stage.actions)
+            ):
                 return later
             reached.add(later)
     return None
 
 
 def _share_register(earlier: ExplainedStage, later: ExplainedStage, name: str) -> bool:
-    if earlier.block is later.block:
+    if earlier.block is later.block or not is_register(name):
         return True
     same_datapath = earlier.datapath == later.datapath
     return name == OUTPORT and same_datapath and (earlier.pipeline, later.pipeline) == ("ingress", "egress")

@@ -103,6 +103,11 @@ class ExplainedStage(Struct):
         """A sentence for each of the ``assumption_keys``."""
         return [section_text("assumptions", key) or key for key in self.assumption_keys]
 
+    @property
+    def is_idle_tier(self) -> bool:
+        """Whether it belongs to a turn of the loop over ACL tiers in which no rule matches."""
+        return self.effect.key in ("no_rule_in_tier", "next_tier")
+
     def assume(self, keys: Iterable[str]) -> None:
         """Add assumptions that the stage does not have yet."""
         self.assumption_keys = list(dict.fromkeys([*self.assumption_keys, *keys]))
@@ -184,7 +189,6 @@ class ExplainedTrace(Struct, frozen=True):
     headline: str  # one sentence: what happens to the packet, and why
     rule_verdict: Verdict | None = None  # on this one packet, if something other than its flows decides
     reason: str = ""  # the same without the place: "blocked by NetworkPolicy prod/np1"
-    why: str = ""  # the flows that came closest to passing a dropped packet, once they have been compared
     cause: str = ""  # the policy rule or route that decided, in Kubernetes terms
     cause_object: ObjectRef | None = None  # the object that has this rule or route
     skips_policy: bool = False  # it passes where OVN does not enforce a policy as specified

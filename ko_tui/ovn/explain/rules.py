@@ -37,6 +37,7 @@ MAX_MERGED = 2000  # flows of a table; in a larger one each flow is a rule
 MAX_MERGED_ACLS = 20_000  # the same for a table of ACLs, where every flow has a twin
 # The same bits in every release; since 24.03 the tier comes first.
 _HINT = regex(r"^(reg8\[30\.\.31\] == \d+ && )?reg0\[(?P<bit>7|8|9|10)\] == 1 && ")
+_WRAPPED_ACL = regex(r"(?:reg8\[30\.\.31\] == \d+ && |reg0\[\d+\] == 1 && )+\((.*)\)")
 _ADDRESS = regex(r"\b\d+(?:\.\d+){3}\b(?!/)|\[?\b([\da-f]{1,4}(?::[\da-f]{0,4}){2,7})(?![\w:/])\]?")
 _FAMILY = regex(r"(?:(?<=\bip)|(?<=_ip)|(?<=\.IPv)|(?<=\.v))[46]\b|\bxx(?=reg)")
 _ACL_STAGE = regex(r"ls_(?:in|out)_acl(?:_after_lb)?(_eval|_action)?")
@@ -125,6 +126,12 @@ def is_own_acl(twins: Twins) -> bool:
 def without_hint(flow: Flow) -> str:
     """Return the match of a flow without the ACL hint in which it differs from its twin."""
     return _HINT.sub(r"\1", flow.match) if holds_acls(flow.stage) else flow.match
+
+
+def rule_match(stage: str, match: str) -> str:
+    """Return the match of a flow without the tier and the hint that ovn-northd adds to that of an ACL."""
+    acl = _WRAPPED_ACL.fullmatch(match) if holds_acls(stage) else None
+    return acl[1] if acl else match
 
 
 def hint_of(flow: Flow) -> str:

@@ -54,14 +54,6 @@ class Clause(Struct, frozen=True):
     alternatives: tuple[Clause, ...] = ()  # the terms of an "or"
     protocol: str = ""  # "IPv4 TCP"; set if the packet has no value for any field in the term
 
-    def sentence(self) -> str:
-        """Return what the packet is or has, without a full stop; "" if the term is not about the packet."""
-        if self.note or not self.packet:
-            return self.note
-        if self.protocol:
-            return tr("the packet is {what}", what=self.protocol)
-        return tr("the packet has {what}", what=self.packet)
-
 
 class View(Struct, dict=True):
     """A packet and the names in scope. ``known`` has the known bits of each key; None means all bits."""

@@ -296,7 +296,7 @@ def _compare_if_known(location: FieldLocation, term: match.Compare, scope: Scope
     try:
         if scope.known is not None and _tests_unknown_bits(location, term.values, scope, scope.known):
             raise UnknownName(term.field.name)
-        return _compare_bits(location, term.op, term.values, scope)
+        return compare_bits(location, term.op, term.values, scope)
     except UnknownName:
         if scope.unknown is None:
             raise
@@ -321,7 +321,7 @@ def _negation(test: Test) -> Test:
     return lambda state: not test(state)
 
 
-def _compare_bits(location: FieldLocation, op: str, values: tuple[match.Value, ...], scope: Scope) -> Test:
+def compare_bits(location: FieldLocation, op: str, values: tuple[match.Value, ...], scope: Scope) -> Test:
     """Compile a comparison of a field's bits. OVN truncates a longer value to its lowest bits."""
     shift = location.shift
     field_mask = location.mask

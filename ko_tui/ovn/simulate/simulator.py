@@ -51,6 +51,7 @@ class Simulation(Struct):
     tracker: Tracker | None = None
     missing_sets: tuple[str, ...] = ()
     uses_bindings: bool = False
+    index: FlowIndex | None = None  # the flows at that time
     _trace: Trace | None = None
 
     @property
@@ -201,6 +202,7 @@ class Simulator:
             tracker=walker.tracker,
             missing_sets=tuple(walker.missing_sets),
             uses_bindings=walker.uses_bindings,
+            index=self.index,
         )
 
     def _scope(self, port_number: Callable[[str], int | None]) -> Scope:

@@ -14,7 +14,7 @@ from ko_tui.render.explain.state import archive_lines
 from ko_tui.render.explain.terms import term_lines
 from ko_tui.render.flows.logical import clause_lines
 from ko_tui.render.page import Block, Note, Page
-from ko_tui.render.trace.comparison import comparison_lines
+from ko_tui.render.trace.fork import comparison_lines
 
 
 def render_explain(result: ExplainResult, query: Explain, page: Page) -> Iterator[Block]:
@@ -28,7 +28,7 @@ def render_explain(result: ExplainResult, query: Explain, page: Page) -> Iterato
     elif result.logs is not UNSET:
         yield from archive_lines(result)
     elif result.comparison is not UNSET:
-        yield from comparison_lines(result.comparison, (query.file or STDIN, query.compare))
+        yield from comparison_lines(result.comparison, (query.file or STDIN, query.compare), page.width)
     else:
         yield from map(Note, skipped_notes(result))
         yield from section_lines(result, page.width, everything=query.all)

@@ -18,7 +18,7 @@ from ko_tui.backend.commands.trace.reports import (
 )
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.i18n import tr
-from ko_tui.render.lines import BLANK
+from ko_tui.render.lines import BLANK, spaced, text_lines
 from ko_tui.render.outcome import outcome_piece
 from ko_tui.render.page import Block, Page, Unfolded, Verbatim
 from ko_tui.render.trace.commands import command_lines, next_step_lines, trace_command
@@ -49,15 +49,17 @@ def render_trace(report: AnyTraceReport, query: TraceOptions, page: Page) -> Ite
                 [[(visible(line), "dim")] for line in (trace_command(report.plan), report.command)]
             )
         case ComparisonReport():
-            from ko_tui.render.trace.comparison import comparison_lines  # only --compare needs it
+            from ko_tui.render.trace.fork import comparison_lines  # only --compare needs it
 
-            yield from comparison_lines(report.comparison, (report.a, report.b))
+            yield from comparison_lines(report.comparison, (report.a, report.b), page.width, report.traces)
         case SimulatorOutput():
             yield Verbatim(report.text)
     if isinstance(report, FlowsReport) and report.why_not is not UNSET:
-        from ko_tui.render.trace.why_not import why_not_lines  # only --why-not needs it
+        from ko_tui.render.trace.rivals import why_not_lines  # only --why-not needs it
 
-        yield from [BLANK, *why_not_lines(report.why_not)]
+        if not report.why_not.drops:
+            yield from spaced(text_lines(tr("No flow drops this packet.")))
+        yield from why_not_lines(report.why_not.tables, page.width)
 
 
 def _unsent_output(report: UnsentReport) -> Iterator[Block]:

@@ -56,11 +56,9 @@ def summary_lines(result: Connection) -> list[str]:
     """Return the packet, the verdict, the notes and the next steps as plain lines."""
     explained = result.explained
     verdict = result.headline
-    causes = filter(None, (explained.cause or explained.why, explained.decided))
+    causes = filter(None, (explained.cause, explained.decided))
     notes = (f"! {note}" for note in explained.notes)
-    steps = (
-        f"> {for_shell(step)}" for step in explained.next_steps if not (explained.why and "--why-not" in step)
-    )
+    steps = (f"> {for_shell(step)}" for step in explained.next_steps)
     return [visible(line) for line in (result.plan.request.line(), verdict, *causes, *notes, *steps)]
 
 

@@ -15,7 +15,7 @@ from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.folding import fold
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, plain, text_lines, warnings
-from ko_tui.render.outcome import outcome_piece, outcome_sign
+from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.trace.verdict import (
     entry_point_lines,
     flow_age,
@@ -40,14 +40,11 @@ def head_lines(
 
     ``keys`` are the keys of the screen's shortcuts, by their ids. ``is_provisional``: only the flows are read.
     """
-    lines = [*_verdict_lines(result), *_endpoint_lines(result, width), *_doubt_lines(result, keys)]
-    if is_provisional and result.outcome is Outcome.ALLOWED:
-        lines[0] = [
-            (" ", ""),
-            outcome_piece(
-                Outcome.NOT_CHECKED, tr("Allowed so far. The rest of the path is not checked yet.")
-            ),
-        ]
+    lines = [
+        *_verdict_lines(result, is_provisional),
+        *_endpoint_lines(result, width),
+        *_doubt_lines(result, keys),
+    ]
     shown = [row for line in lines for row in fold(line, width, hanging=INDENT)]
     for line in _optional_lines(result, keys):
         more = fold(line, width, hanging=INDENT)
@@ -56,9 +53,9 @@ def head_lines(
     return shown
 
 
-def _verdict_lines(result: Connection) -> list[Line]:
+def _verdict_lines(result: Connection, is_provisional: bool) -> list[Line]:
     explained = result.explained
-    lines: list[Line] = [[(" ", ""), *outcome_line(result)]]
+    lines: list[Line] = [[(" ", ""), *outcome_line(result, is_provisional=is_provisional)]]
     lines += [[("   ", ""), *line] for line in entry_point_lines(result)]
     return lines + text_lines(*explained.cause.splitlines(), indent="   ")
 

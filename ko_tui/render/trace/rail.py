@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from itertools import takewhile
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
@@ -10,14 +11,14 @@ from rich.cells import cell_len
 
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.explain.catalogue import meaning_of
-from ko_tui.ovn.explain.dataflow import values_first
+from ko_tui.ovn.explain.dataflow import earlier_stages, values_first
 from ko_tui.ovn.explain.labels import port_label
 from ko_tui.ovn.explain.model import PathStep, Weight
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace.symbolic_packet import RunningPacket
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
-from ko_tui.render.lines import Line, Piece, Tone, cut, padded, plain
+from ko_tui.render.lines import Line, Piece, Tone, cut, cut_line, padded, plain
 from ko_tui.render.trace.stage_card import printed_card
 from ko_tui.render.trace.steps import step_pieces
 from ko_tui.util.escaping import one_line
@@ -26,22 +27,35 @@ if TYPE_CHECKING:
     from ko_tui.ovn.explain.model import ExplainedStage
     from ko_tui.ovn.explain.trace.rail import Rail, RailRow
 
-TABLE_CELLS = 13  # for the short name of a table
-LEAD_CELLS = TABLE_CELLS + 7  # before the effect
+TABLE_CELLS = 13  # for the title of a table
+NAME_CELLS = 19  # for OVN's name of it; a longer one moves the rest of its row
+NAMES_FROM = 70  # cells of a row that has room for OVN's names
 MAX_CELLS = 120  # of a printed row
 CARD_INDENT = 7
-MIN_SETS_CELLS = 8  # cells that a long effect leaves to the registers
+MAX_RESERVED_CELLS = 16  # that a long effect leaves to the registers
+MIN_NOTE_CELLS = 8
 _EFFECT_TONES: dict[str, Tone] = {"rewrite": "change", "drop": "bad", "doubt": "warn"}
 
 
-def row_line(rail: Rail, row: RailRow, width: int, counts: Sequence[Piece] = ()) -> Line:
-    """Return a row in at most ``width`` cells. A stage shows its ``counts``, if any, in place of its registers."""
+def row_line(rail: Rail, row: RailRow, width: int, margin: int = 0) -> Line:
+    """Return a row in ``width`` cells, less a ``margin`` for further columns. These replace the registers."""
     if row.kind == "stage":
-        return _stage_line(rail.stages[row.stage], width, counts)
+        stage = rail.stages[row.stage]
+        return _stage_line(
+            replace(stage, registers=[]) if margin else stage, width, margin, _tier_note(rail, row.stage)
+        )
     if row.step is not None:
-        return step_line(row.step, width)
+        return step_line(row.step, width, margin)
     left, right = _LANDMARKS[row.kind](rail, row.stage)
-    return spread(left, right, width)
+    return spread(left, right, width - margin)
+
+
+def _tier_note(rail: Rail, index: int) -> str:
+    """Return how many tiers were tried, for the last turn of a loop over them."""
+    stages = rail.stages
+    idle = takewhile(lambda earlier: stages[earlier].is_idle_tier, earlier_stages(stages, index))
+    count = sum(stages[earlier].effect.key == "next_tier" for earlier in idle)
+    return tr(" ({count} tiers)", count=count + 1) if count and not stages[index].is_idle_tier else ""
 
 
 def rail_lines(rail: Rail, width: int, least: Weight) -> list[Line]:
@@ -56,16 +70,17 @@ def verbose_rail_lines(rail: Rail, width: int) -> list[Line]:
     for row in rail.rows(Weight.IDLE):
         if row.kind != "stage":
             lines.append(row_line(rail, row, width))
-        elif rail.stages[row.stage].effect.key not in ("no_rule_in_tier", "next_tier"):
+        else:
             lines += _verbose_stage_lines(rail.stages[row.stage], width)
     return lines
 
 
 def _verbose_stage_lines(stage: ExplainedStage, width: int) -> list[Line]:
-    is_cut = cell_len(_effect_text(stage)) > width - LEAD_CELLS
+    row = _stage_line(replace(stage, registers=[]), width)
+    is_cut = _effect_text(stage) not in plain(row)
     indent: Piece = (padded(glyphs().down, CARD_INDENT), "dim")
     card = printed_card(stage, width - CARD_INDENT, with_effect=is_cut)
-    return [_stage_line(replace(stage, registers=[]), width, ()), *([indent, *line] for line in card)]
+    return [row, *([indent, *line] for line in card)]
 
 
 def table_name(stage: str) -> str:
@@ -78,30 +93,36 @@ def _effect_text(stage: ExplainedStage) -> str:
     return adapt_glyphs(one_line(stage.effect.text))
 
 
-def _stage_line(stage: ExplainedStage, width: int, counts: Sequence[Piece]) -> Line:
-    is_detail = stage.effect.weight is Weight.DETAIL
-    tone = _EFFECT_TONES.get(stage.effect.kind, "dim" if is_detail else "")
-    room = width - LEAD_CELLS
-    effect = _effect_text(stage)
-    last_column = list(counts) or _sets_column(stage, room, cell_len(effect))
-    effect_room = room - cell_len(plain(last_column))
-    return [
+def effect_tone(stage: ExplainedStage) -> Tone:
+    """Return the tone for what a stage did."""
+    return _EFFECT_TONES.get(stage.effect.kind, "dim" if stage.effect.weight is Weight.DETAIL else "")
+
+
+def _name_cell(name: str, width: int) -> str:
+    return padded(f"{one_line(name)} ", 2 + (NAME_CELLS if width >= NAMES_FROM else TABLE_CELLS))
+
+
+def _stage_line(stage: ExplainedStage, width: int, margin: int = 0, note: str = "") -> Line:
+    name = stage.stage.name if width >= NAMES_FROM else table_name(stage.stage.name)
+    lead: Line = [
         _stage_sign(stage),
         (f" {stage.stage.table:>2} ", "dim"),
-        (
-            f"{padded(cut(table_name(stage.stage.name), TABLE_CELLS), TABLE_CELLS)}  ",
-            "dim" if is_detail else "name",
-        ),
-        (padded(cut(effect, effect_room), effect_room if last_column else 0), tone),
-        *last_column,
+        (_name_cell(name, width), "dim" if stage.effect.weight is Weight.DETAIL else "name"),
     ]
+    room = width - margin - cell_len(plain(lead))
+    effect = _effect_text(stage)
+    sets = _sets_column(stage, room, cell_len(effect + note))
+    room = max(0, room - cell_len(sets))
+    effect += note if cell_len(effect + note) <= room else ""
+    return [*lead, (padded(cut(effect, room), room if sets else 0), effect_tone(stage)), (sets, "dim")]
 
 
-def step_line(step: PathStep, width: int) -> Line:
+def step_line(step: PathStep, width: int, margin: int = 0) -> Line:
     """Return the row of a part outside of OVN."""
-    sign, part, (text, tone) = step_pieces(step)
-    left: Line = [sign, (f"    {padded(part, TABLE_CELLS)}  ", "name"), (cut(text, width - LEAD_CELLS), tone)]
-    return spread(left, (step.place, "dim"), width)
+    sign, part, text = step_pieces(step)
+    return spread(
+        [sign, (f"    {_name_cell(part, width)}", "name"), text], (step.place, "dim"), width - margin
+    )
 
 
 def _stage_sign(stage: ExplainedStage) -> Piece:
@@ -114,36 +135,36 @@ def _stage_sign(stage: ExplainedStage) -> Piece:
     return by_kind.get(stage.effect.kind, (signs.dashed if stage.assumed else signs.down, "dim"))
 
 
-def _sets_column(stage: ExplainedStage, room: int, effect_cells: int) -> list[Piece]:
-    """Return the registers that a stage set, in what the effect leaves of ``room``."""
-    names = set_register_names(stage)
-    if not names:
-        return []
-    least = max(MIN_SETS_CELLS, cell_len(names[0]) + len(" +9"))
-    return [(f"  {_first_names(names, max(least, room - effect_cells - 2))}", "dim")]
+def _sets_column(stage: ExplainedStage, room: int, effect_cells: int) -> str:
+    """Return the values that a stage set, in what the effect leaves of ``room``. A rewrite is not cut for them."""
+    values = assigned_values(stage)
+    if not values:
+        return ""
+    least = 0 if stage.effect.kind != "plain" else min(MAX_RESERVED_CELLS, cell_len(values[0]) + len(" +9"))
+    return f"  {first_items(values, max(least, room - effect_cells - 2))}"
 
 
-def set_register_names(stage: ExplainedStage) -> list[str]:
-    """Return ``reg0[7]`` for a register that got a value and ``reg0[1]=0`` for a cleared one, which come last."""
-    return [
-        one_line(f"{value.name}=0" if value.value == "0" else value.name) for value in values_first(stage)
-    ]
+def assigned_values(stage: ExplainedStage) -> list[str]:
+    """Return ``reg0[7]=1`` for each register that a stage sets. Cleared ones come last."""
+    return [one_line(f"{register.name}={register.value}") for register in values_first(stage)]
 
 
-def _first_names(names: Sequence[str], cells: int) -> str:
+def first_items(names: Sequence[str], cells: int) -> str:
     """Return as many names as fit, and the number of the others."""
     for count in range(len(names), 0, -1):
         more = f" +{len(names) - count}" if count < len(names) else ""
         if cell_len(text := " ".join(names[:count]) + more) <= cells:
             return text
-    return cut(" ".join(names), cells)
+    return f"+{len(names)}" if names else ""
 
 
 def spread(left: Line, right: Piece, width: int) -> Line:
     """Return ``left`` at the left edge and ``right`` at the right edge, as much of it as fits."""
     room = width - cell_len(plain(left)) - 2
-    note = cut(adapt_glyphs(one_line(right[0])), room, middle=True) if room >= MIN_SETS_CELLS else ""
-    return [*left, (" " * (room + 2 - cell_len(note)), ""), (note, right[1])] if note else left
+    note = cut(adapt_glyphs(one_line(right[0])), room, middle=True) if room >= MIN_NOTE_CELLS else ""
+    return (
+        [*left, (" " * (room + 2 - cell_len(note)), ""), (note, right[1])] if note else cut_line(left, width)
+    )
 
 
 def _on_node(stage: ExplainedStage) -> str:
@@ -190,33 +211,25 @@ def _reached_receiver(rail: Rail, stage: ExplainedStage, address: str) -> tuple[
     return _endpoint((signs.filled, "good"), port or ending.target, address, "strong"), (note, "dim")
 
 
-def _datapath_title(stage: ExplainedStage) -> Line:
+def pipeline_title(stage: ExplainedStage) -> Line:
+    """Return `` switch ovn-default egress``."""
     is_router = stage.stage.name.startswith("lr_")
     return [
         (f" {tr('router') if is_router else tr('switch')} ", "dim"),
         (one_line(stage.datapath), "head"),
+        (f" {stage.pipeline}", "dim"),
     ]
-
-
-def _datapath(rail: Rail, index: int) -> tuple[Line, Piece]:
-    stage = rail.stages[index]
-    signs = glyphs()
-    if rail.crosses_tunnel(index):
-        return [(signs.dashed, "accent"), *_datapath_title(stage)], _tunnel_note(rail, index)
-    return [(signs.tee, "dim"), *_datapath_title(stage)], ("", "")
 
 
 def _pipeline(rail: Rail, index: int) -> tuple[Line, Piece]:
     stage = rail.stages[index]
-    title: Line = [(glyphs().tee, "dim"), *_datapath_title(stage), (f" {stage.pipeline}", "dim")]
+    if rail.crosses_tunnel(index):
+        return [(glyphs().dashed, "accent"), *pipeline_title(stage)], _tunnel_note(rail, index)
+    title: Line = [(glyphs().tee, "dim"), *pipeline_title(stage)]
     if index in rail.path or stage.block is None:
         return title, ("", "")
     port = port_label(stage.block.outport or stage.block.inport, ObjectNames())
     return title, (tr("another packet: {port}", port=port), "dim")
-
-
-def _tunnel(rail: Rail, index: int) -> tuple[Line, Piece]:
-    return [(f"{glyphs().dashed} {one_line(_tunnel_note(rail, index)[0])}", "accent")], ("", "")
 
 
 def _tunnel_note(rail: Rail, index: int) -> Piece:
@@ -232,9 +245,7 @@ def _copies(rail: Rail, _index: int) -> tuple[Line, Piece]:
 
 _LANDMARKS: dict[str, Callable[[Rail, int], tuple[Line, Piece]]] = {
     "sender": _sender,
-    "datapath": _datapath,
     "pipeline": _pipeline,
-    "tunnel": _tunnel,
     "copies": _copies,
     "receiver": _receiver,
 }

@@ -6,12 +6,15 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain, repeat
 from typing import TYPE_CHECKING, NamedTuple
 
+from msgspec.structs import replace
+
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import OUTPORT, find_setter, values_first
 from ko_tui.ovn.explain.labels import port_label
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.objects import ObjectNames, owner_label
+from ko_tui.ovn.explain.rules import rule_match
 from ko_tui.render.flows.logical import priority_label
 from ko_tui.render.folding import fold, with_ellipsis
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
@@ -60,9 +63,15 @@ class _Columns(NamedTuple):
 
 
 def stage_title(stage: ExplainedStage) -> str:
-    """Return ``ls_out_acl · table 4 · priority 3000``."""
+    """Return ``ls_out_acl · receiver's ACLs · table 4 · priority 3000``."""
     flow = stage.stage
-    parts = (flow.name, tr("table {table}", table=flow.table), priority_label(flow.priority))
+    meaning = meaning_of("stages", flow.name)
+    parts = (
+        flow.name,
+        meaning.short if meaning else "",
+        tr("table {table}", table=flow.table),
+        priority_label(flow.priority),
+    )
     return f" {glyphs().dot} ".join(filter(None, parts))
 
 
@@ -83,6 +92,8 @@ def stage_card(
         return _filled(roomy, map(columns.listed, extras), height)
     if sum(len(columns.joined(entry)) for entry in (*entries, packet)) > height:
         entries = _main_entries(stages, index, selected, brief=True)
+    if len(entries) > height:
+        del entries[1]  # the row of the winner has the match too
     rows = _squeezed([columns.joined(entry) for entry in entries], width, height)
     return _filled(rows, [columns.joined(packet)], height)  # the packet strip has the same changes
 
@@ -113,6 +124,15 @@ def flow_card(stage: ExplainedStage, width: int, height: int, selected: str) -> 
         CardEntry(tr("Sets"), [register_pieces(register, selected) for register in values_first(stage)]),
     ]
     return fitted_card(entries, [*owner, _table_entry(stage)], width, height)
+
+
+def rule_card(stage: ExplainedStage, width: int, height: int, *first: CardEntry) -> list[Line]:
+    """Return the card of a flow that is compared with others. An ACL has its own match, without ovn-northd's terms."""
+    flow = replace(stage.stage, match=rule_match(stage.stage.name, stage.stage.match))
+    *action, owner = _flow_entries(stage)
+    sets = CardEntry(tr("Sets"), [register_pieces(register, "") for register in values_first(stage)])
+    match = CardEntry(tr("Match"), [_match(replace(stage, stage=flow))])
+    return fitted_card([*first, match], [owner, *action, sets, _table_entry(stage)], width, height)
 
 
 def fitted_card(

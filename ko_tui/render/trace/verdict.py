@@ -9,12 +9,10 @@ from typing import TYPE_CHECKING
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import EndpointRemark, ExplainedTrace, Remark
-from ko_tui.ovn.explain.trace.verdict import main_outcome
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.database_log import moment_text
 from ko_tui.render.lines import Line, Piece, text_lines, warnings
 from ko_tui.render.outcome import outcome_piece
-from ko_tui.util.escaping import visible
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
@@ -30,18 +28,13 @@ _OPTION_SHORTCUTS = {  # the shortcut of the trace screen that does the same as 
 _OPTION = regex(rf"(?:{'|'.join(_OPTION_SHORTCUTS)}|--ct)(?![\w-])|--engine ")
 
 
-def outcome_line(result: Connection) -> Line:
-    """Return the headline of a connection. If only the closest flows explain a drop, return its place and those."""
-    explained = result.explained
-    end = main_outcome(explained.trace)
-    has_other_cause = bool(explained.cause) or explained.rule_verdict is not None
-    if not explained.why or has_other_cause or end is None or end.decided is None:
-        return [_headline_piece(result.outcome, result.headline, explained)]
-    place = tr("Dropped on {datapath} in {stage}.", datapath=end.datapath, stage=end.decided.name)
-    return [
-        outcome_piece(result.outcome, result.outcome.headline(place)),
-        (f" {visible(explained.why)}", "strong"),
-    ]
+def outcome_line(result: Connection, *, is_provisional: bool = False) -> Line:
+    """Return the headline of a connection. ``is_provisional``: only the flows are read."""
+    if is_provisional and result.outcome is Outcome.ALLOWED:
+        return [
+            outcome_piece(Outcome.NOT_CHECKED, tr("Allowed so far. The rest of the path is not checked yet."))
+        ]
+    return [_headline_piece(result.outcome, result.headline, result.explained)]
 
 
 def verdict_line(explained: ExplainedTrace) -> Line:

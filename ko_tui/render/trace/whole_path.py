@@ -13,7 +13,7 @@ from ko_tui.i18n import N_, tr
 from ko_tui.render import openflow
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import highlight
-from ko_tui.render.lines import Line, Piece, cut, plain
+from ko_tui.render.lines import Line, Piece, cut, plain, sized_line
 from ko_tui.render.trace.rail import row_line, spread, step_line
 from ko_tui.render.trace.steps import step_card, step_lines, step_pieces, step_title
 from ko_tui.render.trace.verdict import replace_options_with_keys
@@ -22,7 +22,6 @@ from ko_tui.util.escaping import one_line
 if TYPE_CHECKING:
     from ko_tui.backend.access.recorded import PointCounts
     from ko_tui.backend.paths.connection.rows import WholePath
-    from ko_tui.backend.paths.trace.ofproto_counts import FlowCount, LiveCounts
     from ko_tui.backend.paths.trace.ofproto_model import NodePass, TableLookup
     from ko_tui.ovn.explain.model import PathStep
     from ko_tui.ovn.explain.trace.rail import RailRow
@@ -31,16 +30,14 @@ PACKET_CELLS = 10
 _POINTS = {"tunnel": N_("tunnel"), "outside": N_("physical network")}
 
 
-def path_line(
-    path: WholePath, row: RailRow, width: int, keys: Mapping[str, str], counters: LiveCounts | None = None
-) -> Line:
-    """Return a row in ``width`` cells. ``keys`` are those of the screen's shortcuts, by their ids."""
+def path_line(path: WholePath, row: RailRow, width: int, keys: Mapping[str, str], margin: int = 0) -> Line:
+    """Return a row in ``width`` cells less ``margin``. ``keys`` are those of the screen's shortcuts, by their ids."""
     if row.step:
         row = replace(row, step=replace(row.step, text=replace_options_with_keys(row.step.text, keys)))
-    room = width - PACKET_CELLS if path.result.counts else width
-    line = _row_line(path, row, room, counters)
+    margin += PACKET_CELLS if path.result.counts else 0
+    line = _row_line(path, row, width, margin)
     if counts := path.counts_at(row):
-        return [*line, (" " * (room - cell_len(plain(line))), ""), *_packet_pieces(counts)]
+        return [*sized_line(line, width - margin), *_packet_pieces(counts)]
     return line
 
 
@@ -55,9 +52,7 @@ def point_lines(counts: Sequence[PointCounts]) -> Iterator[Line]:
         ]
 
 
-def row_card(
-    path: WholePath, row: RailRow, keys: Mapping[str, str], counters: LiveCounts | None
-) -> tuple[str, list[Line]]:
+def row_card(path: WholePath, row: RailRow, keys: Mapping[str, str]) -> tuple[str, list[Line]]:
     """Return the title and the text for a row that has a step."""
     assert row.step is not None
     if path.datapath and row.table and (table := path.table_at(row)):
@@ -67,8 +62,7 @@ def row_card(
                 *openflow.summary_lines(path.datapath),
                 *openflow.pass_lines(node_pass),
             ]
-        count = counters.steps.get(row.table) if counters else None
-        return step_title(row.step), openflow.step_lines(path.datapath, node_pass, lookup, count)
+        return step_title(row.step), openflow.step_lines(path.datapath, node_pass, lookup)
     if row.kind == "checks":
         return tr("Checks that pass"), list(step_lines(_passed(path)))
     advice = [replace_options_with_keys(text, keys) for text in path.result.explained.next_steps]
@@ -76,27 +70,25 @@ def row_card(
     return step_title(step), step_card(step, advice)
 
 
-def _row_line(path: WholePath, row: RailRow, width: int, counters: LiveCounts | None) -> Line:
+def _row_line(path: WholePath, row: RailRow, width: int, margin: int) -> Line:
     signs = glyphs()
     if row.table and (table := path.table_at(row)):
-        return _table_line(*table, width, _counter_pieces(counters.steps.get(row.table)) if counters else ())
+        return _table_line(*table, width - margin)
     if row.kind == "checks" and row.step:
         parts = ", ".join(dict.fromkeys(step_pieces(step)[1] for step in _passed(path)))
         return step_line(
-            replace(row.step, part="hosts", place="", text=tr("OK: {parts}", parts=parts)), width
+            replace(row.step, part="hosts", place="", text=tr("OK: {parts}", parts=parts)), width, margin
         )
     if row.kind == "summary":
-        return _summary_line(path, width)
+        return _summary_line(path, width - margin)
     if row.kind == "reply":
         return [(f"{signs.left} {tr('reply')}", "head")]
     if row.kind == "point":
         point = path.result.counts[row.point]
         node = tr("on {node}", node=point.node)
-        return spread([(f"{signs.dashed} {_point_name(point)}", "accent")], (node, "dim"), width)
+        return spread([(f"{signs.dashed} {_point_name(point)}", "accent")], (node, "dim"), width - margin)
     rail, index = path.locate(row.stage)
-    is_counted = counters and rail is path.request and not rail.stages[index].assumed
-    counts = _counter_pieces(counters.stages.get(index)) if counters and is_counted else ()
-    return row_line(rail, replace(row, stage=index), width, counts)
+    return row_line(rail, replace(row, stage=index), width, margin)
 
 
 def _passed(path: WholePath) -> list[PathStep]:
@@ -115,7 +107,7 @@ def _summary_line(path: WholePath, width: int) -> Line:
     return spread([(f"{signs.tee} ", "dim"), (names, "head" if path.reply else "dim")], (note, "dim"), width)
 
 
-def _table_line(node_pass: NodePass, lookup: TableLookup | None, width: int, counts: Sequence[Piece]) -> Line:
+def _table_line(node_pass: NodePass, lookup: TableLookup | None, width: int) -> Line:
     signs = glyphs()
     if lookup is None:
         title: Line = [(f"{signs.open} OpenFlow ", "dim"), (one_line(node_pass.node), "head")]
@@ -132,20 +124,8 @@ def _table_line(node_pass: NodePass, lookup: TableLookup | None, width: int, cou
         by_fit.get("parts" if is_drop else lookup.fit, (signs.down, "dim")),
         (f"  {rule.table:>3} ", "dim"),
         (f"{one_line(lookup.stage or lookup.bridge):<23} ", "dim" if lookup.fit == "quiet" else "name"),
-        *counts,
     ]
     return [*line, *highlight(cut(one_line(match), max(1, width - cell_len(plain(line)))), "openflow")]
-
-
-def _counter_pieces(count: FlowCount | None) -> list[Piece]:
-    """Return ``    12,345    +17 ``: the packets of a flow, and their growth."""
-    if count is None:
-        return [(f"{'-':>10} {'':>7} ", "dim")]
-    growth = {None: "", 0: "="}.get(count.grown, f"+{count.grown or 0:,}")
-    return [
-        (f"{count.packets:>10,} ", "strong" if count.packets else "dim"),
-        (f"{growth:>7} ", "change" if count.grown else "dim"),
-    ]
 
 
 def _point_name(point: PointCounts) -> str:

@@ -24,6 +24,7 @@ from ko_tui.screens.frame.form import FormScreen
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.screens.trace.engine_choice import EngineChoice
 from ko_tui.screens.trace.fields import ENDPOINT_FIELDS, FieldError, field_problem, request_of
+from ko_tui.screens.trace.fork import Fork, NewForkScreen, begin_fork
 from ko_tui.screens.trace.packet_form import PacketForm
 from ko_tui.screens.trace.preview import Previewer
 from ko_tui.screens.trace.recent import recent_traces, recorded_traces, remember_trace
@@ -47,7 +48,7 @@ EMPTY_FORM_HINT = N_("Type a name, or press Enter first to type an address. The 
 
 
 class BuilderScreen(FormScreen):
-    """The form and its preview. With ``edited`` it opens over the trace of that request, and Esc returns there."""
+    """The form and its preview. With ``edited`` it opens over that trace, and Esc returns there."""
 
     mode = "trace"
     activity = N_("listing pods")
@@ -79,11 +80,11 @@ class BuilderScreen(FormScreen):
         Command("builder.clear", None, N_("Clear form"), colon=("clear",)),
     )
 
-    def __init__(self, edited: TraceRequest | None = None) -> None:
+    def __init__(self, edited: Connection | None = None) -> None:
         super().__init__()
         self.edited = edited
         self.crumb = tr("new trace") if edited is None else tr("edit trace")
-        self.form = PacketForm(self, edited)
+        self.form = PacketForm(self, edited.plan.request if edited else None)
         self.engine = EngineChoice(self, self._update_preview)
         self.previewer = Previewer(self, self.engine)
         self.add_commands(self.form, self.engine)
@@ -104,7 +105,7 @@ class BuilderScreen(FormScreen):
         if self.edited is None:
             show_hint(self, in_form=True)
         else:
-            self.form.fill(self.edited)
+            self.form.fill(self.edited.plan.request)
             self._update_preview()
             self.set_focus(self.field(self.form.field_to_edit()).input)
         self.offer_choices()
@@ -347,18 +348,20 @@ class BuilderScreen(FormScreen):
         self.cancel_task("plan")
         self.notices.clear()
 
-        def trace(session: Cluster, cancel: Cancel) -> Connection:
+        def trace(session: Cluster, cancel: Cancel) -> Connection | Fork:
+            if self.edited:
+                return begin_fork(self.edited, request, session, cancel)
             return trace_whole_path(
                 session, plan or prepare_trace(session, request, cancel=cancel), cancel=cancel
             )
 
-        def open_result(result: Connection) -> None:
-            remember_trace(self, request, result.outcome)
+        def open_result(result: Connection | Fork) -> None:
             self.mark_loaded(self.count_text, self.taken_at or None)
-            if self.edited is None:
-                self.navigator.forward_to(TraceScreen(result))
+            if isinstance(result, Fork):
+                self.app.switch_screen(NewForkScreen(result))
             else:
-                self.app.switch_screen(TraceScreen(result))
+                remember_trace(self, request, result.outcome)
+                self.navigator.forward_to(TraceScreen(result))
 
         def show_error(error: KoError) -> None:
             if self.focused is None:

@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING
 
 from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.model import Connection
-from ko_tui.backend.paths.connection.tracing import trace_request, trace_whole_reply
+from ko_tui.backend.paths.connection.tracing import trace_whole_reply
 from ko_tui.backend.paths.trace.request import parse_other
 from ko_tui.i18n import tr
 from ko_tui.render.lines import text_lines
-from ko_tui.render.trace.comparison import BEFORE, two_traces_lines
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.screens.registry import make_screen
+from ko_tui.screens.trace.fork import open_fork, show_fork
 from ko_tui.screens.trace.recent import remember_trace
 from ko_tui.screens.trace.verdict import VerdictScreen
 
@@ -85,37 +85,21 @@ class PacketCommands:
             screen.show_text(tr("Repairs"), lines=render())
 
     async def action_edit(self) -> None:
-        await self._screen.app.push_screen(make_screen("trace", self._screen.result.plan.request))
+        await self._screen.app.push_screen(make_screen("trace", self._screen.result))
 
     def action_compare(self) -> None:
-        open_command_prompt(self._screen, "compare ")
+        """Show this trace beside the one before the last edit or repetition. Without one, ask for a packet."""
+        screen = self._screen
+        if (previous := screen.previous_result) is None:
+            open_command_prompt(screen, "compare ")
+            return
+        is_repeated = previous.plan.request == screen.result.plan.request
+        show_fork(screen, previous, screen.result, (tr("before"), tr("now")) if is_repeated else ())
 
     def take_compare(self, args: str) -> None:
-        """Trace another source or packet with the same settings, and show where the paths diverge."""
+        """Show this trace beside that of another source or packet."""
         result = self._screen.result
-        if args == BEFORE:
-            self._compare_with_previous()
-            return
-
-        def trace_other(session: Cluster, cancel: Cancel) -> Connection:
-            return trace_request(session, parse_other(args, result.plan.request), cancel=cancel)
-
-        self._screen.run_task(
-            "trace",
-            trace_other,
-            partial(self._show_comparison, result),
-            label=tr("tracing the other packet"),
-            opens_screen=True,
-        )
-
-    def _compare_with_previous(self) -> None:
-        if (previous := self._screen.previous_result) is None:
-            self._notices.warn(tr("No earlier trace to compare with. Press r to repeat the trace."))
-        else:
-            self._show_comparison(previous, self._screen.result)
-
-    def _show_comparison(self, first: Connection, second: Connection) -> None:
-        self._screen.show_text(tr("two packets"), lines=two_traces_lines(first, second))
+        open_fork(self._screen, result, lambda _: parse_other(args, result.plan.request))
 
     def action_name(self) -> None:
         self._notices.warn(tr("Usage: :name NAME"))

@@ -17,27 +17,26 @@ from ko_tui.backend.access.recorded import RecordedPackets
 from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.paths.connection.rows import WholePath
 from ko_tui.backend.paths.connection.service import show_endpoint
-from ko_tui.backend.paths.connection.tracing import trace_request
+from ko_tui.backend.paths.debugger.fork import trace_beside
 from ko_tui.backend.paths.trace.recorded import connection_key, has_whole_path, recorded_packets
-from ko_tui.backend.paths.trace.replay import replay_trace
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.explain.model import Weight
-from ko_tui.render.lines import Line, plain
+from ko_tui.ovn.explain.model import ExplainedStage, Weight
+from ko_tui.ovn.explain.trace.comparison import compare
+from ko_tui.render.lines import plain
 from ko_tui.render.trace import export
-from ko_tui.render.trace.comparison import describe_retrace
 from ko_tui.render.trace.stages import stage_lines
 from ko_tui.render.trace.whole_path import path_line
-from ko_tui.render.trace.why_not import stage_why_not_lines
 from ko_tui.screens.flows.datapath_links import datapath_object
 from ko_tui.screens.frame.demo_guide import note_trace
 from ko_tui.screens.frame.jumps import open_logical_flow, open_traced_flows
 from ko_tui.screens.frame.links import flow_object
-from ko_tui.screens.trace.counters import PacketCounters
+from ko_tui.screens.trace.fork import Fork
 from ko_tui.screens.trace.packet_commands import PacketCommands
 from ko_tui.screens.trace.real_packets import TOPIC, RealPackets
+from ko_tui.screens.trace.rivals import StageRivals
 from ko_tui.screens.trace.saving import ConnectionExporter
 from ko_tui.screens.trace.verdict import VerdictScreen
-from ko_tui.screens.trace.why_not import WhyNotScreen
+from ko_tui.screens.trace.watches import Watches
 from ko_tui.widgets.commands import Command, logs_command, object_command
 from ko_tui.widgets.rail_view import RailView
 from ko_tui.widgets.shortcuts import Shortcut
@@ -55,7 +54,10 @@ COPY_WIDTH = 100  # cells
 
 
 class TraceScreen(VerdictScreen):
-    """The result of one trace. ``is_reply`` marks the trace of a reply, whose own reply is not traced."""
+    """The result of one trace. ``is_reply`` marks the trace of a reply, whose own reply is not traced.
+
+    With a ``fork``, the screen shows its second trace, with the cursor on ``stage``.
+    """
 
     commands: ClassVar[tuple[Command, ...]] = (
         Command(
@@ -64,7 +66,24 @@ class TraceScreen(VerdictScreen):
             N_("Try the connection from the source"),
             colon=("probe",),
         ),
-        Command("trace.why-not", Shortcut.WHY, N_("Show why other flows did not match"), N_("why not")),
+        Command("trace.why-not", Shortcut.WHY, N_("Select one of the flows that lost"), N_("rivals")),
+        Command(
+            "stages.register",
+            Shortcut.MARK,
+            N_("Mark the next register or field"),
+            N_("mark"),
+            action="next_register",
+        ),
+        Command(
+            "stages.watch",
+            Shortcut.WATCH,
+            N_("Pin or unpin the marked name as a column"),
+            N_("watch"),
+            colon=("watch",),
+            usage="REGISTER | FIELD",
+        ),
+        Command("stages.setter", Shortcut.SETTER, N_("Go to the stage that set the marked register")),
+        Command("stages.reader", Shortcut.READER, N_("Go to the next stage that reads the marked register")),
         Command(
             "trace.fix",
             Shortcut.FIX,
@@ -91,8 +110,9 @@ class TraceScreen(VerdictScreen):
         ),
         Command(
             "trace.compare",
-            None,
-            N_("Compare with another packet"),
+            Shortcut.FORK,
+            N_("Compare with the previous trace, or with another packet"),
+            N_("compare"),
             colon=("compare",),
             usage="SOURCE | PACKET",
             complete="trace",
@@ -110,8 +130,6 @@ class TraceScreen(VerdictScreen):
             Shortcut.RECORD,
             N_("Save a snapshot with this connection, its probe and its counts"),
         ),
-        Command("trace.counts", None, N_("Show packet counters (again: delta)"), colon=("counts",)),
-        Command("trace.no-counts", None, N_("Hide counters"), colon=("no-counts",)),
         logs_command("trace"),
         Command("trace.details", Shortcut.DETAILS, N_("Hide or show the selected stage")),
         Command("trace.filter", Shortcut.FILTER, N_("Find in the stages; n next, N previous"), N_("/find")),
@@ -127,23 +145,29 @@ class TraceScreen(VerdictScreen):
         ),
     )
 
-    def __init__(self, result: Connection, *, is_reply: bool = False) -> None:
-        super().__init__(result)
+    def __init__(
+        self,
+        result: Connection,
+        *,
+        is_reply: bool = False,
+        fork: Fork | None = None,
+        stage: ExplainedStage | None = None,
+    ) -> None:
+        super().__init__(fork.b if fork else result)
         self.is_reply = is_reply
-        self.is_provisional = not is_reply
-        self.counters = PacketCounters(self, self._show_counts)
-        self.add_commands(PacketCommands(self))
-        self.add_commands(RealPackets(self))
+        self.is_provisional = not (is_reply or fork)
+        self.previous_result = fork.a if fork else None
+        self._first_stage = stage
+        self.trace_view = TraceView(WholePath(self.result))
+        self.rivals = StageRivals(self, self.trace_view)
+        self.watches = Watches(self, self.stages)
+        self.add_commands(PacketCommands(self), RealPackets(self), self.rivals, self.watches)
         self._logical = result  # before the hosts are read
         self._pending_endpoint = 0  # its index, while its trace runs
 
     def body(self) -> Iterable[Widget]:
         yield Static(id="verdict", markup=False)
-        yield TraceView(WholePath(self.result))
-
-    @property
-    def trace_view(self) -> TraceView:
-        return self.query_one(TraceView)
+        yield self.trace_view
 
     @property
     def stages(self) -> RailView:
@@ -187,7 +211,10 @@ class TraceScreen(VerdictScreen):
 
     def set_up(self) -> None:
         self.stages.keys = self.first_keys()
-        self.trace_view.show(self.stages.rail)
+        self._show_path()
+        self.rivals.counter.start()
+        if self._first_stage in self.stages.rail.stages:
+            self.stages.go_to(self.stages.rail.stages.index(self._first_stage))
         self.show_verdict()
         note_trace(self, self.result.plan)
 
@@ -197,10 +224,17 @@ class TraceScreen(VerdictScreen):
             return
         self.mark_loaded("", self.taken_at or None)
         self._find_objects()
-        if self.is_reply:
-            self._explain_drop()
-        else:
-            self.add_return_path(self._explain_drop)
+        if self.is_provisional:
+            self.add_return_path()
+
+    def _show_path(self) -> None:
+        """Show the stages of a new result, with a mark where they part from those of the previous one."""
+        previous = self.previous_result
+        parted = compare(previous.explained, self.result.explained).at_fork if previous else ()
+        self.stages.fork = parted[-1].stage if parted else None
+        self.rivals.forget()
+        self.trace_view.show(WholePath(self.result))
+        self.watches.restore()
 
     def show_result(self, result: Connection) -> None:
         """Update the path too. The stages stay, unless a kernel sends another packet than was traced."""
@@ -211,12 +245,8 @@ class TraceScreen(VerdictScreen):
         if has_same_stages:
             self.trace_view.extend(WholePath(result, self.stages.rail.shows_tables))
         else:
-            self.trace_view.show(WholePath(result))
+            self._show_path()
             self._find_objects()
-
-    def _explain_drop(self) -> None:
-        if str(self.result.leg.flows.verdict) == "dropped":
-            self.add_drop_reason()
 
     def _find_objects(self) -> None:
         """Find the objects behind the flows, once the trace is on the screen."""
@@ -244,7 +274,6 @@ class TraceScreen(VerdictScreen):
         """Show another trace of the same request."""
         for topic in (
             "way-back",
-            "why-dropped",
             "objects",
             "datapath",
             TOPIC,
@@ -255,17 +284,23 @@ class TraceScreen(VerdictScreen):
         self.result = self._logical = result
         self.is_provisional = not self.is_reply
         self.caveats = ()
-        self.counters.current = self.stages.counts = None
-        self.trace_view.show(WholePath(result))
+        self._show_path()
         self.show_verdict()
         self.load()
 
     def show_details(self) -> None:
+        self.trace_view.marked = self.watches.marked or ""
+        self.rivals.show(self.watches.testing)
         self.trace_view.show_stage()
 
+    def on_rail_view_refitted(self) -> None:
+        self.show_details()
+
     def activate_line(self) -> None:
-        """Show the selected stage in full."""
-        if self.stages.current_step:
+        """Show the selected stage in full, or trace a packet for the selected rival."""
+        if (flow := self.trace_view.rivals.current) and flow.reasons:
+            self.rivals.trace_nearest(flow.rival)
+        elif self.stages.current_step:
             title, lines = self.trace_view.step_card()
             self.show_text(title, lines=lines)
         elif (stage := self.stages.current) is not None:
@@ -275,9 +310,6 @@ class TraceScreen(VerdictScreen):
 
     def action_details(self) -> None:
         self.trace_view.toggle_details()
-
-    def on_rail_view_refused(self, event: RailView.Refused) -> None:
-        self.notices.show(event.reason)
 
     def on_rail_view_endpoint_wanted(self, event: RailView.EndpointWanted) -> None:
         result = self.result
@@ -299,47 +331,33 @@ class TraceScreen(VerdictScreen):
 
         def trace(session: Cluster, cancel: Cancel) -> Connection:
             session.refresh()
-            return trace_request(session, request, cancel=cancel)
+            return trace_beside(session, request, self.result, cancel)
 
         def show(result: Connection) -> None:
             self.previous_result = self.result
             self.taken_at = 0.0
             self._replace_result(result)
-            self.notices.show(*describe_retrace(self.previous_result, result))
+            if fork := compare(self.previous_result.explained, result.explained).fork:
+                self.notices.warn(
+                    tr(
+                        "Traced again: the path now differs at {stage}. [{key}] show both",
+                        stage=fork.stage.stage.name,
+                        key=self.stages.keys.get("fork", ""),
+                    )
+                )
+            else:
+                self.notices.show(tr("Traced again: same path."), "good")
 
         self.run_task("trace", trace, show, label=tr("tracing"))
 
-    def action_why_not(self) -> None:
-        """Show which flows of the selected stage nearly matched."""
-        if self.stages.current is None or self.stages.current.assumed or self.stages.current_step:
-            self.notices.show(tr("Select a stage that the packet is known to reach."))
-            return
-        rail, number = self.stages.rail.locate(self.stages.current_number)
-        legs = self.result.path.legs
-        reply = self.result.failed_reply if rail is self.stages.rail.reply else None
-        leg = reply or legs[0 if number < len(legs[0].flows.stages) else -1]
-        deciding_object = self.current_object()
-        stage = rail.stages[number].stage.name
-
-        def compare(session: Cluster, cancel: Cancel) -> list[Line]:
-            with replay_trace(session, leg, cancel=cancel) as replay:
-                return stage_why_not_lines(replay, stage)
-
-        def show(lines: list[Line]) -> None:
-            title = tr("why not: {stage}", stage=stage)
-            self.app.push_screen(WhyNotScreen(self.mode, title, lines, deciding_object))
-
-        self.run_task(
-            "why-not",
-            compare,
-            show,
-            label=tr("comparing with every flow of the stage"),
-            opens_screen=True,
-        )
-
     def action_logical(self) -> None:
         stage = self.stages.current
-        if (lookup := self.current_lookup) and lookup.logical:
+        if (flow := self.trace_view.rivals.current) and flow.reasons:
+            rival = flow.stage
+            self.navigator.begin_visit(
+                "flows", f"{flow.rival.step.datapath.uuid} {rival.stage.name} /{rival.stage.uuid}"
+            )
+        elif (lookup := self.current_lookup) and lookup.logical:
             open_logical_flow(self, lookup.rule.match, lookup.stage, lookup.uuid)
         elif lookup:  # only the node has this flow
             self.navigator.begin_visit("openflow", f"{self.current_node()} table={lookup.rule.table}")
@@ -349,6 +367,8 @@ class TraceScreen(VerdictScreen):
             open_traced_flows(self, stage, self.stages.rail.locate(self.stages.current_number)[0].stages)
 
     def current_object(self) -> ObjectLookup:
+        if flow := self.trace_view.rivals.current:
+            return next(iter(flow.stage.objects), None)
         stage = self.stages.current
         if stage is None or (self.current_lookup and self.current_lookup.stage_index < 0):
             return None
@@ -393,8 +413,12 @@ class TraceScreen(VerdictScreen):
             self.with_datapath(lambda _: self._unfold_tables())
 
     async def action_back(self) -> None:
-        """Fold the OpenFlow tables first, if the cursor is in them."""
-        if self.stages.current_row.table and not self.stages.filter.text:
+        """First leave the rivals, remove the watches, or fold the OpenFlow tables that the cursor is in."""
+        if self.trace_view.rivals.shows_cursor:
+            self.set_focus(self.stages)
+        elif self.stages.watches:
+            self.watches.clear()
+        elif self.stages.current_row.table and not self.stages.filter.text:
             self.action_openflow()
         else:
             await super().action_back()
@@ -414,17 +438,6 @@ class TraceScreen(VerdictScreen):
         if not datapath:
             return super().raw_text()
         return "\n".join([*(shlex.join(run.argv) for run in datapath.commands), datapath.text]), "openflow"
-
-    def action_counts(self) -> None:
-        self.with_datapath(self.counters.count)
-
-    def _show_counts(self) -> None:
-        self.stages.counts = self.counters.current
-        self.stages.refresh()
-
-    def action_no_counts(self) -> None:
-        self.counters.current = None
-        self._show_counts()
 
     def copy_text(self) -> str:
         """Return the verdict, the folded rail, and the command of ovn-trace."""

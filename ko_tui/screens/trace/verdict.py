@@ -4,25 +4,19 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Callable
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from msgspec.structs import replace
 from textual.widgets import Static
 
 from ko_tui.backend.access.recorded import RecordedPackets
 from ko_tui.backend.commands.trace.command import add_openflow, with_round_trip
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packet_findings import verdict_finding
-from ko_tui.backend.model.simulator import southbound_is_cached
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.outdated import trace_requested_datapath
 from ko_tui.backend.paths.trace.recorded import time_text
-from ko_tui.backend.paths.trace.replay import replay_trace
 from ko_tui.i18n import for_shell, tr
-from ko_tui.ovn.explain.trace.verdict import main_outcome
-from ko_tui.ovn.simulate.drop_reason import dropped_branches
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.trace import export
 from ko_tui.render.trace.commands import shell_commands
@@ -54,7 +48,7 @@ class VerdictScreen(BaseScreen):
     def __init__(self, result: Connection) -> None:
         super().__init__()
         self.result = result
-        self.previous_result: Connection | None = None  # before the trace was repeated
+        self.previous_result: Connection | None = None  # before the trace was repeated or edited
         self.failed_probe: Finding | None = None  # the verdict of the last one
         self.packets = RecordedPackets()  # the last probe and the last capture
         self.is_provisional = False  # until the whole path is read
@@ -89,7 +83,7 @@ class VerdictScreen(BaseScreen):
         if self.is_mounted:
             self.show_verdict()
 
-    def add_return_path(self, then: Callable[[], object]) -> None:
+    def add_return_path(self) -> None:
         """Complete the connection in the background."""
         result = self._completed = self.result
         self._waiting = None
@@ -101,7 +95,6 @@ class VerdictScreen(BaseScreen):
             self.show_result(
                 self._after_failed_probe(add_openflow(checked, datapath) if datapath else checked)
             )
-            then()
             if self._waiting:
                 self._waiting(checked)
 
@@ -121,16 +114,6 @@ class VerdictScreen(BaseScreen):
         return result.depending_on(
             Hop.of("probe", "", verdict_finding("probe.outdated", Verdict.UNKNOWN, title))
         )
-
-    def add_drop_reason(self) -> None:
-        """Find out in the background which flow nearly allowed a dropped packet."""
-
-        def add(sentence: str) -> None:
-            if sentence:
-                self.result = replace(self.result, closest_miss=sentence)
-            self.show_verdict()
-
-        self.run_task("why-dropped", partial(_closest_miss, self.result), add)
 
     def with_datapath(self, then: Callable[[DatapathTrace], object]) -> None:
         """Call ``then`` once the result has its trace through the nodes' OpenFlow tables."""
@@ -170,15 +153,3 @@ class VerdictScreen(BaseScreen):
             f"{shlex.join(part.plan.ovn_trace)}\n{part.flows.trace.text}" for part in self.result.path.legs
         )
         return "\n".join(texts), "trace"
-
-
-def _closest_miss(result: Connection, session: Cluster, cancel: Cancel) -> str:
-    """Return a sentence on why the deciding stage dropped the packet; "" if the southbound data is not cached."""
-    outcome = main_outcome(result.explained.trace)
-    if outcome is None or outcome.stage is None or not southbound_is_cached(session):
-        return ""
-    with replay_trace(session, result.path.legs[-1], cancel=cancel, may_download=False) as replay:
-        for drop in dropped_branches(replay.simulation):
-            if drop.end.visited.name == outcome.stage.name:
-                return replay.explain(drop).sentence
-    return ""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from itertools import pairwise
 from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
@@ -15,13 +16,14 @@ from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.trace.rail import make_rail
 from ko_tui.render.columns import Column
-from ko_tui.render.database_log import origin_notes
+from ko_tui.render.database_log import moment_text, origin_notes
 from ko_tui.render.lines import BLANK, plain
 from ko_tui.render.trace.rail import rail_lines
 from ko_tui.render.when import TONES, connection_history_lines, state_change_lines
 from ko_tui.screens.frame.screen_query import run_query
 from ko_tui.screens.frame.table import DetailsScreen
 from ko_tui.screens.frame.timeline import TimeLine
+from ko_tui.screens.trace.fork import show_fork
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
@@ -47,6 +49,9 @@ class HistoryScreen(DetailsScreen[StateChange]):
             N_("Switch between list and details"),
             N_("trace"),
             action="other_pane",
+        ),
+        Command(
+            "history.fork", Shortcut.FORK, N_("Show the traces before and after this change"), N_("compare")
         ),
     )
 
@@ -93,6 +98,15 @@ class HistoryScreen(DetailsScreen[StateChange]):
             else []
         )
         self.pane.show(state_change_lines(change, self._cluster_time) + trace)
+
+    def action_fork(self) -> None:
+        change = self.table.current
+        earlier = next((old for new, old in pairwise(self.table.rows) if new is change), None)
+        if change and change.result and earlier and earlier.result:
+            times = [moment_text(state.time, self._cluster_time) for state in (earlier, change)]
+            show_fork(self, earlier.result, change.result, times)
+        else:
+            self.notices.show(tr("There is no trace from before this change."))
 
     def on_resize(self) -> None:
         self.show_details()

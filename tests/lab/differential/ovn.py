@@ -86,6 +86,16 @@ class ScratchOvn:
         northd.terminate()
         northd.wait()
 
+    def serve(self, contents: bytes) -> None:
+        """Replace the southbound server with one for this database file, which may have another schema."""
+        self.stop_northd()
+        server = self._servers.pop()
+        server.terminate()
+        server.wait()
+        (self.directory / "sb.db").write_bytes(contents)
+        self._start(["ovsdb-server", str(self.directory / "sb.db"), f"--remote=p{self.remote('sb')}"])
+        self._wait_for(self.directory / "sb.sock")
+
     def southbound(self) -> bytes:
         """The southbound database as a backup."""
         command = ["ovsdb-client", "backup", self.remote("sb"), "OVN_Southbound"]

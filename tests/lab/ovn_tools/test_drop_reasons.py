@@ -1,24 +1,21 @@
-"""Why a packet was dropped: on flows that the real northd wrote, the sentence that names the cause."""
+"""Why a packet was dropped: on flows that the real northd wrote, the reason and the nearest flow that lost."""
 
 from __future__ import annotations
 
-import re
 import shutil
 from collections.abc import Iterator
 
 import pytest
 
-from ko_tui.i18n import set_language
+from ko_tui.backend.commands.trace.why_not import WhyNot, explain_drops
 from ko_tui.ovn.explain.northbound import NbRows
+from ko_tui.ovn.explain.objects import ObjectNames
+from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.ovsdb.database import Database
-from ko_tui.ovn.ovsdb.file import load, load_database, loads
-from ko_tui.ovn.simulate.drop_reason import DropExplanation, dropped_branches, explain_drop
-from ko_tui.ovn.simulate.flow_names import FlowNames
-from ko_tui.ovn.simulate.near_misses import near_misses
+from ko_tui.ovn.ovsdb.file import load, loads
 from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.simulator import Simulator
 from tests.lab.differential.ovn import ScratchOvn
-from tests.support.saved import MODEL_FILE
 
 pytestmark = pytest.mark.skipif(shutil.which("ovn-northd") is None, reason="OVN is not installed here")
 
@@ -83,184 +80,83 @@ def loose(rest: str, *, to: str = SERVER, src: str = "10.0.0.50", dst: str = "10
 
 
 # ruff: noqa: E501
-CASES: dict[str, tuple[str, tuple[str, ...], tuple[str, ...]]] = {
-    "wrong port": (tcp(80), ("new",) * 4, ("TCP 80 from 10.0.0.10 to 10.0.0.20 is denied by ACL", "outport == @prod && ip",
-                   "closest allow rule", "it requires tcp.dst == 8080; the packet has 80")),
-    "wrong protocol": (loose("udp && udp.dst == 8080"), ("new",) * 4, ("UDP 8080", "is denied", "closest allow rule")),
-    "wrong family": (
-        f'inport == "client" && eth.src == {CLIENT} && eth.dst == {SERVER} && ip6.src == fd00::10 && '
-        "ip6.dst == fd00::20 && ip.ttl == 64 && tcp && tcp.dst == 8080", ("new",) * 4,
-        ("TCP 8080 from fd00::10 to fd00::20 is denied", "the packet is IPv6 TCP")),
-    "stale address set": (loose("tcp && tcp.dst == 8080"), ("new",) * 4, ("10.0.0.50 is not in $clients, which has 1 member",)),
-    "empty address set": (loose("tcp && tcp.dst == 9090"), ("new",) * 4, ("10.0.0.50 is not in $empty, which is empty",)),
-    "spoofed MAC": (tcp(8080).replace(f"eth.src == {CLIENT}", "eth.src == 0a:00:00:00:00:99"), (),
-                    ("Port security of client does not allow the source MAC 0a:00:00:00:00:99",
-                     f"it allows {CLIENT} with 10.0.0.10, fd00::10")),
-    "spoofed address": (tcp(8080, src="10.0.0.11"), (),
-                        ("Port security of client does not allow the source address 10.0.0.11",)),
-    "spoofed IPv6 address": (
-        f'inport == "client" && eth.src == {CLIENT} && eth.dst == {SERVER} && ip6.src == fd00::66 && ip6.dst == fd00::20',
-        (), ("does not allow the source address fd00::66",)),
-    "spoofed ARP": (
-        f'inport == "client" && eth.src == {CLIENT} && eth.dst == ff:ff:ff:ff:ff:ff && arp.op == 1 && '
-        f"arp.sha == {CLIENT} && arp.spa == 10.0.0.11 && arp.tpa == 10.0.0.20", (),
-        ("Port security of client does not allow the source address 10.0.0.11",)),
-    "VLAN tag": (loose("vlan.tci == 0x100a && udp"), (), ("frames with a VLAN tag", "VLAN 10")),
-    "multicast source MAC": (
-        f'inport == "server" && eth.src == 01:00:5e:00:00:01 && eth.dst == {CLIENT} && ip4', (), ("01:00:5e:00:00:01 is a multicast address",)),
-    "unknown MAC": (loose("udp", to="0a:00:00:00:00:77"), ("est",) * 4,
-                    ("Switch sw has no port with MAC 0a:00:00:00:00:77, and none of its ports accepts",)),
-    "no route": (tcp(80, dst="203.0.113.9", to=ROUTER), ("est",) * 4,
-                 ("Router lr has no route to 203.0.113.9", "Closest is priority")),
-    "discard route": (tcp(80, dst="192.0.2.9", to=ROUTER), ("est",) * 4,
-                      ("Router lr discards TCP 80 from 10.0.0.10 to 192.0.2.9", "ip4.dst == 192.0.2.0/24")),
-    "router policy": (tcp(80, dst="198.51.100.9", to=ROUTER), ("est",) * 4, ("Router lr",)),
-    "policy for a source": (loose("tcp && tcp.dst == 1", to=ROUTER, dst="10.0.1.10"), ("est",) * 4,
-                            ("Router lr drops TCP 1 from 10.0.0.50 to 10.0.1.10 by policy",
-                             "ip4.src == 10.0.0.50 && tcp")),
-    "TTL 1": (tcp(80, dst="10.0.1.10", to=ROUTER, ttl=1), ("est",) * 4, ("its TTL of 1 has expired",)),
-    "TTL 0": (tcp(80, dst="10.0.1.10", to=ROUTER, ttl=0), ("est",) * 4, ("its TTL of 0",)),
-    "load balancer without backends": (tcp(80, dst="10.96.0.1", to=ROUTER), ("new",) * 4,
-                                       ("The Service at 10.96.0.1 has no ready endpoint for TCP 80 from 10.0.0.10",)),
-    "port that is disabled": (loose("udp", to=DOWN, dst="10.0.0.40"), ("est",) * 4, ("down is disabled",)),
-    "from a port that is disabled": (f'inport == "down" && eth.src == {DOWN} && eth.dst == {SERVER} && ip4', (),
-                                     ("down is disabled",)),
-    "invalid for conntrack": (loose("udp"), ("inv",) * 4, ("conntrack marks it invalid",)),
-    "the router's own address": (loose("tcp && tcp.dst == 22", to=ROUTER, dst="10.0.0.1"), ("est",) * 4,
-                                 ("Router lr", "10.0.0.1")),
-    "router's address as source": (loose("udp", to=ROUTER, src="10.0.0.1", dst="10.0.1.10"), ("est",) * 4,
-                                   ("Router lr drops UDP 0 from 10.0.0.1",)),
-    "loopback source": (loose("udp", to=ROUTER, src="127.0.0.1", dst="10.0.1.10"), ("est",) * 4,
-                        ("Router lr", "127.0.0.0/8")),
-    "not for the router's MAC": (
-        f'inport == "lr-sw" && eth.src == {CLIENT} && eth.dst == {SERVER} && ip4.src == 10.0.0.10 && ip4.dst == 10.0.1.10',
-        (), (f"Router lr does not accept frames for MAC {SERVER} on port lr-sw",)),
-    "back to where it came from": (tcp(8080, to=CLIENT), ("est",) * 4,
-                                   (f"MAC {CLIENT} is on port client, where the packet came from",)),
-    "nobody else to flood to": (
-        f'inport == "far" && eth.src == {FAR} && eth.dst == ff:ff:ff:ff:ff:ff && ip4.src == 10.0.1.10 && ip4.dst == 10.0.1.255 && udp',
-        ("est",) * 4, ("do not forward broadcasts",)),
-    "a broadcast's source": (loose("udp", to=ROUTER, src="255.255.255.255", dst="10.0.1.10"), ("est",) * 4,
-                             ("invalid source or destination address",)),
-    "ARP for another one's address": (
-        f'inport == "lr-sw" && eth.src == {LOOSE} && eth.dst == ff:ff:ff:ff:ff:ff && arp.op == 1 && arp.sha == {LOOSE} && '
-        "arp.spa == 10.0.0.50 && arp.tpa == 10.0.1.1", (),
-        ("Router lr does not answer ARP request for 10.0.1.1: it has no such address on port lr-sw",)),
-    "affinity": (tcp(80, dst="10.96.0.2", to=ROUTER), ("new",) * 4, ("records which backend TCP 80",)),
-    "denied on the way out": (
-        f'inport == "client" && eth.src == {CLIENT} && eth.dst == {ROUTER} && ip4.src == 10.0.0.10 && '
-        "ip4.dst == 10.0.1.10 && ip.ttl == 64 && icmp4.type == 8", ("new",) * 6,
-        ("ICMP from 10.0.0.10 to 10.0.1.10 is denied by ACL", "icmp4 && ip4.dst == 10.0.1.0/24")),
+CASES: dict[str, tuple[str, tuple[str, ...], str]] = {
+    "wrong port": (tcp(80), ("new",) * 4, "acl"),
+    "wrong protocol": (loose("udp && udp.dst == 8080"), ("new",) * 4, "acl"),
+    "wrong family": (f'inport == "client" && eth.src == {CLIENT} && eth.dst == {SERVER} && ip6.src == fd00::10 && '
+        "ip6.dst == fd00::20 && ip.ttl == 64 && tcp && tcp.dst == 8080", ("new",) * 4, "acl"),
+    "stale address set": (loose("tcp && tcp.dst == 8080"), ("new",) * 4, "acl"),
+    "empty address set": (loose("tcp && tcp.dst == 9090"), ("new",) * 4, "acl"),
+    "spoofed MAC": (tcp(8080).replace(f"eth.src == {CLIENT}", "eth.src == 0a:00:00:00:00:99"), (), "port_security"),
+    "spoofed address": (tcp(8080, src="10.0.0.11"), (), "port_security"),
+    "spoofed IPv6 address": (f'inport == "client" && eth.src == {CLIENT} && eth.dst == {SERVER} && ip6.src == fd00::66 && ip6.dst == fd00::20', (), "port_security"),
+    "spoofed ARP": (f'inport == "client" && eth.src == {CLIENT} && eth.dst == ff:ff:ff:ff:ff:ff && arp.op == 1 && '
+        f"arp.sha == {CLIENT} && arp.spa == 10.0.0.11 && arp.tpa == 10.0.0.20", (), "port_security"),
+    "VLAN tag": (loose("vlan.tci == 0x100a && udp"), (), "vlan_tag"),
+    "multicast source MAC": (f'inport == "server" && eth.src == 01:00:5e:00:00:01 && eth.dst == {CLIENT} && ip4', (), "multicast_source"),
+    "unknown MAC": (loose("udp", to="0a:00:00:00:00:77"), ("est",) * 4, "unknown_mac"),
+    "no route": (tcp(80, dst="203.0.113.9", to=ROUTER), ("est",) * 4, "no_route"),
+    "discard route": (tcp(80, dst="192.0.2.9", to=ROUTER), ("est",) * 4, "route"),
+    "router policy": (tcp(80, dst="198.51.100.9", to=ROUTER), ("est",) * 4, "no_route"),
+    "policy for a source": (loose("tcp && tcp.dst == 1", to=ROUTER, dst="10.0.1.10"), ("est",) * 4, "policy"),
+    "TTL 1": (tcp(80, dst="10.0.1.10", to=ROUTER, ttl=1), ("est",) * 4, "ttl"),
+    "TTL 0": (tcp(80, dst="10.0.1.10", to=ROUTER, ttl=0), ("est",) * 4, "ttl"),
+    "load balancer without backends": (tcp(80, dst="10.96.0.1", to=ROUTER), ("new",) * 4, "no_backend"),
+    "port that is disabled": (loose("udp", to=DOWN, dst="10.0.0.40"), ("est",) * 4, "receiver_disabled"),
+    "from a port that is disabled": (f'inport == "down" && eth.src == {DOWN} && eth.dst == {SERVER} && ip4', (), "port_disabled"),
+    "invalid for conntrack": (loose("udp"), ("inv",) * 4, "acl"),
+    "the router's own address": (loose("tcp && tcp.dst == 22", to=ROUTER, dst="10.0.0.1"), ("est",) * 4, "only_ping"),
+    "router's address as source": (loose("udp", to=ROUTER, src="10.0.0.1", dst="10.0.1.10"), ("est",) * 4, "own_source"),
+    "loopback source": (loose("udp", to=ROUTER, src="127.0.0.1", dst="10.0.1.10"), ("est",) * 4, "invalid_address"),
+    "not for the router's MAC": (f'inport == "lr-sw" && eth.src == {CLIENT} && eth.dst == {SERVER} && ip4.src == 10.0.0.10 && ip4.dst == 10.0.1.10', (), "other_mac"),
+    "back to where it came from": (tcp(8080, to=CLIENT), ("est",) * 4, "loopback"),
+    "nobody else to flood to": (f'inport == "far" && eth.src == {FAR} && eth.dst == ff:ff:ff:ff:ff:ff && ip4.src == 10.0.1.10 && ip4.dst == 10.0.1.255 && udp', ("est",) * 4, "broadcast"),
+    "a broadcast's source": (loose("udp", to=ROUTER, src="255.255.255.255", dst="10.0.1.10"), ("est",) * 4, "invalid_address"),
+    "ARP for another one's address": (f'inport == "lr-sw" && eth.src == {LOOSE} && eth.dst == ff:ff:ff:ff:ff:ff && arp.op == 1 && arp.sha == {LOOSE} && '
+        "arp.spa == 10.0.0.50 && arp.tpa == 10.0.1.1", (), "neighbour"),
+    "affinity": (tcp(80, dst="10.96.0.2", to=ROUTER), ("new",) * 4, "affinity"),
+    "denied on the way out": (f'inport == "client" && eth.src == {CLIENT} && eth.dst == {ROUTER} && ip4.src == 10.0.0.10 && '
+        "ip4.dst == 10.0.1.10 && ip.ttl == 64 && icmp4.type == 8", ("new",) * 6, "acl"),
 }  # fmt: skip
 
 
-def test_a_rule_of_the_other_family_with_other_addresses_is_no_advice(
-    databases: tuple[Database, Database],
-) -> None:
-    to_loose = f'inport == "client" && eth.src == {CLIENT} && eth.dst == {LOOSE} && ip6.src == fd00::10'
-    drop = dropped(
-        databases[0],
-        f"{to_loose} && ip6.dst == fd00::50 && ip.ttl == 64 && tcp && tcp.dst == 80",
-        ("new",) * 4,
-    )
-    assert drop.sentence.endswith('denied by ACL priority 1900: outport == "loose" && ip6.')
-
-
-@pytest.mark.parametrize("name", CASES)
-def test_the_sentence_names_the_cause(name: str, databases: tuple[Database, Database]) -> None:
-    microflow, ct, words = CASES[name]
-    drop = dropped(databases[0], microflow, ct)
-    for part in words:
-        assert part in drop.sentence, drop.sentence
-
-
-ENGLISH = re.compile(
-    r"\b(?:the|is|are|has|have|of|to|from|for|in|on|no|not|and|but|it|its|which|that|by|with|nearest)\b"
-)
-
-
-@pytest.mark.parametrize("name", CASES)
-def test_in_chinese_it_is_chinese(name: str, databases: tuple[Database, Database]) -> None:
-    microflow, ct, _ = CASES[name]
-    set_language("zh")
-    drop = dropped(databases[0], microflow, ct)
-    assert re.search("[\u4e00-\u9fff]", drop.sentence) and drop.sentence.endswith("。")
-    said = [drop.sentence, *(miss.sentence() for miss in drop.nearest)]
-    said += [clause.sentence() for miss in drop.nearest for clause in miss.clauses]
-    for sentence in said:
-        bare = sentence
-        for miss in drop.nearest:  # matches stay as OVN writes them
-            for clause in miss.clauses:
-                bare = bare.replace(clause.text, "")
-        assert not ENGLISH.search(re.sub(r"is_chassis_resident|[（(][^（）()]*:.*[）)]", "", bare)), sentence
-
-
-def dropped(database: Database, microflow: str, ct: tuple[str, ...]) -> DropExplanation:
-    simulator = Simulator(database)
-    made = simulator.run(None, microflow, SimulationOptions(ct))
-    assert not made.failed, made.text
-    drop = explain_drop(simulator, dropped_branches(made)[-1])
-    assert drop is not None, made.text
-    return drop
-
-
-def test_enough_causes_are_checked() -> None:
-    assert len(CASES) >= 25
-
-
-def test_the_object_behind_is_named(databases: tuple[Database, Database]) -> None:
+def explained(databases: tuple[Database, Database], name: str) -> WhyNot:
     southbound, northbound = databases
-    simulator = Simulator(southbound)
-    made = simulator.run("sw", tcp(80), SimulationOptions(("new",) * 4))
-    drop = explain_drop(
-        simulator,
-        dropped_branches(made)[-1],
-        name_of=FlowNames(NbRows(lambda table: northbound.table(table).rows())),
-    )
-    assert drop is not None
-    near = next(m for m in drop.nearest if "8080" in m.flow.match)
-    found = FlowNames(NbRows(lambda table: northbound.table(table).rows())).owner(near.flow)
-    assert found is not None
-    assert (found.kind, found.name) == ("ACL", "np1")
+    microflow, ct, _ = CASES[name]
+    simulation = Simulator(southbound).run(None, microflow, SimulationOptions(ct))
+    rows = NbRows(lambda table: northbound.table(table).rows())
+    return explain_drops(simulation, explain_trace(simulation.trace()), ObjectNames(), rows)
 
 
-def test_every_clause_of_a_near_miss_is_judged(databases: tuple[Database, Database]) -> None:
-    drop = dropped(databases[0], tcp(80), ("new",) * 4)
-    near = next(m for m in drop.nearest if "8080" in m.flow.match and not m.flow.match.startswith("reg0[8]"))
-    judged = {c.text: (c.value, c.packet) for c in near.clauses}
+@pytest.mark.parametrize("name", CASES)
+def test_drop_has_its_reason(name: str, databases: tuple[Database, Database]) -> None:
+    assert explained(databases, name).drops[-1].reason == CASES[name][2]
+
+
+@pytest.mark.parametrize(
+    ("name", "reason"),
+    [
+        ("wrong port", "needs tcp.dst == 8080, not 80"),
+        ("wrong family", "needs ip4, not IPv6 TCP"),
+        ("stale address set", "needs ip4.src in {10.0.0.10}, not 10.0.0.50"),
+        ("empty address set", "needs ip4.src == $empty (empty), not 10.0.0.50"),
+        ("not for the router's MAC", f"needs eth.dst == {ROUTER}, not {SERVER}"),
+    ],
+)
+def test_nearest_rival_names_the_failed_clause(
+    name: str, reason: str, databases: tuple[Database, Database]
+) -> None:
+    assert explained(databases, name).tables[-1].flows[1].reasons == [reason]
+
+
+def test_invalid_connection_is_not_blamed_on_a_rule(databases: tuple[Database, Database]) -> None:
+    assert "invalid" in explained(databases, "invalid for conntrack").drops[-1].sentence
+
+
+def test_rival_has_its_owner_and_every_clause(databases: tuple[Database, Database]) -> None:
+    nearest = explained(databases, "wrong port").drops[0].nearest[0]
+    judged = {clause["text"]: (clause["value"], clause["packet"]) for clause in nearest.clauses}
+    assert nearest.object == "ACL np1"
     assert judged["tcp.dst == 8080"] == (False, "80")
     assert judged["ip4.src == $clients"] == (True, "10.0.0.10")
     assert judged["outport == @prod"] == (True, "server")
-    assert next(c for c in near.clauses if "$clients" in c.text).members == ("10.0.0.10",)
-
-
-def test_a_flow_that_came_second_says_so(databases: tuple[Database, Database]) -> None:
-    simulator = Simulator(databases[0])
-    made = simulator.run("sw", tcp(8080), SimulationOptions(("new",) * 4))
-    step = next(s for s in made.steps if s.flow is not None and "8080" in s.flow.match)
-    outranked = [m for m in near_misses(simulator, step, limit=100) if m.outranked]
-    assert any(m.flow.priority == 2000 and "@prod" in m.flow.match for m in outranked)
-
-
-def test_a_flow_that_matches_too_is_told_by_its_priority(databases: tuple[Database, Database]) -> None:
-    simulator = Simulator(databases[0])
-    step = next(
-        s for s in simulator.run("sw", tcp(8080), SimulationOptions(("new",) * 4)).steps if s.flow is not None
-    )
-    assert step.flow is not None
-    for near in near_misses(simulator, step, limit=100):
-        if near.outranked:
-            assert near.flow.priority <= step.flow.priority
-            assert near.same_priority == (near.flow.priority == step.flow.priority)
-
-
-def test_no_clause_of_a_near_miss_is_listed_twice() -> None:
-    simulator = Simulator(load_database(MODEL_FILE))
-    packet = (
-        'inport == "web-0.default" && eth.src == 00:00:00:e6:ef:c8 && eth.dst == 00:00:00:bc:d9:26 && ip.ttl == 64'
-        " && ip4.src == 10.16.0.12 && ip4.dst == 10.96.0.10 && udp.src == 40000 && udp.dst == 53"
-    )
-    for step in simulator.run("ovn-default", packet, SimulationOptions(("new",) * 4)).steps:
-        for near in near_misses(simulator, step, limit=100):
-            texts = [clause.text for clause in near.clauses]
-            assert len(texts) == len(set(texts))

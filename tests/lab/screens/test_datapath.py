@@ -20,7 +20,6 @@ from ko_tui.screens.frame.tasks import TaskError, TaskResult
 from ko_tui.screens.frame.text import TextScreen
 from tests.integration.screens.conftest import Driven, Running
 from tests.integration.screens.driving import drives
-from tests.support.lab.places import until
 from tests.support.lab.release import ingress_table
 from tests.support.lab.running import RunningLab
 
@@ -84,51 +83,6 @@ async def test_the_openflow_of_a_trace_as_a_tree(running: Running, running_lab: 
         await driven.command("shell")
         await driven.sees("ofproto/trace --ct-next trk,new")
         assert "tun_metadata0=" in driven.app.screen.save_text()
-
-
-@pytest.mark.slow
-@lab
-@drives(
-    "trace.counts",
-    "trace.no-counts",
-)
-async def test_packets_are_counted_at_each_stage(running: Running, running_lab: RunningLab) -> None:
-    cluster = running_lab.cluster
-    async with running((160, 48), open_session=opening(running_lab), settings=START) as driven:
-        screen = await driven.traced(SAME_NODE)
-        await driven.command("counts")
-        await driven.until(lambda: screen.counters.current is not None, "the first count")
-        assert [t for t in topics(driven) if t in ("datapath", "counts")] == ["datapath", "counts"]
-        number = next(
-            i for i, s in enumerate(screen.result.explained.stages) if s.stage.name == "ls_in_l2_lkup"
-        )
-        first = screen.counters.current.stages[number]
-        assert first.grown is None
-        await driven.sees("Type :counts again", f"{first.packets:,}")
-        assert cluster.ping("default/client", "10.16.0.11", count=3)
-        switch = cluster.node_place("kube-ovn-worker")
-        match = f"table={ingress_table('ls_in_l2_lkup')},dl_dst=" + screen.result.plan.packet.eth_dst
-
-        def counted() -> bool:
-            said = switch.run("ovs-ofctl", "dump-flows", "br-int", match).stdout
-            found = [
-                int(part[10:]) for part in said.replace(",", " ").split() if part.startswith("n_packets=")
-            ]
-            return sum(found) >= first.packets + 3
-
-        until(counted, "the switch's own count")
-        await driven.command("counts")
-        await driven.until(lambda: topics(driven).count("counts") == 2)
-        assert (screen.counters.current.stages[number].grown or 0) >= 3
-        await driven.sees("see +", f"+{screen.counters.current.stages[number].grown}")
-        assert topics(driven).count("datapath") == 1
-        await driven.command("no-counts")
-        assert screen.counters.current is None and screen.stages.counts is None
-        await driven.press("F")
-        await driven.until(lambda: driven.app.screen.stages.rail.datapath)
-        await driven.command("counts")
-        await driven.until(lambda: topics(driven).count("counts") == 3)
-        assert driven.app.screen.stages.counts
 
 
 @pytest.mark.slow

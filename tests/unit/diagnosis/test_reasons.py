@@ -13,7 +13,6 @@ from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.ovn.explain.row_owners import find_owner
 from ko_tui.ovn.output.drop_reasons import reason_of
 from ko_tui.ovn.output.ovn_trace import parse
-from ko_tui.ovn.simulate.drop_reason import dropped_branches
 from ko_tui.ovn.simulate.random_choices import closest_simulation
 from ko_tui.ovn.verdict import Verdict
 from tests.support.recorded_traces import VERSIONS, asked, runs, simulator
@@ -73,7 +72,7 @@ def test_a_trace_why_not_and_the_counters_name_the_same_reason(version: str) -> 
             continue
         drops = [end for end in parse(run["stdout"]).outcomes if end.verdict is Verdict.DROPPED]
         simulation = closest_simulation(simulator(version), datapath, microflow, options, run["stdout"])
-        simulated = {(end.end.table, end.reason) for end in dropped_branches(simulation)}
+        simulated = {(end.stage.table, end.reason) for end in simulation.trace().outcomes if end.stage}
         for end in drops:
             if end.decided is None or end.stage is None or end.reason == "loopback":
                 continue

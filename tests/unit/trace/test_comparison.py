@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
-from itertools import pairwise
 from pathlib import Path
 
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.paths.connection.tracing import trace_request
+from ko_tui.backend.paths.debugger.fork import compare_connections
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.cli.entry import main
-from ko_tui.ovn.explain.trace.comparison import TraceComparison, compare, comparison_rows
+from ko_tui.ovn.explain.trace.comparison import TraceComparison, compare
+from ko_tui.render.lines import plain
+from ko_tui.render.trace.fork import fork_rows
 from tests.support.saved import ON_MODEL, open_model
 
 
@@ -32,18 +34,19 @@ def compared(model: Cluster, *lines: str) -> TraceComparison:
 @pytest.mark.parametrize(
     ("a", "b", "stage"),
     [
-        ("default/client prod/api-6b9f7 tcp 80", "default/server prod/api-6b9f7 tcp 80", "ls_out_acl"),
-        ("default/server prod/api-6b9f7 tcp 80", "default/client prod/api-6b9f7 tcp 80", "ls_out_acl"),
+        ("default/client prod/api-6b9f7 tcp 80", "default/web-1 prod/api-6b9f7 tcp 80", "ls_out_acl"),
+        ("default/web-1 prod/api-6b9f7 tcp 80", "default/client prod/api-6b9f7 tcp 80", "ls_out_acl"),
         ("default/client default/web-0 tcp 80", "default/client default/web-0 tcp 81", ""),
-        ("default/client default/web-0 tcp 80", "default/client default/web-1 tcp 80", ""),
-        ("default/web-0 default/web-1 icmp", "default/web-1 default/web-0 icmp", ""),
+        ("default/client default/web-0 tcp 80", "default/client default/web-1 tcp 80", "ls_in_l2_lkup"),
+        ("default/web-0 default/web-1 icmp", "default/client default/web-1 icmp", ""),
+        ("default/client default/web-1 icmp", "default/server default/web-1 icmp", "ls_in_qos_mark"),
         ("default/client 8.8.8.8 icmp", "default/client 172.18.0.2 icmp", "lr_in_policy"),
         ("default/client default/server icmp", "default/client default/server icmp src-ip=10.16.0.99",
          "ls_in_apply_port_sec"),
     ],
 )  # fmt: skip
 def test_where_two_packets_part(model: Cluster, a: str, b: str, stage: str) -> None:
-    parts = compared(model, a, b).divergence
+    parts = compared(model, a, b).fork
     assert (parts.stage.stage.name if parts else "") == stage
 
 
@@ -55,25 +58,20 @@ def test_every_stage_of_both_is_in_it_once_and_in_order(model: Cluster) -> None:
     assert [pair.b for pair in found.pairs if pair.b is not None] == found.b.stages
 
 
-@pytest.mark.parametrize("lang", ["en", "zh"])
-def test_the_difference_names_both_flows_and_folds_what_is_alike(model: Cluster, lang: str) -> None:
-    found = compared(model, "default/client prod/api-6b9f7 tcp 80", "default/server prod/api-6b9f7 tcp 80")
-    said = list(comparison_rows(found))
-    at = next(number for number, row in enumerate(said) if row.kind == "stage" and "ls_out_acl" in row.text)
-    a, b = said[at + 1], said[at + 2]
-    assert (a.kind, b.kind) == ("a", "b")
-    assert "3001" in a.text and "tcp.dst == 80" in a.text
-    assert "3000" in b.text and "reg0[9] == 1" in b.text
-    assert said[-1].kind == "a" and "3" in said[-1].text, "the one that is let through goes on alone"
-    assert len(said) < len(found.pairs)
+def test_only_the_field_that_decides_is_named(model: Cluster) -> None:
+    lines = ("default/client prod/api-6b9f7 tcp 80", "default/client prod/api-6b9f7 tcp 81 src-port=5")
+    comparison = compare_connections(*(trace_request(model, parse_line(line)) for line in lines))
+    assert comparison.fields == ["tcp.dst"]
+    assert comparison.reason == "the flow of A needs tcp.dst == 80, not 81"
 
 
-def test_a_stage_of_one_packet_alone_begins_no_group(model: Cluster) -> None:
-    line = "svc/default/web tcp 80 backend=10.16.0.13:8080"
-    found = compared(model, f"default/multi-peer@net1 {line}", f"default/client {line}")
-    groups = [row.text for row in comparison_rows(found) if row.kind == "group"]
-    assert groups[0] == "attach-net | ovn-default  ingress"
-    assert all(one != other for one, other in pairwise(groups)) and groups.count(groups[0]) == 1
+@pytest.mark.parametrize("width", [60, 80, 160])
+def test_stages_that_are_alike_are_folded(model: Cluster, width: int) -> None:
+    found = compared(model, "default/client prod/api-6b9f7 tcp 80", "default/web-1 prod/api-6b9f7 tcp 80")
+    assert [row.pair for row in fork_rows(found, width) if row.pair] == [found.fork]
+    unfolded = list(fork_rows(found, width, is_unfolded=True))
+    assert [row.pair for row in unfolded if row.pair] == found.pairs
+    assert all(len(plain(row.line)) <= width for row in unfolded)
 
 
 def test_recorded_traces_are_compared_without_a_cluster(
@@ -98,8 +96,8 @@ def test_recorded_traces_are_compared_without_a_cluster(
 
 
 def test_the_command_line_traces_both(capsys: pytest.CaptureFixture[str]) -> None:
-    line = [ON_MODEL, "trace", "default/server", "prod/api-6b9f7", "tcp", "80"]
+    line = [ON_MODEL, "trace", "default/web-1", "prod/api-6b9f7", "tcp", "80"]
     assert main([*line, "--compare", "default/client prod/api-6b9f7 tcp 80"]) == 1
     said = capsys.readouterr().out
-    assert "Paths diverge at ovn-default / ls_out_acl." in said
-    assert "A  default/server" in said and "B  default/client" in said
+    assert "Fork at ls_out_acl of ovn-default" in said
+    assert "A default/web-1" in said and "B default/client" in said

@@ -59,6 +59,9 @@ class TtlCache:
     def get(self, key: Hashable, fetch: Callable[[], T], *, max_age: float = 30.0) -> Cached[T]:
         """Return the cached value if it is at most ``max_age`` seconds old, else the result or error of ``fetch``."""
         asked = current_question()
+        if asked is not None and asked.accepts_any_age:
+            held = asked.facts[self, key] = self.peek(key) or Cached(fetch(), now())
+            return held
         is_forgotten = asked is not None and asked.facts.get((self, key), True) is None
 
         def fetch_and_keep() -> Cached[T]:

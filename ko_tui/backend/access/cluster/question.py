@@ -19,7 +19,8 @@ THIS_QUESTION = 0.001  # as a maximum age in the cache
 class Question:
     """The ``facts`` that a question has read, by their cache and key. Their ages are measured at ``started_at``."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, accepts_any_age: bool = False) -> None:
+        self.accepts_any_age = accepts_any_age
         self.started_at = now()
         self.facts: dict[tuple[object, Hashable], Any] = {}
         self.is_open = True
@@ -52,6 +53,16 @@ def question() -> Iterator[None]:
     finally:
         _current.reset(token)
         asked.end()
+
+
+@contextmanager
+def cached_facts() -> Iterator[None]:
+    """Use cached values of any age, for a provisional result. What the block derives from them is not cached."""
+    token = _current.set(Question(accepts_any_age=True))
+    try:
+        yield
+    finally:
+        _current.reset(token)
 
 
 @contextmanager

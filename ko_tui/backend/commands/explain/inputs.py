@@ -34,7 +34,7 @@ def compare_files(
     """Compare the first ovn-trace in each of two files. Raises UsageError if one has none."""
     a, b = (_first_trace(name, text, version) for name, text in zip(names, texts, strict=True))
     comparison = compare(a, b)
-    return ExplainResult(ok=comparison.divergence is None, comparison=comparison)
+    return ExplainResult(ok=comparison.same, comparison=comparison)
 
 
 def _first_trace(name: str, text: str, version: OvnVersion | None) -> ExplainedTrace:

@@ -26,13 +26,16 @@ from ko_tui.backend.commands.trace.reports import (
     UnsentReport,
 )
 from ko_tui.backend.commands.workloads import with_chosen_pods
-from ko_tui.backend.model.flows.owners import flow_objects
+from ko_tui.backend.model.flows.owners import NorthboundRows, flow_objects
+from ko_tui.backend.model.names.lookup import cached_names, known_names
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.round_trip import VERDICT_ERRORS, complete_connection
 from ko_tui.backend.paths.connection.tracing import trace_whole_path, trace_whole_reply, untraced
 from ko_tui.backend.paths.hops import Hop, obstacle
+from ko_tui.backend.paths.trace.local import run_local
 from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS, DatapathTrace
@@ -49,7 +52,7 @@ from ko_tui.ovn.verdict import Verdict
 
 def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> AnyTraceReport:
     """Plan and trace the packet of a query, with all that its options add."""
-    cluster.explains_stages = any((query.verbose, query.json, query.compare))
+    cluster.explains_stages = any((query.verbose, query.json, query.compare, query.why_not))
     request = query.request(cluster.options.namespace or cluster.default_namespace)
     request = with_chosen_pods(cluster, request, frontend, checks_dns=query.is_round_trip)
     try:
@@ -76,7 +79,7 @@ def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend:
     if query.raw and plan.request.engine == "auto" and (note := result.diagnosis.find({COPY_NOTE})):
         frontend.note(note.title)  # the output looks like that of ovn-trace
     if query.compare:
-        return _compare(cluster, result, query.compare, cancel)
+        return _compare(query, cluster, result, cancel, frontend)
     return _report(query, cluster, _with_options(query, cluster, result, cancel, frontend), cancel)
 
 
@@ -128,12 +131,22 @@ def _plan_report(cluster: Cluster, plan: TracePlan) -> PlanReport:
     return PlanReport(plan.request.line(), command, plan, ok=True)
 
 
-def _compare(cluster: Cluster, first: Connection, other_packet: str, cancel: Cancel) -> ComparisonReport:
-    from ko_tui.ovn.explain.trace.comparison import compare  # only --compare needs it
+def _compare(
+    query: TraceOptions, cluster: Cluster, first: Connection, cancel: Cancel, frontend: Frontend
+) -> ComparisonReport:
+    from ko_tui.backend.paths.debugger.fork import (  # only --compare needs it
+        compare_connections,
+        trace_beside,
+    )
 
-    request = parse_other(other_packet, first.plan.request)
-    second = trace_whole_path(cluster, make_plan(cluster, request), cancel=cancel)
-    comparison = compare(first.explained, second.explained)
+    request = parse_other(query.compare, first.plan.request)
+    both = (first, trace_beside(cluster, request, first, cancel))
+    first, second = (
+        with_round_trip(cluster, each, cancel, frontend, ovn_only=query.ovn_only) for each in both
+    )
+    comparison = compare_connections(
+        first, second, cached_names(cluster, first.plan.source, second.plan.source)
+    )
     return ComparisonReport(
         a=first.plan.request.line(),
         b=request.line(),
@@ -142,7 +155,8 @@ def _compare(cluster: Cluster, first: Connection, other_packet: str, cancel: Can
         stages=comparison.stages,
         differences=comparison.differences,
         comparison=comparison,
-        ok=comparison.same,
+        traces=(first, second),
+        ok=comparison.same and first.works is second.works,
     )
 
 
@@ -213,8 +227,15 @@ def _report(query: TraceOptions, cluster: Cluster, result: Connection, cancel: C
     report = trace_report(result, cluster.info, time.time())
     if not query.why_not or query.raw:
         return report
-    from ko_tui.backend.paths.trace.replay import replay_trace  # only --why-not needs the comparison of flows
+    from ko_tui.backend.commands.trace.why_not import explain_drops  # only --why-not needs it
 
     lost = result.failed_reply or result.path.legs[-1]
-    with replay_trace(cluster, lost, cancel=cancel) as replay:
-        return replace(report, why_not=replay.why_not())
+    if lost.simulation is None:
+        lost = run_local(cluster, lost.plan, cancel=cancel, real=lambda: lost.flows.trace.text)
+    assert lost.simulation is not None
+    if not cluster.live:
+        read_or(
+            None, cluster.inventory
+        )  # names the members of sets, but would list all pods of a live cluster
+    names = known_names(cluster, lost.plan.source, lost.plan.destination)
+    return replace(report, why_not=explain_drops(lost.simulation, lost.flows, names, NorthboundRows(cluster)))

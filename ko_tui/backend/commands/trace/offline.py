@@ -16,16 +16,17 @@ from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.trace.options import TraceOptions
 from ko_tui.backend.commands.trace.reporting import explained_fields
 from ko_tui.backend.commands.trace.reports import FlowsReport, SimulatorOutput
+from ko_tui.backend.commands.trace.why_not import explain_drops
 from ko_tui.backend.model.flows.owners import NorthboundRows
 from ko_tui.backend.paths.diagnosis.wording import note_text
 from ko_tui.backend.paths.trace.local import simulation_notes
-from ko_tui.backend.paths.trace.replay import Replay
 from ko_tui.backend.paths.trace.request import TraceRequest, with_settings
 from ko_tui.errors import KoError, UsageError, reason_of
 from ko_tui.i18n import tr
+from ko_tui.ovn.explain.northbound import NbRows
+from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.output.trace_model import Trace
-from ko_tui.ovn.simulate.flow_names import FlowNames
 from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator, simulate_in_network
 from ko_tui.ovn.verdict import Verdict
@@ -68,8 +69,8 @@ def trace_offline(
     report = _report(simulator, simulation)
     if not query.why_not:
         return report
-    names = FlowNames(None if cluster.live else NorthboundRows(cluster))
-    return replace(report, why_not=Replay(simulator, simulation, names).why_not())
+    northbound = NbRows(lambda _: ()) if cluster.live else NorthboundRows(cluster)
+    return replace(report, why_not=explain_drops(simulation, report.explained, ObjectNames(), northbound))
 
 
 def _simulate(simulator: Simulator, datapath: str, microflow: str, options: SimulationOptions) -> Simulation:

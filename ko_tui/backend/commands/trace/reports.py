@@ -12,12 +12,12 @@ from ko_tui.backend.commands.query import Result
 if TYPE_CHECKING:  # ``trace --help`` does not load the code that traces
     from ko_tui.backend.access.cluster.runner import CommandRun
     from ko_tui.backend.access.recorded import PointCounts
+    from ko_tui.backend.commands.trace.why_not import WhyNot
     from ko_tui.backend.model.outcome import Outcome
     from ko_tui.backend.paths.connection.data import Attempt, ServiceEndpoint
     from ko_tui.backend.paths.connection.model import Connection
     from ko_tui.backend.paths.trace.model import TracePlan
     from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
-    from ko_tui.backend.paths.trace.replay import WhyNot
     from ko_tui.ovn.explain.model import Basis, Effect, ExplainedTrace
     from ko_tui.ovn.explain.trace.comparison import StageDifference, TraceComparison
 
@@ -135,7 +135,8 @@ class ComparisonReport(Result, frozen=True):
     differences: Sequence[StageDifference]
     comparison: TraceComparison
 
-    not_in_json: ClassVar[tuple[str, ...]] = ("comparison",)
+    traces: tuple[Connection, Connection]
+    not_in_json: ClassVar[tuple[str, ...]] = ("comparison", "traces")
 
 
 class SimulatorOutput(Result, frozen=True):

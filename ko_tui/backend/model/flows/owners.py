@@ -146,12 +146,12 @@ def flow_objects(
     for flow in flow_rows(cluster, cookies, columns, cancel=cancel):
         owner = owner_of(stage_hint(flow), str(flow["match"]), int(flow["priority"]))
         # Equal flows of several datapaths share one row, which has the hint of only one of them.
-        if owner is not None and (flow["logical_datapath"] or not _belongs_to_one_datapath(owner)):
+        if owner is not None and (flow["logical_datapath"] or not belongs_to_one_datapath(owner)):
             owners[cookie_of(flow)] = owner
     return owners
 
 
-def _belongs_to_one_datapath(row: ObjectRef) -> bool:
+def belongs_to_one_datapath(row: ObjectRef) -> bool:
     """Return whether a northbound row belongs to one switch or router, as an ACL without a port group does."""
     if row.kind == "ACL":
         return row.owner is not None and row.owner.kind == "Subnet"

@@ -114,7 +114,6 @@ class ConnectionData(Struct, frozen=True, dict=True):
     counts: Sequence[PointCounts] = ()  # of real packets, in the order of the request
     packets: RecordedPackets = RecordedPackets()  # for a snapshot
     recorded_at: str = ""  # if it is replayed from a snapshot
-    closest_miss: str = ""  # a sentence on the flows that came closest to passing a dropped packet
 
     @property
     def path(self) -> Path:

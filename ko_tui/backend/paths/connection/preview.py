@@ -23,7 +23,7 @@ from ko_tui.backend.paths.trace.simulator_cache import lock_simulator
 from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.packet import IP_PROTOCOLS, is_address
 from ko_tui.ovn.simulate.conntrack import Tracker
-from ko_tui.ovn.simulate.simulator import simulate_in_network
+from ko_tui.ovn.simulate.simulator import Simulation, simulate_in_network
 
 
 def can_adapt(plan: TracePlan, request: TraceRequest) -> bool:
@@ -66,16 +66,27 @@ def trace_by_flows(cluster: Cluster, plan: TracePlan) -> Connection | None:
     return Connection((Path.of(result),), shared=crash_hops(crashes))
 
 
-def _simulate(cluster: Cluster, plan: TracePlan, connections: Tracker | None) -> Leg:
+def simulate_plan(cluster: Cluster, plan: TracePlan, connections: Tracker | None = None) -> Simulation:
+    """Simulate a packet as the network treats it. Raises UsageError and TraceFailedError."""
     with lock_simulator(cluster) as simulator:
         simulation = simulator.run(None, plan.packet.microflow(), simulator_options(plan, connections))
         if connections is None:
-            simulation = simulate_in_network(simulator, simulation, begins=not plan.request.ct) or simulation
+            simulation = (
+                simulate_in_network(
+                    simulator, simulation, begins=not plan.request.ct, any_path=plan.through_balancer
+                )
+                or simulation
+            )
     check_simulation(simulation)
+    return simulation
+
+
+def _simulate(cluster: Cluster, plan: TracePlan, connections: Tracker | None) -> Leg:
+    simulation = simulate_plan(cluster, plan, connections)
     trace = simulation.trace()
     bindings = last_bindings(cluster)
     if bindings is not None and plan.source.node != plan.destination.node:
         stop_at_unbound_ports(trace, plan.packet.inport, bindings)
     model = Model(None)
     flows = explain_trace(trace, names=cached_names(cluster, plan.source, plan.destination))
-    return Leg.of(plan, flows, model, engine="local", connections=simulation.tracker)
+    return Leg.of(plan, flows, model, engine="local", connections=simulation.tracker, simulation=simulation)

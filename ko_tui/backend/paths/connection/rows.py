@@ -143,7 +143,7 @@ class WholePath(Struct, frozen=True, dict=True):
         counts = self.result.counts
         pending = list(range(1, len(counts) - 1))
         for row in rows:
-            is_crossing = row.kind in ("tunnel", "datapath") and self.request.crosses_tunnel(row.stage)
+            is_crossing = row.kind == "pipeline" and self.request.crosses_tunnel(row.stage)
             while pending and (
                 row.kind == "receiver" or (is_crossing and "tunnel" in counts[pending[0]].kind)
             ):

@@ -32,7 +32,6 @@ def shown_trace(connection: ConnectionData, diagnosis: Diagnosis) -> ExplainedTr
     client = connection.plan.client
     return replace(
         flows,
-        why=connection.closest_miss,
         steps_before=before,
         steps_after=[row for row in after if row not in before],
         client=client.display_key if before and client.key != connection.plan.source.key else "",

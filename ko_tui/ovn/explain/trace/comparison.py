@@ -1,53 +1,30 @@
-"""Compare two explained traces, such as those of a good and a bad packet, and find where their paths diverge.
+"""Align two traces, and find their fork: the first table where a different flow decides.
 
-Stages are paired by name and order, so that pods on different switches can be compared. Two flows are the same if
-they differ only in the ports and addresses of their own packets.
+Two flows decide alike if they have the same priority and actions; those of ACLs also need the same match. A flow that
+only continues to the next table decides nothing.
 """
 
 from __future__ import annotations
 
-import re
-from collections.abc import Iterator, Mapping, Sequence
-from difflib import SequenceMatcher
-from itertools import groupby
-from typing import ClassVar, Literal, NamedTuple
+from collections.abc import Sequence
+from functools import cached_property
+from itertools import groupby, zip_longest
+from typing import ClassVar
 
 from msgspec import Struct
 
-from ko_tui.catalog import text_for
-from ko_tui.i18n import tr
+from ko_tui.ovn.explain.dataflow import is_read
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
-from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN
-from ko_tui.ovn.explain.wording import join_list
-from ko_tui.ovn.verdict import Verdict
-
-_PACKET_FIELDS = (
-    "inport",
-    "outport",
-    "eth.src",
-    "eth.dst",
-    "ip4.src",
-    "ip4.dst",
-    "ip6.src",
-    "ip6.dst",
-    "arp.sha",
-    "arp.tha",
-    "arp.spa",
-    "arp.tpa",
-    "nd.target",
-    "reg0",
-    "reg1",
-    "xxreg0",
-    "xxreg1",
-)
+from ko_tui.ovn.explain.priorities import ACL_OFFSET, NORTHD_PRIORITY
+from ko_tui.ovn.explain.rules import holds_acls
+from ko_tui.ovn.explain.trace.rail import make_rail
 
 
-class StagePair(Struct, frozen=True):
-    """A stage of each trace. One is None if that packet does not reach the stage, or ovn-trace did not print it."""
+class StagePair(Struct, frozen=True, eq=False):
+    """A table in both traces. A side is None if its packet passes the table by default, or does not reach it."""
 
     a: ExplainedStage | None
     b: ExplainedStage | None
-    same: bool
 
     @property
     def stage(self) -> ExplainedStage:
@@ -55,6 +32,27 @@ class StagePair(Struct, frozen=True):
         stage = self.a or self.b
         assert stage is not None
         return stage
+
+    @property
+    def same(self) -> bool:
+        return _decision(self.a) == _decision(self.b)
+
+
+class PipelinePair(Struct, frozen=True):
+    """The stages of each packet in one pipeline, and the same stages in pairs."""
+
+    a: Sequence[ExplainedStage]
+    b: Sequence[ExplainedStage]
+    pairs: Sequence[StagePair]
+    is_reply: bool = False
+
+    def arrivals(self, pair: StagePair) -> list[ExplainedStage | None]:
+        """Return for each side the stage of a pair, or else its next one. None if the packet ends before it."""
+        later = self.pairs[self.pairs.index(pair) :]
+        return [
+            next((each.a for each in later if each.a), None),
+            next((each.b for each in later if each.b), None),
+        ]
 
 
 class ComparedFlow(Struct, frozen=True):
@@ -77,20 +75,43 @@ class StageDifference(Struct, frozen=True):
     b: ComparedFlow | None
 
 
-class TraceComparison(Struct, frozen=True):
-    """The stages of two traces side by side, in the order of the path."""
+class TraceComparison(Struct, frozen=True, dict=True):
+    """Two traces side by side, in the order of the path. ``reason`` is why one packet misses the other's flow."""
 
     a: ExplainedTrace
     b: ExplainedTrace
-    pairs: tuple[StagePair, ...]
-
-    not_in_json: ClassVar[tuple[str, ...]] = ("a", "b", "pairs")
+    pipelines: Sequence[PipelinePair]
+    reason: str | None = None
+    not_in_json: ClassVar[tuple[str, ...]] = ("a", "b", "pipelines", "reason")
     also_in_json: ClassVar[tuple[str, ...]] = ("same", "verdicts", "stages", "differences")
+
+    @property
+    def pairs(self) -> list[StagePair]:
+        return [pair for pipeline in self.pipelines for pair in pipeline.pairs]
+
+    @cached_property
+    def fork(self) -> StagePair | None:
+        """The first table where a different flow decides; None if there is none."""
+        return next((pair for pair in self.pairs if not pair.same), None)
+
+    @property
+    def at_fork(self) -> list[ExplainedStage]:
+        """The stages that have the two packets as they arrive at the fork; fewer if one does not."""
+        fork = self.fork
+        forked = next((each for each in self.pipelines if fork in each.pairs), None)
+        return list(filter(None, forked.arrivals(fork))) if fork and forked else []
+
+    @property
+    def fields(self) -> list[str]:
+        """The fields and registers that the flows at the fork test, and in which the packets differ."""
+        stages = filter(None, (self.fork.a, self.fork.b) if self.fork else ())
+        matches = " ".join(stage.stage.match for stage in stages)
+        return [name for name in differing_fields(self.at_fork) if is_read(name, matches)]
 
     @property
     def same(self) -> bool:
         """Whether both packets take the same path."""
-        return all(pair.same for pair in self.pairs)
+        return self.fork is None
 
     @property
     def verdicts(self) -> list[str]:
@@ -105,30 +126,15 @@ class TraceComparison(Struct, frozen=True):
     def differences(self) -> list[StageDifference]:
         return [_difference(pair) for pair in self.pairs if not pair.same]
 
-    @property
-    def divergence(self) -> StagePair | None:
-        """Where the paths diverge; None if they do not.
 
-        That is the first difference. If the verdicts differ, it is the last one up to the stage where a packet stops.
-        """
-        first = next((pair for pair in self.pairs if not pair.same), None)
-        if self.a.verdict is self.b.verdict:
-            return first
-        last = None
-        for pair in self.pairs:
-            if not pair.same:
-                last = pair
-            if _stops_at(self.a, pair.a) or _stops_at(self.b, pair.b):
-                break
-        return last or first
-
-
-def _is_last(trace: ExplainedTrace, stage: ExplainedStage | None) -> bool:
-    return stage is not None and stage is trace.stages[-1]
-
-
-def _stops_at(trace: ExplainedTrace, stage: ExplainedStage | None) -> bool:
-    return trace.verdict is not Verdict.DELIVERED and _is_last(trace, stage)
+def differing_fields(stages: Sequence[ExplainedStage]) -> list[str]:
+    """Return the fields and registers in which the packets differ that arrive at some stages."""
+    packets = [stage.packet_before for stage in stages]
+    return [
+        name
+        for name in sorted(set().union(*packets))
+        if len({packet.get(name, "0") for packet in packets}) > 1
+    ]
 
 
 def _difference(pair: StagePair) -> StageDifference:
@@ -145,125 +151,41 @@ def _compared_flow(stage: ExplainedStage | None) -> ComparedFlow | None:
     return ComparedFlow(stage.datapath, flow.priority, flow.match, flow.uuid, flow.actions)
 
 
-def compare(a: ExplainedTrace, b: ExplainedTrace) -> TraceComparison:
-    """Pair the stages of two traces."""
-    pairs: list[StagePair] = []
-    matcher = SequenceMatcher(None, _stage_keys(a), _stage_keys(b), autojunk=False)
-    for operation, a_start, a_end, b_start, b_end in matcher.get_opcodes():
-        if operation == "equal":
-            for a_index, b_index in zip(range(a_start, a_end), range(b_start, b_end), strict=True):
-                same = _generic_flow(a, a_index) == _generic_flow(b, b_index)
-                pairs.append(StagePair(a.stages[a_index], b.stages[b_index], same))
-        else:
-            pairs += [StagePair(stage, None, same=stage.quiet) for stage in a.stages[a_start:a_end]]
-            pairs += [StagePair(None, stage, same=stage.quiet) for stage in b.stages[b_start:b_end]]
-    return TraceComparison(a, b, tuple(pairs))
-
-
-def _stage_keys(trace: ExplainedTrace) -> list[tuple[int, str, str]]:
-    return [(stage.depth, stage.pipeline, stage.stage.name) for stage in trace.stages]
-
-
-def _generic_flow(trace: ExplainedTrace, index: int) -> tuple[int | None, list[str]]:
-    """Return the priority, match and actions of a stage, with field names in place of the packet's own values."""
-    stage = trace.stages[index]
-    before = trace.stages[index - 1].packet if index else {}
-    field_names = _fields_by_value(before, stage.packet)
-    texts = [stage.stage.match, *stage.stage.actions]
-    if field_names:
-        values = "|".join(map(re.escape, sorted(field_names, key=len, reverse=True)))
-        pattern = re.compile(rf"(?<![\w.:-])(?:{values})(?![\w.:/-])")
-        texts = [pattern.sub(lambda value: f"<{field_names[value[0]]}>", text) for text in texts]
-    return stage.stage.priority, texts
-
-
-def _fields_by_value(*packets: Mapping[str, str]) -> dict[str, str]:
-    fields: dict[str, str] = {}
-    for name in _PACKET_FIELDS:
-        for packet in packets:
-            value = packet.get(name, "")
-            if len(value) > 1 and value != UNKNOWN:
-                fields.setdefault(value, name)
-    return fields
-
-
-class ComparisonRow(Struct, frozen=True):
-    """A line of a comparison. ``text`` may contain names from the cluster."""
-
-    kind: Literal["sentence", "group", "alike", "stage", "a", "b"]
-    text: str
-
-
-class _Group(NamedTuple):
-    """A pipeline, on the datapath of each packet."""
-
-    pipeline: str
-    datapaths: list[str]
-
-
-def comparison_rows(comparison: TraceComparison) -> Iterator[ComparisonRow]:
-    """Yield where the paths diverge, then each pipeline with its differences. Equal stages are only counted."""
-    divergence = comparison.divergence
-    if divergence is None:
-        yield ComparisonRow("sentence", tr("Same path: {count} stages match.", count=len(comparison.pairs)))
-        return
-    stage = divergence.stage
-    yield ComparisonRow(
-        "sentence",
-        tr("Paths diverge at {datapath} / {stage}.", datapath=stage.datapath, stage=stage.stage.name),
-    )
-    shown, remainder = _split_remainder(comparison)
-    for group, members in groupby(zip(_groups(shown), shown, strict=True), key=lambda item: item[0]):
-        yield ComparisonRow("group", f"{' | '.join(group.datapaths)}  {group.pipeline}")
-        yield from _pair_rows([pair for _, pair in members])
-    if remainder is not None:
-        yield remainder
-
-
-def _split_remainder(comparison: TraceComparison) -> tuple[Sequence[StagePair], ComparisonRow | None]:
-    """Return the pairs up to the difference at which one trace ends, and a row that counts the other's stages."""
-    pairs = comparison.pairs
-    for index, pair in enumerate(pairs[:-1]):
-        if pair.same:
-            continue
-        rest = pairs[index + 1 :]
-        text = tr("has {count} more stages", count=len(rest))
-        if _is_last(comparison.a, pair.a):
-            return pairs[: index + 1], ComparisonRow("b", text)
-        if _is_last(comparison.b, pair.b):
-            return pairs[: index + 1], ComparisonRow("a", text)
-    return pairs, None
-
-
-def _groups(pairs: Sequence[StagePair]) -> Iterator[_Group]:
-    """Yield the group of each pair. A stage of only one packet stays in the previous group if it fits there."""
-    group = _Group("", [])
-    for pair in pairs:
-        datapaths = list(dict.fromkeys(stage.datapath for stage in (pair.a, pair.b) if stage is not None))
-        is_single = pair.a is None or pair.b is None
-        if not (is_single and group.pipeline == pair.stage.pipeline and datapaths[0] in group.datapaths):
-            group = _Group(pair.stage.pipeline, datapaths)
-        yield group
-
-
-def _pair_rows(pairs: Sequence[StagePair]) -> Iterator[ComparisonRow]:
-    for same, run in groupby(pairs, key=lambda pair: pair.same):
-        if same:
-            yield ComparisonRow("alike", tr("{count} identical", count=len(list(run))))
-            continue
-        for pair in run:
-            yield ComparisonRow(
-                "stage", f"{pair.stage.stage.table}  {pair.stage.stage.name}  {pair.stage.title}"
-            )
-            yield ComparisonRow("a", _describe_flow(pair.a))
-            yield ComparisonRow("b", _describe_flow(pair.b))
-
-
-def _describe_flow(stage: ExplainedStage | None) -> str:
+def _decision(stage: ExplainedStage | None) -> object:
     if stage is None:
-        return text_for("compare.absent")
-    if stage.stage.no_match or stage.stage.priority is None:
-        return tr("no flow matches: an implicit drop")
-    actions = join_list(action.text for action in stage.actions if not action.source.startswith("next"))
-    flow = tr("priority {priority}, {match}", priority=stage.stage.priority, match=stage.stage.match)
-    return f"{flow}: {actions}" if actions else flow
+        return None
+    flow = stage.stage
+    if holds_acls(flow.name) and ACL_OFFSET <= (flow.priority or 0) < NORTHD_PRIORITY:
+        return flow.priority, flow.actions, flow.match
+    return None if flow.actions == ["next;"] else (flow.priority, flow.actions)
+
+
+def compare(a: ExplainedTrace, b: ExplainedTrace) -> TraceComparison:
+    """Pair the stages that two packets pass. Their last pipelines are paired if they lead to the same port."""
+    short, long = sorted(sides := (_pipelines(a), _pipelines(b)), key=len)
+    if (
+        short
+        and short[-1][0].pipeline == "egress"
+        and "outport" not in differing_fields((short[-1][0], long[-1][0]))
+    ):
+        short[-1:-1] = [[]] * (len(long) - len(short))
+    return TraceComparison(a, b, [_align(left or (), right or ()) for left, right in zip_longest(*sides)])
+
+
+def _pipelines(trace: ExplainedTrace) -> list[list[ExplainedStage]]:
+    rail = make_rail(trace)
+    stages = (rail.stages[index] for index in rail.path if not rail.stages[index].is_idle_tier)
+    return [list(run) for _, run in groupby(stages, key=lambda stage: id(stage.block))]
+
+
+def _align(a: Sequence[ExplainedStage], b: Sequence[ExplainedStage]) -> PipelinePair:
+    left = _by_visit(a)
+    right = _by_visit(b)
+    pairs = (StagePair(left.get(visit), right.get(visit)) for visit in left | right)
+    return PipelinePair(a, b, sorted(pairs, key=lambda pair: pair.stage.stage.table))
+
+
+def _by_visit(stages: Sequence[ExplainedStage]) -> dict[tuple[str, int], ExplainedStage]:
+    """Return stages by the name of their table and the number of earlier visits to it."""
+    names = [stage.stage.name for stage in stages]
+    return {(name, names[:index].count(name)): stages[index] for index, name in enumerate(names)}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
+from itertools import groupby
 from typing import Literal
 
 from msgspec import Struct
@@ -23,9 +24,7 @@ class RailRow(Struct, frozen=True):
 
     kind: Literal[
         "sender",
-        "datapath",
         "pipeline",
-        "tunnel",
         "stage",
         "copies",
         "step",
@@ -73,7 +72,7 @@ class Rail(Struct, frozen=True):
         """Return the rows for the stages of at least this weight, and for the ``revealed`` ones."""
         if not self.stages:
             return []
-        middle = (self._pipeline_rows if least <= Weight.DETAIL else self._folded_rows)(least, revealed)
+        middle = self._pipeline_rows(least, revealed)
         before = (RailRow("step", 0, step) for step in self.trace.steps_before)
         after = (RailRow("step", self.path[-1], step) for step in self.trace.steps_after)
         return [RailRow("sender", 0), *before, *middle, *after, RailRow("receiver", self.path[-1])]
@@ -97,7 +96,7 @@ class Rail(Struct, frozen=True):
     def register_setters(self) -> list[int]:
         """Return the bookkeeping stages of the path that give a register a value, other than the tier of ACLs."""
         details = (index for index in self.path if self._weight(index) is Weight.DETAIL)
-        return [index for index in details if self.stages[index].effect.key != "next_tier"]
+        return [index for index in details if not self.stages[index].is_idle_tier]
 
     def crosses_tunnel(self, index: int) -> bool:
         """Return whether the packet reaches a stage from another node."""
@@ -106,37 +105,30 @@ class Rail(Struct, frozen=True):
         return bool(previous and stage.node) and previous != stage.node
 
     def _pipeline_rows(self, least: Weight, revealed: Collection[int]) -> Iterator[RailRow]:
-        for index, stage in enumerate(self.stages):
-            if self.crosses_tunnel(index):
-                yield RailRow("tunnel", index)
-            if index == 0 or stage.block is not self.stages[index - 1].block:
-                yield RailRow("pipeline", index)
-            if index in revealed or self._weight(index) >= least:
-                yield RailRow("stage", index)
+        """Yield each pipeline below its heading. One without rows is listed if it begins a datapath or a node."""
+        indexes = range(len(self.stages)) if least <= Weight.DETAIL else self.path
+        for _, run in groupby(
+            indexes, key=lambda index: (id(self.stages[index].block), self.stages[index].node)
+        ):
+            members = list(run)
+            first = members[0]
+            rows = [
+                RailRow("stage", index)
+                for index in members
+                if index in revealed or self._is_shown(index, least)
+            ]
+            is_landmark = self.stages[first].pipeline == "ingress" and least < Weight.CRUCIAL
+            if rows or is_landmark or self.crosses_tunnel(first):
+                yield from (RailRow("pipeline", first), *rows)
+        if len(indexes) < len(self.stages):
+            yield RailRow("copies", self.path[-1])
 
-    def _folded_rows(self, least: Weight, revealed: Collection[int]) -> list[RailRow]:
-        rows: list[RailRow] = []
-        for index in self.path:
-            if self.crosses_tunnel(index) and self._ends_in_heading(rows):
-                rows.pop()  # the row of the tunnel names the same datapath
-            if self.crosses_tunnel(index) or self._enters_datapath(index):
-                rows.append(RailRow("datapath", index))
-            weight = self._weight(index)
-            is_acl_result = weight >= Weight.MAJOR and self.stages[index].effect.key == "no_rule"
-            if index in revealed or weight >= least or is_acl_result:
-                rows.append(RailRow("stage", index))
-        if len(self.path) < len(self.stages):
-            rows.append(RailRow("copies", self.path[-1]))
-        return rows
-
-    def _ends_in_heading(self, rows: Sequence[RailRow]) -> bool:
-        return bool(rows) and rows[-1].kind == "datapath" and not self.crosses_tunnel(rows[-1].stage)
-
-    def _enters_datapath(self, index: int) -> bool:
+    def _is_shown(self, index: int, least: Weight) -> bool:
+        """Return whether a stage has a row. The last turn of a loop over ACL tiers stands for the whole loop."""
         stage = self.stages[index]
-        if index < stage.distance:
-            return True
-        return stage.pipeline == "ingress" and stage.block is not self.stages[index - stage.distance].block
+        weight = self._weight(index)
+        is_acl_result = weight >= Weight.MAJOR and stage.effect.key == "no_rule"
+        return not stage.is_idle_tier and (weight >= least or is_acl_result)
 
     def _weight(self, index: int) -> Weight:
         """Return the weight of a stage. What every switch does counts only next to the sender and the receiver."""

@@ -1,0 +1,93 @@
+"""Trace a second connection beside a first, and explain where the two part."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from math import inf
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.question import cached_facts
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.model.simulator import SIMULATOR_LOCK, southbound_is_cached
+from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.connection.preview import trace_by_flows
+from ko_tui.backend.paths.connection.service import show_endpoint
+from ko_tui.backend.paths.connection.tracing import trace_whole_path
+from ko_tui.backend.paths.debugger.rivals import Visit, find_visit
+from ko_tui.backend.paths.trace.plan import prepare_trace, preview_plan
+from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.errors import KoError
+from ko_tui.i18n import join, tr
+from ko_tui.ovn.explain.objects import ObjectNames
+from ko_tui.ovn.explain.trace.comparison import TraceComparison, compare
+from ko_tui.ovn.simulate.rivals import compare_flow, rank
+
+
+def trace_on_copy(cluster: Cluster, request: TraceRequest, first: Connection) -> Connection | None:
+    """Return a provisional trace from what is cached; None if that is not enough."""
+    with suppress(KoError), cached_facts():
+        plan = preview_plan(cluster, request)
+        other = trace_by_flows(cluster, replace(plan, through_balancer=bool(plan.lb_dst)))
+        if other and not plan.proxied and (endpoint := _endpoint_to_show(first, other)):
+            return trace_by_flows(cluster, replace(plan, lb_dst=endpoint, through_balancer=True))
+        return other
+    return None
+
+
+def trace_beside(cluster: Cluster, request: TraceRequest, first: Connection, cancel: Cancel) -> Connection:
+    """Trace a request, to the same endpoint of a Service as ``first``. Raises UsageError and ClusterError."""
+    plan = prepare_trace(cluster, request, cancel)
+    if plan.lb_dst and southbound_is_cached(cluster):  # ovn-trace would skip the load balancer
+        plan = replace(plan, through_balancer=True)
+    other = trace_whole_path(cluster, plan, cancel=cancel)
+    endpoint = _endpoint_to_show(first, other) if other.works else None
+    return show_endpoint(cluster, other, endpoint, cancel=cancel) if endpoint else other
+
+
+def _endpoint_to_show(first: Connection, other: Connection) -> str | None:
+    """Return the endpoint of ``first``, if ``other`` went to a different one by chance."""
+    endpoints = () if other.plan.request.backend else other.leg.service_endpoints
+    return next((each for each in endpoints if first.leg.went_to(each) and not other.leg.went_to(each)), None)
+
+
+def compare_connections(a: Connection, b: Connection, names: ObjectNames | None = None) -> TraceComparison:
+    """Align two requests; also their replies if OVN loses one."""
+    comparison = compare(a.explained, b.explained)
+    replies = [each.path.reply_leg.flows for each in (a, b) if each.path.reply_leg]
+    if (a.failed_reply or b.failed_reply) and len(replies) == 2 and all(each.version for each in replies):
+        back = (replace(pipeline, is_reply=True) for pipeline in compare(*replies).pipelines)
+        comparison = replace(comparison, pipelines=[*comparison.pipelines, *back])
+    visits = list(filter(None, map(find_visit, (a, b), comparison.at_fork)))
+    if comparison.fork is None or len(visits) < 2:
+        return comparison
+    with SIMULATOR_LOCK:
+        return replace(
+            comparison, reason=_reason(visits, comparison.fork.stage.stage.table, names or ObjectNames())
+        )
+
+
+def _reason(visits: Sequence[Visit], number: int, names: ObjectNames) -> str | None:
+    """Return why one packet does not take the flow of the other that OVN tries first."""
+    tables, steps = zip(*(visit.at_table(number) for visit in visits), strict=True)
+    side = min((1, 0), key=lambda side: rank(steps[side].flow) if steps[side].flow else (inf, 0))
+    flow = steps[side].flow
+    table = tables[1 - side]
+    if flow is None:
+        return None
+    same = (
+        each
+        for each in table.all_flows()
+        if (each.priority, each.match, each.actions_text) == (flow.priority, flow.match, flow.actions_text)
+    )
+    if (counterpart := next(same, None)) is None:
+        return tr(
+            "the flow of {one} does not exist on {datapath} for {other}",
+            one="AB"[side],
+            other="BA"[side],
+            datapath=table.datapath.friendly,
+        )
+    reasons = compare_flow(counterpart, steps[1 - side]).reasons(names)
+    return tr("the flow of {one} {needs}", one="AB"[side], needs=join("; ", reasons)) if reasons else None

@@ -1,0 +1,173 @@
+"""Two traces side by side, with what is alike folded."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from itertools import groupby, zip_longest
+from typing import TYPE_CHECKING, NamedTuple
+
+from rich.cells import cell_len
+
+from ko_tui.i18n import abbreviate, plural, tr
+from ko_tui.ovn.explain.model import ExplainedStage, Weight
+from ko_tui.ovn.explain.trace.comparison import PipelinePair, StagePair, TraceComparison, differing_fields
+from ko_tui.render.folding import fold, with_ellipsis
+from ko_tui.render.glyphs import adapt_glyphs, glyphs
+from ko_tui.render.lines import BLANK, Line, Piece, cut_line, plain, sized_line, text_lines
+from ko_tui.render.trace.rail import assigned_values, effect_tone, first_items, pipeline_title, spread
+from ko_tui.render.trace.stage_card import rule_card
+from ko_tui.render.trace.verdict import outcome_line, verdict_line
+from ko_tui.util.escaping import one_line
+
+if TYPE_CHECKING:
+    from ko_tui.backend.paths.connection.model import Connection
+
+MAX_FIELDS = 4
+MAX_VERDICT_ROWS = 3
+_LEAD = 2  # cells for the sign of a row
+
+
+class ForkRow(NamedTuple):
+    """A line, and the pair of stages that begins on it."""
+
+    line: Line
+    pair: StagePair | None = None
+
+
+def comparison_lines(
+    comparison: TraceComparison, names: Sequence[str], width: int, traces: Sequence[Connection] = ()
+) -> list[Line]:
+    """Return the whole view for the shell. Without the ``traces``, it has the verdicts of the flows."""
+    verdicts = list(map(outcome_line, traces)) or [verdict_line(comparison.a), verdict_line(comparison.b)]
+    return [
+        *fork_head(comparison, names, verdicts, width),
+        BLANK,
+        *(row.line for row in fork_rows(comparison, width)),
+    ]
+
+
+def fork_head(
+    comparison: TraceComparison, names: Sequence[str], verdicts: Sequence[Line], width: int
+) -> list[Line]:
+    """Return the name and the verdict of each side, and where they part."""
+    half = _half(width)
+    sides = []
+    for letter, name, verdict in zip("AB", names, verdicts, strict=True):
+        rows = list(fold(verdict, half, hanging=2))
+        if len(rows) > MAX_VERDICT_ROWS:
+            rows[MAX_VERDICT_ROWS - 1 :] = [with_ellipsis(rows[MAX_VERDICT_ROWS - 1], half)]
+        sides.append((fold([(f"{letter} ", "head"), (one_line(name), "strong")], half, hanging=2), rows))
+    lines = [line for left, right in zip(*sides, strict=True) for line in side_by_side(left, right, width)]
+    sign = glyphs().diamond if comparison.fork else glyphs().alike
+    return [*lines, *fold([(f"{sign} {one_line(fork_text(comparison))}", "accent")], width, hanging=_LEAD)]
+
+
+def fork_text(comparison: TraceComparison) -> str:
+    """Return a sentence on where two traces part, and why."""
+    if comparison.fork is None:
+        return tr("Same path: {count} stages match.", count=comparison.stages)
+    stage = comparison.fork.stage
+    fields = comparison.fields
+    why = tr("the packets differ in {fields}", fields=", ".join(fields)) if fields else tr("the flows differ")
+    return tr(
+        "Fork at {stage} of {datapath}: {why}.",
+        stage=stage.stage.name,
+        datapath=stage.datapath,
+        why=comparison.reason or why,
+    )
+
+
+def fork_rows(comparison: TraceComparison, width: int, *, is_unfolded: bool = False) -> Iterator[ForkRow]:
+    """Yield the fork and the later decisions that differ, each below its pipeline, and count the stages between."""
+
+    def is_shown(item: tuple[PipelinePair, StagePair]) -> bool:
+        pair = item[1]
+        effects = (stage.effect for stage in (pair.a, pair.b) if stage)
+        matters = any(each.weight >= Weight.MINOR and not each.key.startswith("tracked.") for each in effects)
+        return is_unfolded or pair is comparison.fork or (matters and not pair.same)
+
+    items = [(pipeline, pair) for pipeline in comparison.pipelines for pair in pipeline.pairs]
+    headed = None
+    for shown, run in groupby(items, key=is_shown):
+        if not shown:
+            yield ForkRow(_folded_line([pair for _, pair in run], width, is_first=headed is None))
+            continue
+        for pipeline, pair in run:
+            if pipeline is not headed:
+                yield ForkRow(_heading(headed := pipeline, width))
+            first, *others = _pair_lines(pipeline, pair, width, is_fork=pair is comparison.fork)
+            yield from (ForkRow(first, pair), *map(ForkRow, others))
+
+
+def side_by_side(
+    left: Sequence[Line], right: Sequence[Line], width: int, sign: Piece = (" ", "")
+) -> list[Line]:
+    """Return two columns of lines, with a ``sign`` before the first."""
+    half = _half(width)
+    return [
+        [
+            mark or (" ", ""),
+            (" ", ""),
+            *sized_line(a or (), half),
+            (f" {glyphs().down} ", "dim"),
+            *cut_line(b or (), half),
+        ]
+        for mark, a, b in zip_longest([sign], left, right)
+    ]
+
+
+def pair_cards(pair: StagePair, width: int, height: int) -> list[Line]:
+    """Return the two flows of a pair side by side."""
+    left, right = (rule_card(stage, _half(width), height) if stage else () for stage in (pair.a, pair.b))
+    return side_by_side(left, right, width)
+
+
+def _half(width: int) -> int:
+    return max(12, (width - _LEAD - 3) // 2)
+
+
+def _heading(pipeline: PipelinePair, width: int) -> Line:
+    reply: Piece = (f" ({tr('reply')})" if pipeline.is_reply else "", "accent")
+    left, right = (
+        [[*pipeline_title(stage), reply] for stage in side[:1]] for side in (pipeline.a, pipeline.b)
+    )
+    return side_by_side(left, right, width, (glyphs().tee, "dim"))[0]
+
+
+def _folded_line(pairs: Sequence[StagePair], width: int, *, is_first: bool) -> Line:
+    if not all(pair.same for pair in pairs):
+        counts = (sum(bool(pair.a) for pair in pairs), sum(bool(pair.b) for pair in pairs))
+        left, right = (
+            text_lines(plural(count, "1 more stage", "{count} more stages"), tone="dim", indent="   ")
+            if count
+            else ()
+            for count in counts
+        )
+        return side_by_side(left, right, width)[0]
+    text = plural(len(pairs), "1 stage alike", "{count} stages alike")
+    if is_first and (fields := differing_fields(list(filter(None, (pairs[0].a, pairs[0].b))))):
+        text += tr("; ") + tr("the packets differ in {fields}", fields=abbreviate(fields, MAX_FIELDS))
+    return cut_line([(f"{glyphs().alike} {text}", "dim")], width)
+
+
+def _pair_lines(pipeline: PipelinePair, pair: StagePair, width: int, *, is_fork: bool) -> list[Line]:
+    signs = glyphs()
+    default = text_lines(tr("no flow but the default matches"), tone="dim", indent="   ")
+    left, right = (
+        _stage_lines(stage, _half(width)) if stage else default * bool(arrival)
+        for stage, arrival in zip((pair.a, pair.b), pipeline.arrivals(pair), strict=True)
+    )
+    usual: Piece = (signs.alike if pair.same else " ", "dim")
+    return side_by_side(left, right, width, (signs.diamond, "accent") if is_fork else usual)
+
+
+def _stage_lines(stage: ExplainedStage, width: int) -> list[Line]:
+    flow = stage.stage
+    title: Line = [
+        (f"{flow.table:>2} ", "dim"),
+        (one_line(flow.name), "name"),
+        ("" if flow.priority is None else f" {flow.priority}", "dim"),
+    ]
+    values = first_items(assigned_values(stage), width - cell_len(plain(title)) - 2)
+    effect: Line = [(f"   {adapt_glyphs(one_line(stage.effect.text))}", effect_tone(stage))]
+    return [spread(title, (values, "dim"), width), *fold(effect, width, hanging=3)]

@@ -1,0 +1,153 @@
+"""The rivals of a traced stage, the nearest packet that takes one, and watches."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import closing
+
+import pytest
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.access.source import NotFoundError
+from ko_tui.backend.model.names.lookup import cached_names
+from ko_tui.backend.paths.connection.tracing import trace_request
+from ko_tui.backend.paths.debugger.nearest_packet import nearest_request
+from ko_tui.backend.paths.debugger.rivals import (
+    ListedFlow,
+    TableFlows,
+    count_testers,
+    find_visit,
+    list_rivals,
+)
+from ko_tui.backend.paths.trace.model import Leg
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.ovn import DEMO
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.render.lines import plain
+from ko_tui.render.trace.rivals import why_not_lines
+from ko_tui.render.trace.watches import Watch
+from tests.support.saved import open_model
+
+BLOCKED = "server prod/api tcp 80"
+DNS = "client svc/kube-system/kube-dns udp 53"
+
+
+@pytest.fixture(scope="module")
+def demo() -> Iterator[Cluster]:
+    with closing(open_session(SessionOptions(snapshot=str(DEMO)))) as cluster:
+        cluster.inventory()
+        yield cluster
+
+
+def rivals_at(cluster: Cluster, line: str, table: str) -> tuple[Leg, list[ListedFlow]]:
+    trace = trace_request(cluster, parse_line(line))
+    stage = next(
+        each for each in trace.leg.flows.stages if each.stage.name == table and not each.is_idle_tier
+    )
+    visit = find_visit(trace, stage)
+    assert visit is not None
+    tables = list_rivals(visit, cached_names(cluster, trace.plan.source, trace.plan.destination))
+    return trace.leg, [flow for table in tables for flow in table.flows]
+
+
+@pytest.mark.parametrize(
+    ("line", "reason", "nearest"),
+    [
+        (BLOCKED, "needs ip4.src in {default/client}, not 10.16.0.11", "default/client -> prod/api:80 tcp"),
+        (
+            f"{BLOCKED} family=6",
+            "needs ip6.src in {default/client}, not fd00:10:16::b",
+            "default/client -> prod/api:80 tcp family=6",
+        ),
+        (
+            "client prod/db-0 tcp 3306",
+            "needs 5432 <= tcp.dst <= 5432, not 3306",
+            "client -> prod/db-0:5432 tcp",
+        ),
+    ],
+)
+def test_nearest_rival_of_a_drop_is_the_rule_that_would_allow_it(
+    demo: Cluster, line: str, reason: str, nearest: str
+) -> None:
+    leg, (winner, rival, *_) = rivals_at(demo, line, "ls_out_acl_eval")
+    assert (winner.rival.standing, winner.verdict) == ("wins", "drop")
+    assert (rival.verdict, rival.reasons, len(rival.rival.uuids)) == ("allow", [reason], 2)
+    assert nearest_request(demo, leg, rival.rival).line() == nearest
+
+
+@pytest.mark.parametrize(
+    ("line", "table", "match", "nearest"),
+    [
+        pytest.param(
+            BLOCKED, "ls_in_acl_eval", "@ovn.sg.sg1", "prod/db-0 -> prod/api:80 tcp", id="earlier tier"
+        ),
+        pytest.param(
+            BLOCKED, "ls_out_acl_action", "reg8[16]", "default/client -> prod/api:80 tcp", id="register"
+        ),
+        pytest.param(
+            BLOCKED,
+            "ls_in_pre_hairpin",
+            "10.96.0.100",
+            "server -> svc/default/web:80 tcp",
+            id="omitted table",
+        ),
+        pytest.param(
+            DNS,
+            "lr_in_arp_resolve",
+            "10.16.0.11",
+            "default/dhcp-pod -> default/server:53 udp",
+            id="other switch",
+        ),
+    ],
+)
+def test_nearest_packet_is_between_real_endpoints(
+    demo: Cluster, line: str, table: str, match: str, nearest: str
+) -> None:
+    leg, flows = rivals_at(demo, line, table)
+    rival = next(flow.rival for flow in flows if match in flow.rival.flow.match)
+    assert nearest_request(demo, leg, rival).line() == nearest
+
+
+def test_flow_that_is_always_outranked_has_no_packet(demo: Cluster) -> None:
+    leg, flows = rivals_at(demo, BLOCKED, "ls_out_pre_stateful")
+    with pytest.raises(NotFoundError, match="priority 110"):
+        nearest_request(demo, leg, flows[1].rival)
+
+
+def test_rows_have_no_control_characters(demo: Cluster) -> None:
+    _, (_, rival, *_) = rivals_at(demo, BLOCKED, "ls_out_acl_eval")
+    rival.stage.objects = [ObjectRef("ACL", "a\x1b[31m")]
+    table = TableFlows("\x07", 1, [replace(rival, reasons=["\u202e[/x]"])])
+    assert all(plain(line).isprintable() for line in why_not_lines([table], 80))
+
+
+@pytest.mark.parametrize(
+    ("name", "table", "mark"),
+    [
+        ("reg0[2]", "ls_in_pre_lb", "● 1"),
+        ("reg0[2]", "ls_in_pre_stateful", "◀"),
+        ("reg0[7]", "ls_in_acl_eval", "◁ 11"),
+        ("xxreg1", "ls_in_lb", "● reg4=10.96.0.10"),
+        ("ip4.dst", "ls_in_lb", "◀● 10.16.0.5"),
+        ("ct_state", "ls_in_pre_stateful", "● new"),
+    ],
+)
+def test_watch_marks_where_a_name_is_used(demo: Cluster, name: str, table: str, mark: str) -> None:
+    trace = trace_request(demo, parse_line(DNS))
+    stages = trace.explained.stages
+    marks = Watch(name, stages, count_testers(trace, stages, name)).marks
+    assert next(plain(line) for index, line in marks.items() if stages[index].stage.name == table).startswith(
+        mark
+    )
+
+
+def test_a_lookup_changes_no_address() -> None:
+    """``lookup_arp`` only looks whether the binding is known; ``get_arp`` writes the MAC address."""
+    model = open_model()
+    stages = trace_request(model, parse_line("default/server 10.16.0.1 arp-reply")).explained.stages
+    model.close()
+    (lookup,) = (step for step in stages if step.stage.name == "lr_in_lookup_neighbor")
+    assert "eth.dst" not in lookup.changed and not lookup.assumptions
