@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from rich.cells import cell_len, set_cell_size
@@ -197,6 +197,9 @@ class Banner(FoldedBar):
         self.display = bool(line)
 
 
+MAIN_KEYS = 8
+
+
 class KeyBar(Footer):
     """The hints of the screen, and its keys that have a label, as many as fit.
 
@@ -230,7 +233,7 @@ class KeyBar(Footer):
         last = (
             [labelled.pop("help")] if "help" in labelled else []
         )  # it lists the others, so it always has room
-        for entry in labelled.values():
+        for entry in self._chosen(labelled, len(entries) + len(last)):
             texts = [other.action for other in (*entries, *last)]
             if (
                 entry.action not in texts
@@ -238,6 +241,12 @@ class KeyBar(Footer):
             ):
                 entries.append(entry)
         return [*entries, *last]
+
+    def _chosen(self, labelled: Mapping[str, Binding], used: int) -> Iterable[Binding]:
+        """Return the entries for the screen's ``main_actions``, if it has such a list; else all."""
+        actions: Sequence[str] = getattr(self.screen, "main_actions", tuple)()
+        chosen = [labelled[action] for action in actions if action in labelled]
+        return chosen[: MAIN_KEYS - used] if actions else labelled.values()
 
     def _labelled_keys(self) -> dict[str, Binding]:
         """Return an entry for each action with a label: those of the screen, then of its widgets, then of the app."""

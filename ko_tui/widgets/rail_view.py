@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from ko_tui.util.filters import Filter
 
 STEPPING: tuple[Command, ...] = (
-    Command("stages.unfold", Shortcut.UNFOLD, N_("Unfold or fold the bookkeeping stages")),
+    Command("stages.unfold", Shortcut.UNFOLD, N_("Unfold or fold the bookkeeping stages"), N_("unfold")),
     Command(
         "stages.left", Shortcut.LEFT, N_("Show the previous endpoint of the Service"), action="endpoint(-1)"
     ),

@@ -30,9 +30,7 @@ class Meaning(Struct, frozen=True):
     set_by: str = ""
     read_by: str = ""
     # Of a stage.
-    short: str = ""  # its name in a narrow column
     summary: str = ""  # its purpose in one line
-    decides: str = ""
     reads: str = ""
     sets: str = ""
     kube_ovn: str = ""
@@ -71,7 +69,7 @@ def purpose_parts(stage: Meaning) -> list[tuple[str, str]]:
 def purpose_text(stage: Meaning) -> str:
     """Return all texts about a stage as one paragraph."""
     separator = "" if current_language() == "zh" else " "
-    return separator.join([stage.decides, *(f"{label}{text}" for label, text in purpose_parts(stage))])
+    return separator.join([stage.summary, *(f"{label}{text}" for label, text in purpose_parts(stage))])
 
 
 def section_text(section: str, key: str) -> str | None:

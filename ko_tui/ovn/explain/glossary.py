@@ -59,7 +59,7 @@ def _look_up_words(words: str, version: OvnVersion) -> Iterator[Term]:
         yield Term(words, "concept", version, concept.title, concept.meaning)
         return
     for name in read_texts("ovn/stages"):
-        if (stage := meaning_of("stages", name)) and stage.short.lower() == words:
+        if (stage := meaning_of("stages", name)) and stage.title.lower() == words:
             yield from _tables(name, version)
     for key in read_texts("ovn/registers"):
         if (register := meaning_of("registers", key)) and register.title.lower() == words:
@@ -140,7 +140,7 @@ def _tables(name: str, version: OvnVersion) -> Iterator[Term]:
             pitfall=meaning.trouble,
             releases=_span(release for release in KNOWN if stage_position(release, name)),
         )
-        yield Term(name, "table", version, meaning.title, meaning.decides, place, facts)
+        yield Term(name, "table", version, meaning.title, meaning.summary, place, facts)
     purpose = section_text("oftables", name)
     if purpose and name in table_numbers(version):
         yield Term(

@@ -100,7 +100,7 @@ def purpose_lines(stage: str) -> list[Line]:
     if meaning is None:
         return text_lines(tr("Unknown table: its flow is shown as is."))
     parts: list[Line] = [[(f" {label}", "dim"), (text, "")] for label, text in purpose_parts(meaning)]
-    return [[(meaning.decides, "")], *parts]
+    return [[(meaning.summary, "")], *parts]
 
 
 def sentence_lines(sentences: Sequence[Sentence], depth: int = 0, *, source: bool = True) -> list[Line]:

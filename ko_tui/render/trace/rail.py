@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from ko_tui.ovn.explain.model import ExplainedStage
     from ko_tui.ovn.explain.trace.rail import Rail, RailRow
 
-TABLE_CELLS = 13  # for the title of a table
+TABLE_CELLS = 15  # for the title of a table
 NAME_CELLS = 19  # for OVN's name of it; a longer one moves the rest of its row
 NAMES_FROM = 70  # cells of a row that has room for OVN's names
 MAX_CELLS = 120  # of a printed row
@@ -84,9 +84,9 @@ def _verbose_stage_lines(stage: ExplainedStage, width: int) -> list[Line]:
 
 
 def table_name(stage: str) -> str:
-    """Return the short name of a stage's table; OVN's own name for an unknown one."""
+    """Return the title of a stage's table; OVN's own name for an unknown one."""
     meaning = meaning_of("stages", stage)
-    return meaning.short if meaning else one_line(stage)
+    return meaning.title if meaning else one_line(stage)
 
 
 def _effect_text(stage: ExplainedStage) -> str:

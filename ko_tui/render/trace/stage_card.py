@@ -68,7 +68,7 @@ def stage_title(stage: ExplainedStage) -> str:
     meaning = meaning_of("stages", flow.name)
     parts = (
         flow.name,
-        meaning.short if meaning else "",
+        meaning.title if meaning else "",
         tr("table {table}", table=flow.table),
         priority_label(flow.priority),
     )

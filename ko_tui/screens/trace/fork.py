@@ -55,6 +55,7 @@ class ForkScreen(BaseScreen):
     mode = "trace"
     crumb = N_("fork")
     is_provisional = False  # until the whole path of B is read
+    legend = {"◆": N_("fork of two traces"), "═": N_("alike in both"), "├": N_("a pipeline begins")}
     commands: ClassVar[tuple[Command, ...]] = (
         Command("fork.unfold", Shortcut.UNFOLD, N_("Unfold or fold the stages that are alike"), N_("unfold")),
         Command("fork.path", Shortcut.FORK, N_("Show only the path of B"), N_("only B")),

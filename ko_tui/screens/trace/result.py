@@ -37,6 +37,7 @@ from ko_tui.screens.trace.rivals import StageRivals
 from ko_tui.screens.trace.saving import ConnectionExporter
 from ko_tui.screens.trace.verdict import VerdictScreen
 from ko_tui.screens.trace.watches import Watches
+from ko_tui.widgets.bars import KeyBar
 from ko_tui.widgets.commands import Command, logs_command, object_command
 from ko_tui.widgets.rail_view import RailView
 from ko_tui.widgets.shortcuts import Shortcut
@@ -59,11 +60,26 @@ class TraceScreen(VerdictScreen):
     With a ``fork``, the screen shows its second trace, with the cursor on ``stage``.
     """
 
+    legend = {
+        "● ○": N_("an end: reached, or not"),
+        "├": N_("a pipeline begins"),
+        "╎": N_("tunnel, or assumed"),
+        "∆": N_("changed here"),
+        "✖": N_("dropped; rival fails"),
+        "?": N_("not checked"),
+        "◆": N_("fork of two traces"),
+        "▶": N_("the flow that won"),
+        "○ ═": N_("rival: outranked, tied"),
+        "▲": N_("rival: ignored by OVN"),
+        "● ◀": N_("watch: set, read"),
+        "◁": N_("watch: in lost flows"),
+    }
     commands: ClassVar[tuple[Command, ...]] = (
         Command(
             "trace.probe",
             Shortcut.PROBE,
             N_("Try the connection from the source"),
+            N_("probe"),
             colon=("probe",),
         ),
         Command("trace.why-not", Shortcut.WHY, N_("Select one of the flows that lost"), N_("rivals")),
@@ -82,8 +98,15 @@ class TraceScreen(VerdictScreen):
             colon=("watch",),
             usage="REGISTER | FIELD",
         ),
-        Command("stages.setter", Shortcut.SETTER, N_("Go to the stage that set the marked register")),
-        Command("stages.reader", Shortcut.READER, N_("Go to the next stage that reads the marked register")),
+        Command(
+            "stages.setter", Shortcut.SETTER, N_("Go to the stage that set the marked register"), N_("set by")
+        ),
+        Command(
+            "stages.reader",
+            Shortcut.READER,
+            N_("Go to the next stage that reads the marked register"),
+            N_("read by"),
+        ),
         Command(
             "trace.fix",
             Shortcut.FIX,
@@ -129,6 +152,7 @@ class TraceScreen(VerdictScreen):
             "trace.record",
             Shortcut.RECORD,
             N_("Save a snapshot with this connection, its probe and its counts"),
+            N_("snapshot"),
         ),
         logs_command("trace"),
         Command("trace.details", Shortcut.DETAILS, N_("Hide or show the selected stage")),
@@ -174,15 +198,25 @@ class TraceScreen(VerdictScreen):
         return self.trace_view.rail_view
 
     def hints(self) -> Sequence[tuple[str, str]]:
-        keys = self.first_keys()
-        registers = f"{keys.get('setter', '')} {keys.get('reader', '')}"
-        hints = [(keys.get("unfold", ""), tr("unfold")), (registers, tr("register"))]
-        if "record" not in self.unavailable_actions():
-            hints.insert(0, (keys.get("record", ""), tr("snapshot")))
-        if self.result.failed_reply:
-            hints.insert(0, (keys.get("reply", ""), tr("reply")))
-        can_probe = "probe" not in self.unavailable_actions()
-        return [(keys.get("probe", ""), tr("probe")), *hints] if can_probe else hints
+        in_rivals = self.trace_view.rivals.shows_cursor
+        return (("enter", tr("trace a packet that takes it")), ("esc", tr("path"))) if in_rivals else ()
+
+    def main_actions(self) -> Sequence[str]:
+        """Return the actions for the footer that suit the selected row, the most useful first."""
+        view = self.stages
+        if self.trace_view.rivals.shows_cursor:
+            return ("object", "logical", "openflow")
+        if view.current_step:
+            return ("probe", "follow", "openflow", "logs", "record", "edit", "unfold", "reply", "since")
+        if view.current_number != view.rail.deciding_stage() or view.watches:
+            return ("why_not", "next_register", "watch", "setter", "reader", "unfold", "logical")
+        suits = {
+            "reply": self.result.failed_reply,
+            "compare": self.previous_result,
+            "fix": self.result.works is False,
+        }
+        first = (action for action, is_suitable in suits.items() if is_suitable)
+        return ("why_not", *first, "probe", "edit", "unfold", "object", "logical", "watch", "since")
 
     def unavailable_actions(self) -> Sequence[str]:
         """Return the actions that cannot work for this connection. The key bar leaves them out."""
@@ -240,8 +274,6 @@ class TraceScreen(VerdictScreen):
         """Update the path too. The stages stay, unless a kernel sends another packet than was traced."""
         has_same_stages = result.leg.flows.trace is self.result.leg.flows.trace
         super().show_result(result)
-        if result.failed_reply:  # for its hint
-            self.refresh_bindings()
         if has_same_stages:
             self.trace_view.extend(WholePath(result, self.stages.rail.shows_tables))
         else:
@@ -292,6 +324,7 @@ class TraceScreen(VerdictScreen):
         self.trace_view.marked = self.watches.marked or ""
         self.rivals.show(self.watches.testing)
         self.trace_view.show_stage()
+        self.query_one(KeyBar).lay_out()
 
     def on_rail_view_refitted(self) -> None:
         self.show_details()
@@ -400,10 +433,11 @@ class TraceScreen(VerdictScreen):
         return (plan.source if plan.source.node == self.current_node() else plan.destination).lsp
 
     def action_openflow(self) -> None:
-        """Unfold or fold the tables. Without a recording, a snapshot has only the flows of the selected stage."""
-        selected = self.stages.current
+        """Unfold or fold the tables. For a rival, and in a snapshot without a recording, open the selected flow."""
+        rival = self.trace_view.rivals.current
+        selected = rival.stage if rival else self.stages.current
         node = self.current_node()
-        is_traceable = self.session is None or has_whole_path(self.session, self.result.plan)
+        is_traceable = not rival and (self.session is None or has_whole_path(self.session, self.result.plan))
         if not is_traceable and selected and selected.stage.uuid and node:
             self.navigator.begin_visit("openflow", f"{node} cookie=0x{selected.stage.uuid}")
             return

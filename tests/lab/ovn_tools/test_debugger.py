@@ -30,6 +30,7 @@ from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace.comparison import compare
 from ko_tui.ovn.ovsdb.writer import standalone_file
+from ko_tui.ovn.packet import IP_PROTOCOLS
 from ko_tui.ovn.simulate.rivals import Rival
 from ko_tui.ovn.versions import nearest
 from tests.lab.differential.ovn import ScratchOvn
@@ -92,7 +93,8 @@ def proposals(served: Served, random: Random) -> Iterator[tuple[Rival, TraceRequ
 
 
 def test_nearest_packet_takes_the_flow(served: Served, count: int) -> None:
-    found = list(islice(proposals(served, Random(count)), count))
+    connections = (each for each in proposals(served, Random(count)) if each[1].protocol in IP_PROTOCOLS)
+    found = list(islice(connections, count))
     assert len(found) == count
     missed = [
         (rival.flow.match, request.line())

@@ -33,9 +33,7 @@ def test_every_stage_of_every_release_has_all_its_texts(lang):
         assert entry, name
         assert set(entry) == {
             "title",
-            "short",
             "summary",
-            "decides",
             "reads",
             "sets",
             "kube_ovn",

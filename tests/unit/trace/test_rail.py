@@ -165,7 +165,7 @@ def test_rows_cards_and_strips_fit_a_small_terminal(name: str) -> None:
 def test_every_table_has_a_short_name_and_a_summary_that_fit() -> None:
     for name in {name for release in releases() for name in release.numbers}:
         meaning = meaning_of("stages", name)
-        assert 0 < len(meaning.short) <= 13, name
+        assert 0 < len(meaning.title) <= 15, name
         assert 0 < len(meaning.summary) <= WIDTH - 7, name
 
 

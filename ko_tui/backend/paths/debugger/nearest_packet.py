@@ -50,7 +50,7 @@ def nearest_request(cluster: Cluster, leg: Leg, rival: Rival) -> TraceRequest:
     with cached_facts():
         search = _Search(cluster, rival, endpoints)
         if request := search.run(_starting_requests(leg, rival)):
-            return request
+            return request if request.is_ordinary else replace(request, engine="local")  # as it was checked
     raise NotFoundError(tr("No packet was found for this flow: {why}.", why=search.obstacle(names)))
 
 
@@ -193,8 +193,8 @@ def _on_packet(term: Expression, rival: Rival) -> Expression:
             if f"{term.field} = {term.value};" in flow.actions_text
         ]
         nearest = find_rivals(setters, replace(step, flow=None))
-    causes: list[Expression] = [And(each.failed) for each in nearest if each.standing == "fails"][
-        :MAX_SETTERS
+    causes: list[Expression] = [
+        And(each.failed) for each in nearest[:MAX_SETTERS] if each.standing == "fails"
     ]
     if is_address(address := str(term.value)):
         causes.append(replace(term, field=FieldRef("ip6.dst" if ":" in address else "ip4.dst")))
