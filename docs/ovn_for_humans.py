@@ -71,7 +71,7 @@ def _stages(pipeline: str) -> Iterator[str]:
         yield ""
         yield f"**{text.title}** ({_numbers(name, pipeline)})"
         yield ""
-        yield text.decides
+        yield text.summary
         yield ""
         yield f"- Reads: {text.reads}"
         yield f"- Sets: {text.sets}"

@@ -23,11 +23,12 @@ ANIMATION = (
     Step("Type the destination", ("prod/api",), "[prod/api", 1.5),
     Step("The preview shows the verdict", ("Enter",), "prod/np1", 2),
     Step("Enter: the path, and the rule that drops the packet", ("Enter",), "reg8", 5),
-    Step("P: that rule among the flows of its switch", ("P",), "Match", 5),
+    Step("w: the flows that lost, and the clause that failed", ("w",), "Lost", 5),
+    Step("Enter: a packet that takes this flow, and where the two part", ("Enter",), "Delivered", 6),
 )
 TUTORIAL = (
     Step("status", (), "cannot reach DNS"),
-    Step("trace", (":trace default/web-0 svc/kube-system/kube-dns udp 53", "Enter"), "router policy"),
+    Step("trace", (":trace default/web-0 svc/kube-system/kube-dns udp 53", "Enter"), "lr_in_policy"),
     Step("when", ("J",), "11:40:18"),
     Step("", ("Escape",), ". fix"),
     Step("fix", (".",), "Repair 1"),

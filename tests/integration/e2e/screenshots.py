@@ -61,7 +61,8 @@ SCREENS = (
     Step("builder", ("default/client", "Enter", "kube-dns", "Enter"), "coredns-7d9c4"),
     Step("trace", ("Enter",), "Delivered"),
     Step("dropped", (":trace default/server prod/api tcp 80", "Enter"), "Blocked"),
-    Step("why-not", ("w",), "why not"),
+    Step("why-not", ("w",), "Lost"),
+    Step("fork", ("Enter",), "Delivered"),
     Step("flows", (":flows ovn-default ls_out_acl_eval", "Enter"), "Match"),
 )
 

@@ -62,7 +62,7 @@ async def deeper(pictures: Pictures) -> None:
     await driven.until(lambda: "Blocked by" in driven.text(), "a drop")
     await pictures.take("trace-dropped", "Owner")
     await driven.press("w")
-    await pictures.take("why-not", "why not", " lines ")
+    await pictures.take("why-not", "Lost", "esc path")
     driven.app.screen.run_line("lflow ovn-default")
     await driven.until(lambda: type(driven.app.screen).__name__ == "FlowsScreen", "tables")
     await pictures.take("pipeline-tables", "prod/np1")

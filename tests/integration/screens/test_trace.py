@@ -636,7 +636,6 @@ async def test_what_the_ends_decide_stays_on_top(running: Running) -> None:
         driven.app.screen.navigator.begin_visit("trace", "default/client default/completed tcp 80")
         await driven.sees("default/completed has ended (Succeeded)")
         await driven.settled()
-        assert driven.app.screen.result.explained.why
         assert "default/completed has ended (Succeeded)" in driven.text()
 
 

@@ -250,7 +250,7 @@ def test_the_number_of_a_change_is_the_same_for_all_members() -> None:
         (
             "when default/client svc/default/empty tcp 80 --compare",
             1,
-            "Paths diverge at ovn-default / ls_in_lb",
+            "Fork at ls_in_lb of ovn-default",
         ),
         ("changes svc/default/empty", 1, "#17  Service default/empty"),
     ],

@@ -105,21 +105,21 @@ def test_lines_go_on_after_an_error() -> None:
 @pytest.mark.parametrize(
     ("match", "said"),
     [
-        ("nd || nd_ra || mldv1", "the packet is IPv4 TCP"),
-        ("ip6", "the packet is IPv4 TCP"),
-        ("udp.dst == 53", "the packet is IPv4 TCP"),
-        ("udp.dst == 53 || sctp.dst == 53", "the packet is IPv4 TCP"),
-        ("tcp.dst == 443", "the packet has 80"),
-        ("tcp.dst == 443 || udp.dst == 53", "the packet has tcp.dst = 80, but no udp.dst: it is IPv4 TCP"),
-        ("icmp4 || tcp.dst == 443", "the packet has tcp.dst = 80, and is IPv4 TCP"),
-        ("arp.tpa == 10.0.0.1 || arp.op == 1", "the packet is IPv4 TCP"),
+        ("nd || nd_ra || mldv1", "IPv4 TCP"),
+        ("ip6", "IPv4 TCP"),
+        ("udp.dst == 53", "IPv4 TCP"),
+        ("udp.dst == 53 || sctp.dst == 53", "IPv4 TCP"),
+        ("tcp.dst == 443", "80"),
+        ("tcp.dst == 443 || udp.dst == 53", "tcp.dst = 80, but no udp.dst: it is IPv4 TCP"),
+        ("icmp4 || tcp.dst == 443", "tcp.dst = 80, and is IPv4 TCP"),
+        ("arp.tpa == 10.0.0.1 || arp.op == 1", "IPv4 TCP"),
     ],
 )
-def test_a_clause_says_in_a_sentence_what_the_packet_is_or_has(match: str, said: str) -> None:
+def test_a_clause_has_what_the_packet_is_or_has(match: str, said: str) -> None:
     scope = Scope(DEFAULT, lambda _: None, lambda _: None, lambda _: 1, lambda _: True)
     state, known = packet_of(parse_microflow(TCP, DEFAULT), scope)
     (clause,) = clauses(parse(match, version=scope.version), View(state, scope, str, known))
-    assert clause.sentence() == said
+    assert (clause.protocol or clause.packet) == said
 
 
 @pytest.mark.parametrize(

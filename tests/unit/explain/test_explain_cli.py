@@ -94,7 +94,7 @@ def test_logical_flows_are_explained(explain):
     lines = [line for line in lflow_lists()["25.03.3-uuid"].splitlines() if "ls_in_lb " in line]
     status, out, _ = explain(given="\n".join(lines))
     assert status == 0
-    assert "Load balancing: Service to endpoint" in out
+    assert "ls_in_lb  Service" in out
     assert "reg4: Service IP." in out
     status, out, _ = explain("--json", given="\n".join(lines))
     assert [flow["stage"] for flow in explanation(out)] == ["ls_in_lb"] * len(lines)

@@ -35,7 +35,7 @@ from tests.unit.explain_fixtures import VERSIONS, traces
 OLD, NEW = VERSIONS
 WIDTH = 76  # inside a panel of 80 columns
 CARD_ROWS = 5
-RAIL_AND_HEAD_ROWS = 11  # of 24
+RAIL_AND_HEAD_ROWS = 10  # of 24
 
 
 @cache
@@ -97,7 +97,9 @@ def test_the_copies_of_a_flood_are_folded_into_one_row() -> None:
     rail = recorded("broadcast-ip")
     assert [row.kind for row in rail.rows(Weight.MAJOR)].count("copies") == 1
     assert all(rail.stages[index].effect.kind != "drop" for index in rail.path)
-    assert sum(row.kind == "stage" for row in rail.rows(Weight.IDLE)) == len(rail.stages)
+    assert sum(row.kind == "stage" for row in rail.rows(Weight.IDLE)) == sum(
+        not stage.is_idle_tier for stage in rail.stages
+    )
 
 
 @pytest.mark.parametrize(
@@ -182,7 +184,7 @@ def test_every_bit_has_words_for_both_values() -> None:
 )
 def test_a_usual_path_fits_80x24(model: Cluster, line: str) -> None:
     result = traced(model, line)
-    rows = make_rail(result.explained).rows(Weight.MAJOR)
+    rows = make_rail(result.explained).rows(Weight.CRUCIAL)
     assert len(head_lines(result, 80, 0, {})) + len(rows) <= RAIL_AND_HEAD_ROWS
 
 
@@ -258,7 +260,7 @@ def test_the_shortest_path_keeps_datapaths_and_acls_and_merges_the_checks(model:
     ]
     path = WholePath(result.showing(result.path.followed_by(*steps)))
     rows = path.rows(Weight.CRUCIAL)
-    datapaths = [path.stages[row.stage].datapath for row in rows if row.kind == "datapath"]
+    datapaths = [path.stages[row.stage].datapath for row in rows if row.kind == "pipeline"]
     assert datapaths == ["ovn-default", "ovn-cluster", "ovn-default"]
     assert sum("_acl" in path.stages[row.stage].stage.name for row in rows if row.kind == "stage") == 2
     assert [row.kind for row in rows if row.step] == ["step", "checks"]

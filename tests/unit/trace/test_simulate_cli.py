@@ -46,8 +46,7 @@ def test_a_drop_gives_1_and_says_why(backup: Path, capsys: pytest.CaptureFixture
     run = recorded("trace-acl-np-ingress-drop")
     assert main([*arguments(backup, run), "--why-not"]) == 1
     out = capsys.readouterr().out
-    assert "it requires tcp.dst == 8080; the packet has 9090" in out
-    assert "✖ tcp.dst == 8080  the packet has 9090" in out
+    assert "needs tcp.dst == 8080, not 9090" in out
 
 
 def test_json_holds_the_near_misses(backup: Path, capsys: pytest.CaptureFixture[str]) -> None:

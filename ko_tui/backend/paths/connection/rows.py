@@ -112,9 +112,15 @@ class WholePath(Struct, frozen=True, dict=True):
         if self.reply is None:
             return
         offset = len(self.request.stages)
+        pipelines = {id(self.stages[index].block) for index in revealed if index < len(self.stages)}
         yield RailRow("reply", offset)
         for row in self.reply.rows(least, {index - offset for index in revealed})[1:]:
-            if least < Weight.CRUCIAL or row.kind != "stage" or row.stage + offset in revealed:
+            is_wanted = (
+                row.stage + offset in revealed
+                if row.kind == "stage"
+                else row.kind != "pipeline" or id(self.reply.stages[row.stage].block) in pipelines
+            )
+            if least < Weight.CRUCIAL or is_wanted:
                 yield replace(row, stage=row.stage + offset)
 
     @property

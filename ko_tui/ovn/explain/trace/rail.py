@@ -105,7 +105,7 @@ class Rail(Struct, frozen=True):
         return bool(previous and stage.node) and previous != stage.node
 
     def _pipeline_rows(self, least: Weight, revealed: Collection[int]) -> Iterator[RailRow]:
-        """Yield each pipeline below its heading. One without rows is listed if it begins a datapath or a node."""
+        """Yield each pipeline below its heading. With little room, one without rows is listed only on a new node."""
         indexes = range(len(self.stages)) if least <= Weight.DETAIL else self.path
         for _, run in groupby(
             indexes, key=lambda index: (id(self.stages[index].block), self.stages[index].node)
@@ -117,7 +117,7 @@ class Rail(Struct, frozen=True):
                 for index in members
                 if index in revealed or self._is_shown(index, least)
             ]
-            is_landmark = self.stages[first].pipeline == "ingress" and least < Weight.CRUCIAL
+            is_landmark = self.stages[first].pipeline == "ingress" and least < Weight.MAJOR
             if rows or is_landmark or self.crosses_tunnel(first):
                 yield from (RailRow("pipeline", first), *rows)
         if len(indexes) < len(self.stages):
