@@ -139,7 +139,6 @@ class Trace(Struct, dict=True):
     outcomes: list[Outcome] = field(default_factory=list)
     verdict: Verdict = Verdict.UNKNOWN
     errors: list[str] = field(default_factory=list)  # messages of ovn-trace (unknown datapath, ***)
-    assumptions: list[str] = field(default_factory=list)  # keys of what was assumed or guessed
     # Flows that ovn-trace could not read, and why.
     skipped: list[tuple[str, str]] = field(default_factory=list)
     uses_bindings: bool = False  # each stage was evaluated on its node, which ovn-trace does not do

@@ -1,6 +1,6 @@
 """The actions that change the packet without leaving the table: assignments, lookups and checks.
 
-Where ovn-trace makes an assumption, the simulator makes the same one and records it.
+Where ovn-trace makes an assumption, the simulator makes the same one.
 Source: utilities/ovn-trace.c of OVN 22.03.8, 23.03.1 and 25.03.3; lib/meta-flow.c for when a field is written.
 """
 
@@ -123,8 +123,6 @@ class Effects:
             self._snat_to_vip(datapath, state, parent)
         elif name == "flood_remote":
             parent.add("/* Flood to all remote chassis */")
-        else:
-            self.choices.assume(name)
 
     def _resolve_next_hop(
         self, action: ActionCall, datapath: Datapath, state: State, parent: OutputNode
@@ -163,12 +161,10 @@ class Effects:
             case "chk_lb_hairpin" | "chk_lb_hairpin_reply":
                 self._hairpin(action, state, parent)
             case "dns_lookup":
-                self.choices.assume("dns_lookup")
                 self._store_result(action, state, parent, 0, "*** dns_lookup action not implemented")
             case "ct_tp_dst" | "ct_proto" if not self.southbound.before("25.09"):
                 self.write(action.field, state, state[_ORIGINAL[action.name]])
             case "get_remote_fdb":
-                self.choices.assume(action.name)
                 parent.add("/* The remote FDB table is different per each chassis. */")
             case "chk_evpn_arp":
                 self._lookup_evpn(action, state, parent)
@@ -185,8 +181,6 @@ class Effects:
                 self.advertise(state)
             case "dhcp_relay_req_chk" | "dhcp_relay_resp_chk":
                 self._relay(action, state, parent)
-            case _:
-                self.choices.assume(action.name)
 
     def _lookup_neighbour(
         self, action: ResultCall, datapath: Datapath, state: State, parent: OutputNode
@@ -212,7 +206,6 @@ class Effects:
             self._store_result(action, state, parent, 0, "/* lookup mac failed in mac learning table. */")
 
     def _lookup_evpn(self, action: ResultCall, state: State, parent: OutputNode) -> None:
-        self.choices.assume(action.name)
         address = self._read(action, "address", state)
         location = self.locate(action.arguments["address"])
         text = ip4(address) if location and location.width == 32 else ip6(address)
@@ -236,12 +229,8 @@ class Effects:
     def _check_security(self, action: ResultCall, datapath: Datapath, state: State) -> None:
         incoming = action.name == "check_in_port_sec"
         port = datapath.ports.get(state["inport" if incoming else "outport"] & 0xFFFF)
-        if port is None:
-            # A port that does not exist has no port security.
-            self.choices.assume("no_such_port")
-            denied = False
-        else:
-            denied = (denied_in if incoming else denied_out)(state, port.security)
+        security = port.security if port else ()  # a port that does not exist has none
+        denied = (denied_in if incoming else denied_out)(state, security)
         self.write(action.field, state, int(denied))
 
     def _vip(self, state: State) -> Vip | None:
@@ -263,8 +252,6 @@ class Effects:
         if self.southbound.before("22.09"):
             if reply:
                 is_hairpin = False
-                self.write(action.field, state, 0)
-                self.choices.assume("not_implemented")
                 parent.add("*** chk_lb_hairpin_reply action not implemented")
         else:
             vip = self._vip(state)
@@ -285,14 +272,12 @@ class Effects:
                 parent.add(f"/* nat(src={vip.text}) */")
 
     def _assume_dhcp(self, parent: OutputNode) -> None:
-        self.choices.assume("dhcp")
         parent.add("/* We assume that this packet is DHCPDISCOVER or DHCPREQUEST. */")
 
     def _relay(self, action: ResultCall, state: State, parent: OutputNode) -> None:
         if action.name == "dhcp_relay_req_chk":
             self._assume_dhcp(parent)
         else:
-            self.choices.assume("dhcp")
             parent.add(
                 "/* We assume that this packet is DHCPOFFER or DHCPACK and DHCP broadcast flag is set. Dest IP is "
                 "set to broadcast. Dest MAC is set to broadcast but in real network this is unicast which is "

@@ -37,7 +37,7 @@ class SimulationOptions(Struct, frozen=True):
 
 
 class Choices(Struct):
-    """The options that a running trace has not consumed yet, and the assumptions that it has made."""
+    """The options that a running trace has not consumed yet, and the choices that it has met."""
 
     states: list[int]
     lb_family: int = 0  # 4 or 6; 0 once the destination was used
@@ -46,7 +46,6 @@ class Choices(Struct):
     select_id: int = 0
     picks: list[int] = field(default_factory=list)
     alternatives: list[int] = field(default_factory=list)  # how many there were at each random choice
-    assumptions: list[str] = field(default_factory=list)
     corrections: list[str] = field(default_factory=list)  # where the network differs from ovn-trace
     assumed_macs: tuple[int, ...] = ()  # of a next hop without a MAC binding
 
@@ -55,10 +54,8 @@ class Choices(Struct):
         if key not in self.corrections:
             self.corrections.append(key)
 
-    def pick(self, count: int, assumption: str = "") -> int:
-        """Return which of ``count`` equal alternatives to take. If there are several, record ``assumption``."""
-        if count > 1 and assumption:
-            self.assume(assumption)
+    def pick(self, count: int) -> int:
+        """Return which of ``count`` equal alternatives to take."""
         self.alternatives.append(count)
         return min(self.picks.pop(0), count - 1) if self.picks else 0
 
@@ -66,13 +63,7 @@ class Choices(Struct):
         """Return the next conntrack state, and the comment that ovn-trace prints if it is the default."""
         if self.states:
             return self.states.pop(0), ""
-        self.assume("default_ct")
         return DEFAULT_CT, " /* default (use --ct to customize) */"
-
-    def assume(self, key: str) -> None:
-        """Record an assumption."""
-        if key not in self.assumptions:
-            self.assumptions.append(key)
 
 
 def initial_choices(options: SimulationOptions) -> Choices:

@@ -39,7 +39,7 @@ def closest_simulation(
         return _common_prefix_length(strip_flow_line(text), strip_flow_line(real))
 
     first = first or simulator.run(datapath, microflow, options)
-    if "loop" in first.assumptions:
+    if first.has_loop:
         return first  # a loop has no complete trace to compare with
     # Best first: a path with a dozen random choices, as in a loop, has thousands of variants.
     waiting: list[tuple[int, int, tuple[int, ...]]] = [(0, 0, ())]

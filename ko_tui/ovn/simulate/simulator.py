@@ -32,7 +32,7 @@ from ko_tui.ovn.work import WorkLimitError
 
 
 class Simulation(Struct):
-    """A simulated trace: the tables visited, the assumptions made, and the output of ovn-trace for it.
+    """A simulated trace: the tables visited, and the output of ovn-trace for it.
 
     ``message`` is ovn-trace's error for an invalid request. ``request`` is what was traced. ``alternatives`` has the
     number of alternatives at each random choice (see ``SimulationOptions.picks``). ``missing_sets`` are the matches on
@@ -45,7 +45,7 @@ class Simulation(Struct):
     flow: str = ""
     root: OutputNode = field(default_factory=OutputNode)
     steps: list[Step] = field(default_factory=list)
-    assumptions: list[str] = field(default_factory=list)
+    has_loop: bool = False  # a path was stopped in it
     alternatives: tuple[int, ...] = ()
     corrections: tuple[str, ...] = ()
     tracker: Tracker | None = None
@@ -107,7 +107,6 @@ class Simulation(Struct):
                 else:
                     builder.begin(column, node.text)
             judge(trace)
-            trace.assumptions = list(self.assumptions)
         return self._trace
 
 
@@ -172,8 +171,6 @@ class Simulator:
         for stop_loops in (False, True):
             root = OutputNode()
             choices = initial_choices(options)
-            if stop_loops:
-                choices.assume("loop")
             walker = Walker(self.index, choices, stop_loops=stop_loops)
             if options.tracker is not None:
                 walker = NetworkWalker(self.index, choices, options.tracker.copy(), stop_loops=stop_loops)
@@ -196,7 +193,7 @@ class Simulator:
             flow=flow_text(packet),
             root=root,
             steps=walker.steps,
-            assumptions=choices.assumptions,
+            has_loop=walker.has_loop,
             alternatives=tuple(choices.alternatives),
             corrections=tuple(choices.corrections),
             tracker=walker.tracker,

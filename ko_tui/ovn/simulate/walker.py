@@ -98,6 +98,7 @@ class Walker:
     def __init__(self, index: FlowIndex, choices: Choices, *, stop_loops: bool = False) -> None:
         """Start a trace. With ``stop_loops``, stop each looping path instead of raising PacketLoopError."""
         self.stop_loops = stop_loops
+        self.has_loop = stop_loops
         self.rounds: dict[str, int] = {}  # datapath -> how often the current path has entered it
         self.index = index
         self.southbound = index.southbound
@@ -135,7 +136,7 @@ class Walker:
 
     def stop_loop(self, parent: OutputNode) -> None:
         """End the trace of a packet that is forwarded in a loop."""
-        self.choices.assume("loop")
+        self.has_loop = True
         parent.add("*** stopped here: these flows send the packet in a loop")
 
     def visit(
@@ -240,7 +241,6 @@ class Walker:
             case "ct_dnat" | "ct_snat" | "ct_dnat_in_czone" | "ct_snat_in_czone":
                 self.ct_nat(action, step, state, parent)
             case "ct_commit_nat":
-                self.choices.assume("no_nat_entry")
                 header = "ct_commit_nat /* assuming no un-nat entry, so no change */"
                 self.recirculate(header, step, state, parent)
             case "ct_commit_to_zone":
@@ -280,7 +280,6 @@ class Walker:
 
     def commit_lb_aff(self, step: Step, state: State, parent: OutputNode) -> None:
         """Run ``commit_lb_aff``, where ovn-trace ends the first packet of a client."""
-        self.choices.assume("commit_lb_aff")
 
     def build_nested(self, name: str, state: State) -> tuple[str, State] | None:
         """Return the title and the packet for a nested action (see :func:`nested_packet`)."""
@@ -288,7 +287,6 @@ class Walker:
 
     def ct_commit(self, action: ActionCall, step: Step, state: State) -> None:
         """Run ``ct_commit``, which ovn-trace leaves out."""
-        self.choices.assume("ct_commit")
 
     def on_patch_port(self, state: State) -> State:
         """Return the packet as it is behind a patch port."""
@@ -390,7 +388,6 @@ class Walker:
                     f'*** output to type "{port.type}" port "{name}" with no or invalid distributed port'
                 )
                 return
-            self.choices.assume("chassisredirect")
             parent.add(
                 f'/* Replacing type "{port.type}" outport "{port.friendly}" with distributed port '
                 f'"{outport.friendly}". */'
@@ -436,7 +433,6 @@ class Walker:
         header = f"ct_{side[0]}nat" + ("in_czone" if action.name.endswith("_in_czone") else "")
         if address is None:
             header += f" /* assuming no un-{side[0]}nat entry, so no change */"
-            self.choices.assume("no_nat_entry")
         else:
             value = address.value
             if address.format is Format.IPV4:
@@ -470,8 +466,6 @@ class Walker:
             bits, comment = self.choices.next_state()
             balanced["ct_state"] |= bits
         self.store_original(balanced, state)
-        if action.name == "ct_lb_mark_local":
-            self.choices.assume("ct_lb_mark_local")
         node = parent.title(action.name + comment)
         self.next_table(step, balanced, node)
 
@@ -494,7 +488,7 @@ class Walker:
         if not fitting:
             parent.add("*** no load balancing destination (use --lb-dst)")
             return None
-        chosen = fitting[choices.pick(len(fitting), "random_backend")]
+        chosen = fitting[choices.pick(len(fitting))]
         return chosen.address.value, chosen.port or 0
 
     def select(self, action: ResultCall, step: Step, state: State, parent: OutputNode) -> None:
@@ -504,7 +498,7 @@ class Walker:
             chosen = self.choices.select_id
             note = ""
         else:
-            chosen = members[self.choices.pick(len(members), "random_choice")]
+            chosen = members[self.choices.pick(len(members))]
             note = " /* Randomly selected. Use --select-id to specify. */"
         selected = dict(state)
         self.effects.write(action.field, selected, chosen)

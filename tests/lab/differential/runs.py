@@ -91,7 +91,20 @@ def run(
 
 def comparable(simulation: Simulation) -> bool:
     """Return whether each release of ovn-trace prints the whole trace."""
-    return "nd_na_router" not in simulation.text and not {"loop", "no_such_port"} & {*simulation.assumptions}
+    return (
+        "nd_na_router" not in simulation.text
+        and not simulation.has_loop
+        and not _checks_missing_port(simulation)
+    )
+
+
+def _checks_missing_port(simulation: Simulation) -> bool:
+    return any(
+        step.state[f"{side}port"] & 0xFFFF not in step.datapath.ports
+        for step in simulation.steps
+        for side in ("in", "out")
+        if step.flow and f"check_{side}_port_sec" in step.flow.actions_text
+    )
 
 
 def compare(ovn: ScratchOvn, simulator: Simulator, request: Request, seed: int, tally: Tally) -> None:

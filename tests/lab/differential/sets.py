@@ -111,7 +111,7 @@ class Traced:
         datapath = self._simulator.southbound.ports[port].datapath.uuid
         microflow = _microflow(port, packet)
         twin = self._simulator.run(datapath, microflow, _NEW)
-        if not comparable(twin) or "default_ct" in twin.assumptions:
+        if not comparable(twin) or "default (use --ct" in twin.text:
             raise UntraceableError
         text = self._daemon.call("trace", "--detailed", datapath, microflow)
         if text != twin.text:

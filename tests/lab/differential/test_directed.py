@@ -136,7 +136,7 @@ def test_a_loop_that_multiplies_the_packet_has_an_end() -> None:
         )
         same(ovn, simulator, "a", microflow + "5")
         made = simulator.run("a", microflow + "64")
-        assert "loop" in made.assumptions
+        assert made.has_loop
         assert "nd_ns" in made.text and len(made.steps) < 50
 
 

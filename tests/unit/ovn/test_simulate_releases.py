@@ -139,7 +139,7 @@ def test_a_loop_ends() -> None:
         ("egress", 0, "1", "next(pipeline=ingress, table=0);"),
     ]
     made = run(flows, "23.03.1")
-    assert made.assumptions[-1] == "loop"
+    assert made.has_loop
     assert "*** stopped here: these flows send the packet in a loop" in made.text
 
 
@@ -151,7 +151,7 @@ def test_flows_that_branch_without_a_loop_get_no_verdict(monkeypatch: pytest.Mon
 
 def test_a_loop_within_a_pipeline_ends_in_its_second_round() -> None:
     simulation = run([("ingress", 0, "1", "reg0 = 1; next;"), ("ingress", 1, "1", "next(1);")], "23.03.1")
-    assert simulation.assumptions[-1] == "loop"
+    assert simulation.has_loop
     assert [step.table for step in simulation.steps] == [0, 1, 1]
 
 
@@ -168,7 +168,7 @@ def test_a_long_way_leaves_the_recursion_limit_alone(monkeypatch: pytest.MonkeyP
     flows += [("ingress", 20, f"ip.ttl == {set(range(2, 65))}", "ip.ttl--; next(0);")]
     before = sys.getrecursionlimit()
     made = run(flows, "23.03.1")
-    assert len(made.steps) == 64 * 21 and "loop" not in made.assumptions
+    assert len(made.steps) == 64 * 21 and not made.has_loop
     assert set(limits) == {before}
 
 
