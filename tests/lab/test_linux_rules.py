@@ -18,6 +18,7 @@ from ko_tui.ovn.linux.netlink import parse_nft_tables
 from ko_tui.ovn.linux.nft_statements import STATEMENTS
 from ko_tui.ovn.linux.routing import ROUTE_ATTRIBUTES, RULE_ACTIONS, SELECTORS
 from ko_tui.ovn.linux.targets import TARGETS, WITHOUT_EFFECT
+from ko_tui.ovn.output.nat_rules import read_rules
 from tests.support.folders import FIXTURES
 from tests.support.linux_node import BOUND_PORT, Flow, Network, linux_network, outcome
 
@@ -323,8 +324,8 @@ def test_a_listing_has_the_lines_of_iptables_save(family: int) -> None:
             assert table.policies == saved.policies
             assert table.lines.get("FORWARD") == saved.lines.get("FORWARD")
             for chain in saved.policies:  # packets of the kernel may change the counters of the others
-                assert [rule.text for rule in table.chain(chain)] == [
-                    rule.text for rule in saved.chain(chain)
+                assert [rule.text for rule in read_rules("\n".join(table.lines.get(chain, ())))] == [
+                    rule.text for rule in read_rules("\n".join(saved.lines.get(chain, ())))
                 ]
 
 

@@ -12,7 +12,7 @@ from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.linux.rules import DROPS, BaseChain, Context, Rule, Statement, action
 from ko_tui.ovn.linux.targets import target_statement
 from ko_tui.ovn.linux.traversal import Traversal, Way
-from ko_tui.ovn.output.nat_rules import NatRule, read_rules
+from ko_tui.ovn.output.nat_rules import NatRule
 from ko_tui.ovn.work import spend
 from ko_tui.util.regex import regex
 
@@ -37,10 +37,6 @@ class Table:
         self.policies: dict[str, str] = {}
         self.lines: dict[str, list[str]] = {}
         self.omitted: tuple[str, ...] = ()  # the prefixes of the chains that were not read
-
-    def chain(self, name: str) -> Sequence[NatRule] | None:
-        """Return the rules of a chain with their options; None if the table does not have it."""
-        return read_rules("\n".join(self.lines.get(name, ()))) if name in self.policies else None
 
     def rules(self, chain: str, destination: str) -> Sequence[Rule] | None:
         """Return the rules of a chain, without those for another address; None if there is no such chain."""

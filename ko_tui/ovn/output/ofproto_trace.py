@@ -201,10 +201,7 @@ class _Builder:
 
     def _part(self, name: str, value: str) -> None:
         if name == "Flow":
-            block = self._current_block()
-            if block.flow or block.datapath_actions:
-                block = self._empty_block()
-            block.flow = value
+            self._empty_block().flow = value
         elif name == "Datapath actions":
             self._current_block().datapath_actions = value
         self._rule = None

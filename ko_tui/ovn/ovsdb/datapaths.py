@@ -8,7 +8,5 @@ from ko_tui.ovn.ovsdb.rows import many
 
 def datapath_groups(database: Database) -> dict[str, tuple[str, ...]]:
     """Return the members of every datapath group (since OVN 20.12)."""
-    if "Logical_DP_Group" not in database.tables:
-        return {}
     rows = database.table("Logical_DP_Group").rows()
     return {str(row["_uuid"]): tuple(map(str, many(row["datapaths"]))) for row in rows}

@@ -259,7 +259,6 @@ class FlowTable:
 
     def compile(self, flow: CompiledFlow) -> Test:
         """Parse a flow's match and actions; a flow that cannot be read never matches."""
-        southbound = self.index.southbound
         try:
             flow.test = self._test_of(flow)
             flow.actions = self.index.actions(flow.actions_text, self.pipeline, self.table)
@@ -268,7 +267,6 @@ class FlowTable:
             if isinstance(error, UnknownName) and flow.broken.startswith("$"):
                 tree = parse_match(flow.match, version=self.scope.version)
                 self.missing_sets[flow.match] = compile_match(tree, self.scope.partial(None)[1])
-            southbound.warnings.append(f"flow {flow.uuid[:8]} is left out: {error}")
             flow.test = self._compile_template(flow) if "^" in f"{flow.match}{flow.actions_text}" else never
         flow.trivial = (
             flow.test is always

@@ -27,7 +27,7 @@ class SimulationOptions(Struct, frozen=True):
     select_id: int = 0
     """The member that ``select`` uses; 0 for no preference."""
     version: str = ""
-    """Overrides the OVN release that is recorded in the database."""
+    """Has no effect. Pass the release to ``Simulator``."""
     picks: tuple[int, ...] = ()
     """The alternative to take at each of ovn-trace's random choices, in order. The default is the first."""
     tracker: Tracker | None = None

@@ -75,7 +75,6 @@ class FieldLocation(Struct, frozen=True, gc=False):
     width: int
     mask: int
     prerequisite: str
-    register: bool
 
     def read(self, state: State) -> int:
         return (state[self.key] & self.mask) >> self.shift
@@ -83,9 +82,6 @@ class FieldLocation(Struct, frozen=True, gc=False):
     def write(self, state: State, value: int) -> None:
         """Write the field without checking the prerequisite."""
         state[self.key] = state[self.key] & ~self.mask | value << self.shift & self.mask
-
-
-_REGISTERS = frozenset({"xxreg0", "xxreg1", "xreg4", "flags", "inport", "outport", "remote_outport"})
 
 
 @cache
@@ -104,7 +100,7 @@ def locate_field(version: OvnVersion, field: FieldRef) -> FieldLocation | None:
     shift = symbol.shift + first
     if key not in EMPTY:
         return None
-    return FieldLocation(key, shift, width, ((1 << width) - 1) << shift, symbol.written, key in _REGISTERS)
+    return FieldLocation(key, shift, width, ((1 << width) - 1) << shift, symbol.written)
 
 
 def is_ip(state: State) -> bool:

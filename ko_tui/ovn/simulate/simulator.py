@@ -214,18 +214,6 @@ class Simulator:
         )
 
 
-def simulate(
-    database: Database,
-    microflow: str,
-    options: SimulationOptions | None = None,
-    *,
-    datapath: str | None = None,
-) -> Trace:
-    """Trace ``microflow`` through ``database`` once. For many traces, keep a Simulator."""
-    version = options.version if options else ""
-    return Simulator(database, version=version).run(datapath, microflow, options).trace()
-
-
 def _known_differences(simulation: Simulation) -> tuple[str, ...]:
     """Return the keys of what ovn-trace is known to get wrong on the path of a simulation."""
     flows = [step.flow for step in simulation.steps if step.flow is not None]

@@ -157,7 +157,6 @@ class Southbound:
         self.version: OvnVersion = nearest(self.release)
         self.datapaths: dict[str, Datapath] = {}
         self.ports: dict[str, Port] = {}
-        self.warnings: list[str] = []
         self._read_datapaths()
         self._read_ports()
         self._read_groups()
@@ -211,7 +210,6 @@ class Southbound:
             name = intern(row.logical_port)
             datapath = self.datapaths.get(referenced(row.datapath))
             if datapath is None or name in self.ports:
-                self.warnings.append(f"port {name} has no datapath, or there are two of that name")
                 continue
             ids = dict(row.external_ids[1])
             # An empty name is a name too: ovn-trace then shows none.

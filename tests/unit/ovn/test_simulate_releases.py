@@ -208,9 +208,9 @@ def test_a_match_with_bits_that_run_backwards_is_left_out() -> None:
     assert "ip4.src[0..1] == 5" in made.text  # of 5 OVN takes the two lowest bits
 
 
-def test_a_meter_has_its_rate_and_burst() -> None:
+def test_a_meter_has_its_rate() -> None:
     stages = run([("ingress", 0, "1", "set_meter(8, 2); reg0 = reg1; next;")], "25.03.3").stages()
-    assert list(lossy_actions(stages)) == [Meter(stages[0], 8, 2)]
+    assert list(lossy_actions(stages)) == [Meter(stages[0], 8)]
 
 
 @pytest.mark.parametrize("action", ["police;", "police(3);", "reg0[1] = police();", "police { next; };"])

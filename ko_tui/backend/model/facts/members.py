@@ -190,15 +190,10 @@ def describe_unreached(members: Sequence[RaftMember]) -> str:
 
 def missing_servers(members: Sequence[RaftMember]) -> dict[str, str]:
     """Return the addresses, by short ID, of servers that are listed and do not respond. Their pods may be gone."""
-    return {nick: address for nick, address, member in _listed_servers(members) if member is None}
-
-
-def _listed_servers(members: Sequence[RaftMember]) -> list[tuple[str, str, RaftMember | None]]:
-    """Return the short ID, address and member of each listed server. The member is None if it does not respond."""
     responding = {
         member.status.nick: member for member in members if member.status.nick and not member.problem
     }
     addresses = {
         server.nick: server.address for member in responding.values() for server in member.status.servers
     }
-    return [(nick, address, responding.get(nick)) for nick, address in addresses.items()]
+    return {nick: address for nick, address in addresses.items() if nick not in responding}

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.tool_errors import require_success
-from ko_tui.backend.access.source import Cancel, PodRef
+from ko_tui.backend.access.source import PodRef
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import parse_address
@@ -108,7 +108,6 @@ def route_to(
     source: str = "",
     udp_port: int = 0,
     netns: str = "",
-    cancel: Cancel | None = None,
 ) -> KernelRoute:
     """Return the route to an address in the network of a container, or in ``netns``. Raises ClusterError.
 
@@ -119,7 +118,7 @@ def route_to(
         argv += ["from", source]
     if udp_port:
         argv += ["ipproto", "udp", "dport", str(udp_port)]
-    run = cluster.run(pod, in_netns(netns, *argv), timeout=15, cancel=cancel)
+    run = cluster.run(pod, in_netns(netns, *argv), timeout=15)
     if any(message in run.stderr for message in NO_ROUTE) or not require_success(run).stdout.strip():
         return KernelRoute()
     try:

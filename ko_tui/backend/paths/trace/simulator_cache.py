@@ -6,7 +6,6 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packet_findings import info_note, warning_note
 from ko_tui.backend.model.simulator import SIMULATOR_LOCK, is_followed, load_simulator, simulator_age
@@ -17,9 +16,9 @@ COPY_NOTE = "southbound_copy"
 
 
 @contextmanager
-def lock_simulator(cluster: Cluster, *, cancel: Cancel | None = None) -> Iterator[Simulator]:
+def lock_simulator(cluster: Cluster) -> Iterator[Simulator]:
     """Give one thread the cluster's simulator. Other threads wait for it."""
-    simulator = load_simulator(cluster, cancel=cancel).value
+    simulator = load_simulator(cluster).value
     with SIMULATOR_LOCK:
         yield simulator
 

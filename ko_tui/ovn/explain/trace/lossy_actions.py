@@ -15,15 +15,14 @@ from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.language.action_forms import unknown_call
 from ko_tui.util.regex import regex
 
-_METER = regex(r"set_meter\((\d{1,20})(?:, *(\d{1,20}))?\)")
+_METER = regex(r"set_meter\((\d{1,20})(?:, *\d{1,20})?\)")
 
 
 class Meter(Struct, frozen=True):
-    """The limit of a QoS rule: ``rate`` in kbit/s, and ``burst`` in kbit if it is set."""
+    """The limit of a QoS rule: ``rate`` in kbit/s."""
 
     stage: ExplainedStage
     rate: int
-    burst: int | None
 
     @property
     def text(self) -> str:
@@ -46,6 +45,6 @@ def lossy_actions(stages: Iterable[ExplainedStage]) -> Iterator[Meter | NotEvalu
     for stage in stages:
         for action in stage.stage.actions:
             if meter := _METER.match(action):
-                yield Meter(stage, int(meter[1]), int(meter[2]) if meter[2] else None)
+                yield Meter(stage, int(meter[1]))
             elif name := "fwd_group" if action.startswith("fwd_group") else unknown_call(action):
                 yield NotEvaluated(stage, name)
