@@ -22,6 +22,7 @@ from tests.lab.command_line import CommandLine
 from tests.support.lab.cluster import Lab
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
+from tests.support.stored_flows import stored_flows
 
 pytestmark = pytest.mark.lab
 PACKETS = 100
@@ -65,7 +66,7 @@ def packets(counts: FlowCounts, *uuids: str) -> int:
 def test_100_packets_raise_the_flows_on_their_path_and_no_rival(session: Cluster, lab_cluster: Lab) -> None:
     path = [step.stage for step in trace_request(session, parse_line(REQUEST)).explained.stages]
     store = logical_flows(session, SWITCH.datapath).value
-    flows = {flow.uuid: flow for stage in path for flow in store.flows(SWITCH.datapath, stage.name)}
+    flows = {flow.uuid: flow for stage in path for flow in stored_flows(store, SWITCH.datapath, stage.name)}
     [drop] = [flows[stage.uuid] for stage in path if "@p" in stage.match]
     both = {
         uuid

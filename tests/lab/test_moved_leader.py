@@ -26,6 +26,7 @@ from ko_tui.ovn.verdict import Verdict
 from tests.integration.source_lab import opened
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
+from tests.support.stored_flows import stored_flows
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 LINE = "default/client default/server icmp"
@@ -164,7 +165,7 @@ def test_a_cut_in_the_middle_of_a_list_is_never_half_a_list(moving: Moving) -> N
     """The stream breaks once: what came before is dropped, and the whole comes from another member."""
     moving.session.options = SessionOptions(no_cache=True)
     with moving.lab.faults.active("cut_stream", command="gzip", after=30_000, times=1) as fault:
-        again = logical_flows(moving.session, "ovn-cluster").value.flows("ovn-cluster")
+        again = stored_flows(logical_flows(moving.session, "ovn-cluster").value, "ovn-cluster")
     whole = moving.lab.cluster.sbctl("lflow-list", "ovn-cluster").count("\n  table=")
     assert fault.hits == 1 and len(again) == whole > 100
 

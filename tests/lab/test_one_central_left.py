@@ -30,6 +30,7 @@ from tests.support.lab.central_pods import DAEMONS, daemon_pid
 from tests.support.lab.places import end, until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NAMESPACE, NODES
+from tests.support.stored_flows import stored_flows
 
 __all__ = ["own_files"]
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
@@ -184,7 +185,8 @@ def test_conditions_and_records_mean_what_they_mean_to_the_tools(
 def test_flows_of_a_datapath(left: RunningLab, running_lab: RunningLab) -> None:
     with session_on(left) as session, session_on(running_lab) as whole:
         here, there = (
-            len(logical_flows(one, "ovn-default").value.flows("ovn-default")) for one in (session, whole)
+            len(stored_flows(logical_flows(one, "ovn-default").value, "ovn-default"))
+            for one in (session, whole)
         )
         assert here == there > 100
 

@@ -6,8 +6,7 @@ A large cluster has a million of them. They are kept as lines by table, and a fl
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
-from typing import overload
+from collections.abc import Iterator
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -77,56 +76,27 @@ class StageFlows(Struct, frozen=True):
     stage: str
     lines: list[bytes]
 
-    @property
-    def count(self) -> int:
-        return len(self.lines)
-
-
-class FlowList(Sequence[Flow]):
-    """A list of flows, each of which is parsed on access."""
-
-    def __init__(self, lines: list[bytes]) -> None:
-        self._lines = lines
-
-    def __len__(self) -> int:
-        return len(self._lines)
-
-    @overload
-    def __getitem__(self, index: int) -> Flow: ...
-    @overload
-    def __getitem__(self, index: slice) -> list[Flow]: ...
-    def __getitem__(self, index: int | slice) -> Flow | list[Flow]:
-        if isinstance(index, slice):
-            return list(FlowList(self._lines[index]))
-        return parse_flow(self._lines[index].decode(errors="replace"))
-
 
 _Tables = defaultdict[bytes, list[bytes]]
 """The lines of each table, by its number and name as printed."""
 
 
 class FlowStore:
-    """The flows of lflow-list. Call ``feed`` with chunks of any size, and then ``finish``."""
+    """The flows of lflow-list, by datapath and table."""
 
     def __init__(self) -> None:
-        self._rest = b""
         self._pipelines: dict[tuple[str, str, str], _Tables] = {}  # by UUID, name and pipeline of a datapath
         self._tables: _Tables = defaultdict(list)  # of the pipeline that is being read
 
     def feed(self, part: bytes) -> None:
-        """Take a piece of the stream."""
-        *lines, self._rest = (self._rest + part).split(b"\n")
+        """Take the next whole lines."""
         tables = self._tables
-        for line in lines:
+        for line in part.split(b"\n"):
             if line.startswith((b"  table=", b"  uuid=")):
                 tables[line[line.find(b"table=") : line.find(b")")]].append(line)
             elif header := _HEADER.match(line.decode(errors="replace")):
                 place = header["uuid"], header["name"] or "", header["pipeline"]
                 tables = self._tables = self._pipelines.setdefault(place, defaultdict(list))
-
-    def finish(self) -> None:
-        """Take the last line, even without its end."""
-        self.feed(b"\n")
 
     def stages(self, datapath: str) -> list[StageFlows]:
         """Return the tables of a datapath (by name or UUID): ingress, then egress, each by number."""
@@ -138,8 +108,3 @@ class FlowStore:
             if (table := _TABLE.match(text))
         ]
         return sorted(stages, key=lambda table: (table.pipeline == "egress", table.table))
-
-    def flows(self, datapath: str, stage: str | None = None) -> FlowList:
-        """Return the flows of a datapath, of one table when named, in the order in which OVN evaluates them."""
-        tables = (table for table in self.stages(datapath) if stage in (None, table.stage))
-        return FlowList([line for table in tables for line in table.lines])

@@ -173,7 +173,6 @@ async def test_hostile_flows_are_shown_and_not_obeyed(running: Running) -> None:
             f'match=(inport == "{name}" && ip4.dst == {name}), action=(/* {name} */ next;)\n'
         )
     store.feed(text.encode())
-    store.finish()
     async with running(SMALL, open_session=open_model, settings=Settings(start="flows")) as driven:
         driven.app.screen.session.cache.put(("flows", "[/foo]"), store)
         driven.app.push_screen(FlowsScreen(DatapathInfo("[/foo]", uuid, "switch", 1)))

@@ -45,6 +45,7 @@ from ko_tui.screens.flows.loaded_flows import load_flows
 from ko_tui.screens.flows.logical_filter import FlowSearch, flow_test
 from tests.support.folders import FIXTURES
 from tests.support.saved import open_model
+from tests.support.stored_flows import stored_flows
 
 SNAPSHOTS = [Path(demo_path()), *sorted(FIXTURES.rglob("*.kosnap"))]
 WIDTHS = (53, 77)  # cells of a row in a terminal of 80 columns: beside the tables, and alone
@@ -171,7 +172,6 @@ def test_rows_of_other_releases_are_distinct_and_have_their_values(file: Path) -
     printed = lzma.decompress(file.read_bytes())
     store = FlowStore()
     store.feed(printed)
-    store.finish()
     listed = {flow.datapath for flow in parse_flows(printed.decode())}
     assert_readable([build_pipelines(store.stages(datapath)) for datapath in listed])
 
@@ -210,7 +210,8 @@ def test_openflow_registers_have_the_names_and_values_of_their_logical_flows() -
     with closing(open_session(SessionOptions(demo=True))) as session:
         dump = dump_flows(session, "kube-ovn-worker2")
         logical = {
-            flow.uuid: flow for flow in logical_flows(session, "").value.flows("ovn-cluster", "lr_in_policy")
+            flow.uuid: flow
+            for flow in stored_flows(logical_flows(session, "").value, "ovn-cluster", "lr_in_policy")
         }
     context = OpenFlowContext(dump.version or DEFAULT, stages=("lr_in_policy",))
     names = set()

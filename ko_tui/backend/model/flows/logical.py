@@ -99,7 +99,6 @@ def _read_flows(cluster: Cluster, datapath: str, cancel: Cancel | None) -> FlowS
         while batch := list(islice(lines, _BATCH_LINES)):
             store.feed("".join(batch).encode())
             listing.advance(len(batch))
-    store.finish()
     return store
 
 
