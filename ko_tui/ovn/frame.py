@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 import ipaddress
+import socket
 import struct
 
 from ko_tui.ovn.packet import Packet, Protocol
 
 _DONT_FRAGMENT = 0x4000
-_ICMP = 1
-_TCP = 6
-_UDP = 17
-_ICMP6 = 58
 
 
 def frame(packet: Packet, *, size: int = 0, number: int = 1) -> bytes:
@@ -25,7 +22,11 @@ def frame(packet: Packet, *, size: int = 0, number: int = 1) -> bytes:
     protocol, segment, checksum_offset = _transport_header(packet, size - header_size, number)
     segment = segment.ljust(size - header_size, b"\0")
     # ICMP for IPv4 is the only protocol whose checksum has no pseudo-header.
-    pseudo_header = b"" if protocol == _ICMP else source + target + struct.pack("!II", len(segment), protocol)
+    pseudo_header = (
+        b""
+        if protocol == socket.IPPROTO_ICMP
+        else source + target + struct.pack("!II", len(segment), protocol)
+    )
     segment = _with_checksum(segment, checksum_offset, _checksum(pseudo_header + segment) or 0xFFFF)
     if packet.family == 4:
         fields = (0x45, 0, header_size + len(segment), number, _DONT_FRAGMENT, packet.ttl, protocol, 0)
@@ -45,16 +46,20 @@ def _transport_header(packet: Packet, length: int, number: int) -> tuple[int, by
         header = struct.pack(
             "!BBHHH", packet.effective_icmp_type, packet.icmp_code, 0, packet.src_port or 1, number
         )
-        return _ICMP if packet.family == 4 else _ICMP6, header, 2
+        return socket.IPPROTO_ICMP if packet.family == 4 else socket.IPPROTO_ICMPV6, header, 2
     if packet.protocol is Protocol.TCP:
         flags = 5 << 12 | packet.tcp_flags  # with a header length of five words
         return (
-            _TCP,
+            socket.IPPROTO_TCP,
             struct.pack("!HHIIHHHH", packet.src_port, packet.dst_port, number, 0, flags, 65535, 0, 0),
             16,
         )
     if packet.protocol is Protocol.UDP:
-        return _UDP, struct.pack("!HHHH", packet.src_port, packet.dst_port, max(length, 8), 0), 6
+        return (
+            socket.IPPROTO_UDP,
+            struct.pack("!HHHH", packet.src_port, packet.dst_port, max(length, 8), 0),
+            6,
+        )
     raise ValueError(f"{packet.protocol} is not sent")
 
 

@@ -237,7 +237,7 @@ class Effects:
         """Return the load balancer address that the packet was sent to before its translation."""
         v4 = V4_MAPPED | state["ct_nw_dst"]
         v6 = state["ct_ipv6_dst"]
-        for vip in self.southbound.vips():
+        for vip in self.southbound.vips:
             if (vip.family == 4 and vip.address == v4) or vip.address == v6:
                 return vip
         return None

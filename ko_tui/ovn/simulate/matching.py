@@ -81,7 +81,7 @@ class Scope:
         self.symbols = symbol_tables.table(version)
         self.address_set = address_set
         self.port_group = port_group
-        self.port_number = port_number
+        self.port_number = cache(port_number)
         self.resident = resident
         self.chassis = chassis
         self.unknown: bool | None = None
@@ -93,7 +93,6 @@ class Scope:
         """The comparisons that name no port, which are compiled once for all datapaths of a database."""
         self._predicates: dict[str, Test] = {}
         self._constants: dict[match.Value, Sequence[tuple[int, int]]] = {}
-        self._numbers: dict[str, int | None] = {}
 
     def partial(self, known: Mapping[str, int] | None) -> tuple[Scope, Scope]:
         """Return the "must match" and "may match" scopes for packets of which only the bits ``known`` are known.
@@ -109,12 +108,6 @@ class Scope:
             scope.shared_tests = None
             scope._predicates = {}
         return must, may
-
-    def number(self, port: str) -> int | None:
-        """Return a port's number, cached."""
-        if port not in self._numbers:
-            self._numbers[port] = self.port_number(port)
-        return self._numbers[port]
 
     def constants(self, value: match.Value) -> Sequence[tuple[int, int]]:
         """Return the (value, mask) pairs that ``value`` stands for. Raises UnknownName.
@@ -142,7 +135,7 @@ class Scope:
         return _ADDRESS_SETS.get(value.name, _parse_addresses, members)
 
     def _port_constant(self, port: str) -> tuple[int, int]:
-        number = self.number(port)
+        number = self.port_number(port)
         return UNKNOWN_PORT if number is None else number, -1
 
     def predicate(self, name: str) -> Test:

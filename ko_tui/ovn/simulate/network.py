@@ -193,7 +193,9 @@ def entry_chassis(southbound: Southbound, datapath: Datapath, mac: int) -> int:
     A distributed floating IP has the MAC of its pod, so the physical network delivers its packets to that pod's node.
     """
     names = [
-        name for name in southbound.ports_with_mac(mac) if southbound.port_number(datapath, name) is None
+        name
+        for name in southbound.ports_by_mac.get(mac.to_bytes(6).hex(":"), ())
+        if southbound.port_number(datapath, name) is None
     ]
     for port in datapath.ports.values():
         if port.peer is not None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from heapq import heappop, heappush
+from os.path import commonprefix
 
 from msgspec.structs import replace
 
@@ -25,18 +26,14 @@ def closest_simulation(
     real: str,
     *,
     first: Simulation | None = None,
-    flow_line: bool = True,
 ) -> Simulation:
     """Return the simulation with the random choices of the real run; when none gives its text, the most similar.
 
     ``first`` is the one that takes the first alternative each time, if the caller has it already.
     """
 
-    def same(text: str) -> bool:
-        return text == real if flow_line else strip_flow_line(text) == strip_flow_line(real)
-
     def similarity(text: str) -> int:
-        return _common_prefix_length(strip_flow_line(text), strip_flow_line(real))
+        return len(commonprefix([strip_flow_line(text), strip_flow_line(real)]))  # noqa: RUF071 (no paths)
 
     first = first or simulator.run(datapath, microflow, options)
     if first.has_loop:
@@ -53,7 +50,7 @@ def closest_simulation(
         simulation = simulated.pop(picks, None) or simulator.run(
             datapath, microflow, replace(options, picks=picks)
         )
-        if same(simulation.text):
+        if strip_flow_line(simulation.text) == strip_flow_line(real):
             return simulation
         score = similarity(simulation.text)
         if score > best_score:
@@ -64,16 +61,3 @@ def closest_simulation(
             for alternative in range(simulation.alternatives[len(picks)]):
                 heappush(waiting, (-score, len(picks), (*picks, alternative)))
     return nearest
-
-
-def _common_prefix_length(text: str, other: str) -> int:
-    """Return the length of the common beginning of two texts."""
-    low = 0
-    high = min(len(text), len(other))
-    while low < high:
-        middle = (low + high + 1) // 2
-        if text[low:middle] == other[low:middle]:
-            low = middle
-        else:
-            high = middle - 1
-    return low

@@ -78,7 +78,7 @@ def signature(match: str, scope: Scope) -> tuple[tuple[Dimension, ...], Key] | N
             group = group or (location.key, text[1:])
             continue
         if text[0] == '"':
-            value = scope.number(text[1:-1])
+            value = scope.port_number(text[1:-1])
             if value is None:
                 return None
         elif (constant := parse_number(text)) is not None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 import socket
 from collections.abc import Callable, Collection, Mapping, Sequence
-from functools import cache, lru_cache
+from functools import cache, cached_property, lru_cache
 from sys import intern
 from typing import Any, NamedTuple, TypeVar
 
@@ -166,9 +166,6 @@ class Southbound:
         port_groups = database.table("Port_Group").structs(_NamedSetRow)
         self.port_groups = {row.name: _shared_members(row.ports) for _, row in port_groups}
         self._derived: dict[str, tuple[Table, Any]] = {}
-        self._vips: list[Vip] | None = None
-        self._chassis: dict[str, int] | None = None
-        self._ports_by_mac: dict[str, list[str]] | None = None
 
     def derived(self, table: str, make: Callable[[Table], T]) -> T:
         """Return ``make(table)``, cached until the table changes. Use only one ``make`` for each table."""
@@ -261,14 +258,11 @@ class Southbound:
             if datapath is not None and mac is not None:
                 datapath.fdb[mac] = row["port_key"] & 0xFFFF
 
+    @cached_property
     def vips(self) -> list[Vip]:
-        """Return every load balancer's addresses, in the order in which ovn-trace reads them."""
-        if self._vips is None:
-            rows = rows_in_idl_order(self.database, "Load_Balancer")
-            self._vips = [
-                v for row in rows for key in string_order(sorted(row["vips"])) if (v := parse_vip(key))
-            ]
-        return self._vips
+        """Every load balancer's addresses, in the order in which ovn-trace reads them."""
+        rows = rows_in_idl_order(self.database, "Load_Balancer")
+        return [v for row in rows for key in string_order(sorted(row["vips"])) if (v := parse_vip(key))]
 
     def datapath(self, name: str) -> Datapath | None:
         """Find a datapath by name, else by at least four characters of its or its NB row's UUID; None if ambiguous."""
@@ -308,22 +302,23 @@ class Southbound:
 
     def chassis_of(self, name: str) -> int:
         """Return the number of the node that has claimed a port; 0 when none has."""
-        if self._chassis is None:
-            self._chassis = {uuid: number for number, uuid in enumerate(self.database.table("Chassis"), 1)}
         port = self.ports.get(name)
         return 0 if port is None else self._chassis.get(port.chassis, 0)
 
-    def ports_with_mac(self, mac: int) -> Sequence[str]:
-        """Return the names of the ports that have a MAC address."""
-        if self._ports_by_mac is None:
-            ports: dict[str, list[str]] = {}
-            for _, row in self.database.table("Port_Binding").structs(_AddressedPortRow):
-                for addresses in members(row.mac):
-                    ports.setdefault(canonical_port_entry(addresses).partition(" ")[0], []).append(
-                        row.logical_port
-                    )
-            self._ports_by_mac = ports
-        return self._ports_by_mac.get(mac.to_bytes(6).hex(":"), ())
+    @cached_property
+    def _chassis(self) -> dict[str, int]:
+        return {uuid: number for number, uuid in enumerate(self.database.table("Chassis"), 1)}
+
+    @cached_property
+    def ports_by_mac(self) -> Mapping[str, Sequence[str]]:
+        """The names of the ports that have each MAC address."""
+        ports: dict[str, list[str]] = {}
+        for _, row in self.database.table("Port_Binding").structs(_AddressedPortRow):
+            for addresses in members(row.mac):
+                ports.setdefault(canonical_port_entry(addresses).partition(" ")[0], []).append(
+                    row.logical_port
+                )
+        return ports
 
     def variables(self) -> dict[int, dict[str, str]]:
         """Return the template variables of each node, by its number. NO_NODE gets those of the first."""

@@ -78,9 +78,7 @@ def run_local(
     real_text = real() if real is not None and has_choices else ""  # waits, so outside of the lock
     with SIMULATOR_LOCK:
         if real_text:
-            as_printed = closest_simulation(
-                simulator, None, microflow, options, real_text, first=as_printed, flow_line=False
-            )
+            as_printed = closest_simulation(simulator, None, microflow, options, real_text, first=as_printed)
         corrected = None
         if connections is None:
             corrected = simulate_in_network(
