@@ -120,11 +120,12 @@ def _registers(scope: str) -> Iterator[str]:
 
 
 def _span(field: RegisterField) -> str:
-    if field.since and field.until:
-        return f" ({field.since} to {field.until})" if field.since != field.until else f" ({field.since})"
-    if field.since:
-        return f" (since {field.since})"
-    return f" (until {field.until})" if field.until else ""
+    since, _, until = field.releases.partition("-")
+    if since and until:
+        return f" ({since} to {until})" if since != until else f" ({since})"
+    if since:
+        return f" (since {since})"
+    return f" (until {until})" if until else ""
 
 
 def _fields() -> Iterator[tuple[str, ...]]:

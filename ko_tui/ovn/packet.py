@@ -186,8 +186,7 @@ def link_local_mac(address: str) -> str:
 
 def solicited_mac(address: str) -> str:
     """Return the Ethernet multicast address that carries a neighbour solicitation (RFC 2464, section 7)."""
-    low = int(ipaddress.IPv6Address(address)) & 0xFFFFFF
-    return f"33:33:ff:{low >> 16:02x}:{low >> 8 & 255:02x}:{low & 255:02x}"
+    return multicast_mac(solicited_node(address))
 
 
 def multicast_mac(address: str) -> str:

@@ -12,19 +12,24 @@ from typing import Literal, get_args
 OvnVersion = Literal["22.03", "22.12", "23.03", "24.03", "25.03", "26.03", "26.09"]
 KNOWN: tuple[OvnVersion, ...] = get_args(OvnVersion)
 DEFAULT: OvnVersion = "25.03"
+_RELEASE = r"(?<!\d)\d\d\.\d\d(?!\d)"  # these sort as text
 
 
 def known_release(text: str) -> OvnVersion | None:
     """Return the release that ``text`` names (``26.03.1`` -> ``26.03``); None for one that is not known."""
-    release = re.search(r"(?<!\d)\d\d\.\d\d(?!\d)", text)
+    release = re.search(_RELEASE, text)
     return next((version for version in KNOWN if release and version == release[0]), None)
 
 
 def nearest(text: str) -> OvnVersion:
     """Return the known release nearest below ``text`` (``ovn-nbctl 24.09.1`` -> ``24.03``); DEFAULT without one."""
-    release = re.search(r"(?<!\d)(\d\d)\.(\d\d)(?!\d)", text)
+    release = re.search(_RELEASE, text)
     if not release:
         return DEFAULT
-    number = (int(release[1]), int(release[2]))
-    below = [v for v in KNOWN if (int(v[:2]), int(v[3:])) <= number]
-    return below[-1] if below else KNOWN[0]
+    return max((version for version in KNOWN if version <= release[0]), default=KNOWN[0])
+
+
+def is_within(version: OvnVersion, releases: str) -> bool:
+    """Return whether a range such as ``22.03-24.03``, ``24.03-`` or ``25.03`` includes a release; "" is all."""
+    bounds = releases.split("-")
+    return bounds[0] <= version <= (bounds[-1] or version)

@@ -5,8 +5,6 @@ from __future__ import annotations
 import shlex
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from contextlib import suppress
-from datetime import datetime
-from math import inf
 from typing import ClassVar, Literal, Self
 
 from msgspec.structs import asdict
@@ -17,7 +15,7 @@ from ko_tui.backend.access.objects import HasMetadata
 from ko_tui.backend.access.replicas.database_size import SMALL_MB
 from ko_tui.backend.model.database_log.log import read_database_log
 from ko_tui.backend.model.fact import fact
-from ko_tui.backend.model.facts.clock import cluster_now
+from ko_tui.backend.model.facts.clock import cluster_now, unix_time
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import NORTHBOUND, Model
 from ko_tui.backend.model.problem import Problem
@@ -138,10 +136,7 @@ class Difference(Problem, frozen=True, kw_only=True):
         return True
 
     def input_age(self, model: Model) -> float:
-        try:
-            return cluster_now(model.cluster) - datetime.fromisoformat(self.changed_at).timestamp()
-        except ValueError:  # none, or an annotation that is not a time
-            return inf
+        return cluster_now(model.cluster) - unix_time(self.changed_at)
 
     def is_idle(self, before: Model, after: Model) -> bool:
         return before.database.table(self.table) is after.database.table(self.table)

@@ -11,8 +11,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.ovn.explain.catalogue import read_data
-from ko_tui.ovn.explain.releases import is_within
-from ko_tui.ovn.versions import OvnVersion
+from ko_tui.ovn.versions import OvnVersion, is_within
 
 RegisterScope = Literal["switch", "router", "both"]
 
@@ -33,13 +32,12 @@ class RegisterField(Struct, frozen=True):
     location: str  # such as reg8[16]
     scope: RegisterScope
     kind: str  # how its values are shown: see values.describe_value
-    since: str | None = None  # inclusive; None is open
-    until: str | None = None
+    releases: str  # see versions.is_within
     stages: tuple[str, ...] = ()  # prefixes of the stages in which it has this meaning; empty for all
 
     def holds_in(self, version: OvnVersion) -> bool:
         """Return whether a release keeps the value at this location."""
-        return is_within(version, self.since, self.until)
+        return is_within(version, self.releases)
 
 
 def scope_of_stage(stage: str) -> RegisterScope:
@@ -93,12 +91,7 @@ def all_fields() -> tuple[RegisterField, ...]:
         stages = tuple(entry.get("stages", ()))
         for position in entry["at"]:
             location, _, releases = position.partition("@")
-            since, _, until = releases.partition("-")
-            fields.append(
-                RegisterField(
-                    key, location, entry["scope"], entry["kind"], since or None, until or None, stages
-                )
-            )
+            fields.append(RegisterField(key, location, entry["scope"], entry["kind"], releases, stages))
     return tuple(fields)
 
 

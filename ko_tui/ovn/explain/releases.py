@@ -44,13 +44,6 @@ def releases() -> tuple[Release, ...]:
     return tuple(builds)
 
 
-def is_within(version: OvnVersion, since: str | None, until: str | None) -> bool:
-    """Return whether a release lies in an inclusive range. A bound that is not a known release is open."""
-    first = KNOWN.index(since) if since in KNOWN else 0
-    last = KNOWN.index(until) if until in KNOWN else len(KNOWN) - 1
-    return first <= KNOWN.index(version) <= last
-
-
 def pipeline_of(stage: str) -> str:
     """Return the pipeline of a stage, such as ``switch_ingress``; "" if its name has no known prefix."""
     return next((pipeline for prefix, pipeline in _PIPELINES.items() if stage.startswith(prefix)), "")

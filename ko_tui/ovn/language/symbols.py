@@ -13,7 +13,7 @@ from typing import Any, Literal
 
 from msgspec import Struct
 
-from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion
+from ko_tui.ovn.versions import DEFAULT, OvnVersion, is_within
 from ko_tui.util.data_files import load_toml
 from ko_tui.util.regex import regex
 
@@ -64,19 +64,9 @@ def table(version: OvnVersion = DEFAULT) -> SymbolTable:
     symbols: dict[str, Symbol] = {}
     for row in _declared():
         declared = dict(row)
-        if _covers(declared.pop("releases", ""), version):
+        if is_within(version, declared.pop("releases", "")):
             symbols[row["name"]] = Symbol(**declared, **_implied(declared, symbols))
     return MappingProxyType(symbols)
-
-
-def _covers(releases: str, version: OvnVersion) -> bool:
-    """Return whether a range such as ``22.03-24.03``, ``24.03-`` or ``25.03`` includes a release; "" is all."""
-    first, dash, last = releases.partition("-")
-    if not dash:
-        last = first
-    low = KNOWN.index(first) if first else 0
-    high = KNOWN.index(last) if last else len(KNOWN) - 1
-    return low <= KNOWN.index(version) <= high
 
 
 def _implied(declared: Mapping[str, Any], known: SymbolTable) -> dict[str, Any]:

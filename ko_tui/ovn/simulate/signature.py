@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import re
-import socket
 from collections.abc import Iterator, Sequence
 from functools import cache, lru_cache
 
+from ko_tui.ovn.addresses import packed
 from ko_tui.ovn.language.lexer import parse_number
 from ko_tui.ovn.language.match import ChassisResident, Compare, Expression, Range, terms, walk
 from ko_tui.ovn.language.match_parser import parse_or_none
@@ -49,15 +49,10 @@ def required_address(match: str, version: OvnVersion) -> tuple[Dimension, int] |
     if location is None:
         return None
     ipv4, mac, ipv6 = term.groups()
-    try:
-        if mac:
-            address = int(mac.replace(":", ""), 16)
-        else:
-            address = int.from_bytes(
-                socket.inet_pton(socket.AF_INET if ipv4 else socket.AF_INET6, ipv4 or ipv6)
-            )
-    except OSError:
+    octets = bytes.fromhex(mac.replace(":", "")) if mac else packed(ipv4 or ipv6)
+    if not octets:
         return None
+    address = int.from_bytes(octets)
     return (location.key, location.mask), address << location.shift & location.mask
 
 

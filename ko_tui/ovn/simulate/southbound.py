@@ -6,7 +6,6 @@ Source: ovn-sb(5), utilities/ovn-trace.c.
 from __future__ import annotations
 
 import re
-import socket
 from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import cache, cached_property, lru_cache
 from sys import intern
@@ -15,7 +14,7 @@ from typing import Any, NamedTuple, TypeVar
 import msgspec
 from msgspec import Struct, field
 
-from ko_tui.ovn.addresses import canonical_port_entry
+from ko_tui.ovn.addresses import canonical_port_entry, is_plain_address, packed
 from ko_tui.ovn.ovsdb.database import Database, Table
 from ko_tui.ovn.ovsdb.notation import (
     NO_PAIRS,
@@ -377,13 +376,9 @@ def parse_mac(text: str) -> int | None:
 
 def parse_address(text: str) -> int | None:
     """Return an IP address as a 128-bit number, with IPv4 mapped into IPv6; None if it is invalid."""
-    try:
-        return V4_MAPPED | int.from_bytes(socket.inet_pton(socket.AF_INET, text), "big")
-    except OSError:
-        try:
-            return int.from_bytes(socket.inet_pton(socket.AF_INET6, text), "big")
-        except (OSError, ValueError):
-            return None
+    if not is_plain_address(text):
+        return None
+    return int.from_bytes(packed(text)) | (0 if ":" in text else V4_MAPPED)
 
 
 @lru_cache(maxsize=256)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from datetime import datetime
+from math import inf
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.pods import Pod
@@ -28,3 +29,11 @@ def scheduled_seconds(cluster: Cluster, pod: Pod) -> float:
     scheduled = pod.condition("PodScheduled")
     since = (scheduled.since if scheduled else "") or pod.metadata.creation_timestamp
     return seconds_since(cluster, since) if since else 0.0
+
+
+def unix_time(timestamp: str) -> float:
+    """Return an RFC 3339 timestamp in seconds; -inf for none, or for an annotation that is not a time."""
+    try:
+        return datetime.fromisoformat(timestamp).timestamp()
+    except ValueError:
+        return -inf

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from datetime import datetime
 from math import inf
 
 import msgspec
@@ -19,7 +18,7 @@ from ko_tui.backend.access.replicas.database_size import SMALL_MB
 from ko_tui.backend.model.database_log.files import LargeLog, NoHistory
 from ko_tui.backend.model.database_log.log import read_database_log
 from ko_tui.backend.model.fact import fact
-from ko_tui.backend.model.facts.clock import STARTUP_SECONDS, cluster_now
+from ko_tui.backend.model.facts.clock import STARTUP_SECONDS, cluster_now, unix_time
 from ko_tui.backend.model.facts.pod_events import needs_address
 from ko_tui.backend.model.facts.ports import binding
 from ko_tui.backend.model.facts.services import host_of
@@ -102,7 +101,7 @@ def _have_failed(model: Model, service: Service, slices: Sequence[KubeObject]) -
     """Return whether the pods have been unready for a minute, and either worked before or have no network."""
     pods = [pod for name in _listed_pods(slices) if (pod := model.object(Pod, f"{service.namespace}/{name}"))]
     changes = [*(item.annotations.get(TRIGGERED_AT, "") for item in slices), *map(_unready_since, pods)]
-    age = cluster_now(model.cluster) - max(map(_unix_time, changes))
+    age = cluster_now(model.cluster) - max(map(unix_time, changes))
     if not STARTUP_SECONDS < age < RECENT_SECONDS:
         return False
     if any(_was_ready(pod) or _lacks_network(model, pod) for pod in pods):
@@ -118,7 +117,7 @@ def _lacks_network(model: Model, pod: Pod) -> bool:
 def _deselected_pods(model: Model, service: Service, slices: Sequence[KubeObject]) -> list[str]:
     """Return the former backends of a Service that still run, but no longer match its selector."""
     cluster = model.cluster
-    changed_at = max(_unix_time(last_change(item)) for item in slices)  # a snapshot lacks the times of edits
+    changed_at = max(unix_time(last_change(item)) for item in slices)  # a snapshot lacks the times of edits
     if not service.selector or (cluster.live and cluster_now(cluster) - changed_at > RECENT_SECONDS):
         return []
     backends = _backends_of(cluster, service)
@@ -135,23 +134,16 @@ def _unready_since(pod: Pod) -> str:
 
 
 def _was_ready(pod: Pod) -> bool:
-    started_at = _unix_time(pod.status.start_time)
-    return -inf < started_at < _unix_time(_unready_since(pod)) - _FIRST_STATUS_SECONDS
+    started_at = unix_time(pod.status.start_time)
+    return -inf < started_at < unix_time(_unready_since(pod)) - _FIRST_STATUS_SECONDS
 
 
 def _was_backend(pod: Pod, backends: Mapping[str, float]) -> bool:
     """Return whether a pod runs, and already existed when its address was that of a backend."""
-    created_at = _unix_time(pod.metadata.creation_timestamp)
+    created_at = unix_time(pod.metadata.creation_timestamp)
     return (
         pod.is_ready and not pod.host_network and any(created_at < backends.get(ip, -inf) for ip in pod.ips)
     )
-
-
-def _unix_time(timestamp: str) -> float:
-    try:
-        return datetime.fromisoformat(timestamp).timestamp()
-    except ValueError:  # none, or an annotation that is not a time
-        return -inf
 
 
 def _backends_of(cluster: Cluster, service: Service) -> dict[str, float]:

@@ -8,8 +8,8 @@ from msgspec import Struct
 
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of, read_data, section_text
-from ko_tui.ovn.explain.releases import is_within, stage_at
-from ko_tui.ovn.versions import DEFAULT, OvnVersion
+from ko_tui.ovn.explain.releases import stage_at
+from ko_tui.ovn.versions import DEFAULT, OvnVersion, is_within
 
 INTEGRATION_BRIDGE = "br-int"
 _MAX_LOGICAL_TABLES = 64
@@ -68,8 +68,7 @@ def table_keys(version: OvnVersion) -> dict[int, str]:
     for key, positions in {**data["tables"], "ingress": data["ingress"], "egress": data["egress"]}.items():
         for position in positions:
             number, _, releases = position.partition("@")
-            since, _, until = releases.partition("-")
-            if is_within(version, since, until):
+            if is_within(version, releases):
                 keys[int(number)] = key
     return keys
 
