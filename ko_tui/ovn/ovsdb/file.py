@@ -111,10 +111,9 @@ def _read_entries(contents: Iterator[tuple[str, bytes]]) -> tuple[Any, list[LogE
     commit_index = 0
     for number, (magic, body) in enumerate(contents):
         if magic == "CLUSTER":
-            record = RAW_OBJECT.decode(body)
+            record = json_decoder(RaftRecord).decode(body)
             _add_raft_record(record, entries, is_first=number == 0)
-            committed = record.get("prev_index" if number == 0 else "commit_index", b"0")
-            commit_index = max(commit_index, int(bytes(committed)))
+            commit_index = max(commit_index, record.prev_index or record.commit_index)
         elif schema is None:
             schema = msgspec.json.decode(body)
         else:
@@ -146,23 +145,33 @@ class LogEntry(NamedTuple):
     maybe_uncommitted: bool = False
 
 
-def _add_raft_record(record: dict[str, msgspec.Raw], entries: list[LogEntry], *, is_first: bool) -> None:
+class RaftRecord(msgspec.Struct):
+    """The fields of all kinds of Raft records. Only the first record has ``prev_index``."""
+
+    cluster_id: str = ""
+    prev_index: int | None = None
+    prev_data: msgspec.Raw = NULL
+    index: int | None = None
+    data: msgspec.Raw = NULL
+    commit_index: int = 0
+
+
+def _add_raft_record(record: RaftRecord, entries: list[LogEntry], *, is_first: bool) -> None:
     """Append the entry of a Raft record, if it has one.
 
     A repeated index means that the log was truncated: the entries from that index on are removed.
     """
-    number = record.get("prev_index" if is_first else "index")
-    if number is None:
+    index = record.prev_index if is_first else record.index
+    if index is None:
         return  # a vote, a new leader or a commit
-    index = int(bytes(number))
     while entries and entries[-1].number >= index:
         entries.pop()
-    data = record.get("prev_data" if is_first else "data")
-    if data is not None and data != NULL:
-        entries.append(_raft_entry(index, data, has_predecessor=bool(entries)))
+    data = record.prev_data if is_first else record.data
+    if data != NULL:
+        entries.append(raft_entry(index, data, has_predecessor=bool(entries)))
 
 
-def _raft_entry(index: int, data: msgspec.Raw, *, has_predecessor: bool) -> LogEntry:
+def raft_entry(index: int, data: msgspec.Raw, *, has_predecessor: bool) -> LogEntry:
     """Return the entry for the schema and rows of a Raft record."""
     schema, contents = json_decoder(tuple[Any, msgspec.Raw]).decode(data)
     if schema and has_predecessor and contents == NULL:  # a conversion: the rows are kept

@@ -14,11 +14,10 @@ from msgspec import Struct
 
 from ko_tui.errors import reason_of
 from ko_tui.i18n import tr
-from ko_tui.ovn.ovsdb.database import CONVERSION, DECODE_ERRORS, NULL, Database
+from ko_tui.ovn.ovsdb.database import DECODE_ERRORS, NULL, Database
+from ko_tui.ovn.ovsdb.file import RaftRecord, raft_entry
 from ko_tui.ovn.ovsdb.records import FileRecord, complete_records, damaged_file_error
 from ko_tui.util.decoders import json_decoder
-
-_NO_DATA = msgspec.Raw(NULL)
 
 
 class LogPosition(Struct, frozen=True):
@@ -33,25 +32,10 @@ class LogPosition(Struct, frozen=True):
     rest: bytes = b""
 
 
-class _RaftRecord(Struct):
-    """The fields of all kinds of Raft records. Only the first record has ``prev_index``."""
-
-    cluster_id: str = ""
-    prev_index: int | None = None
-    prev_data: msgspec.Raw = _NO_DATA
-    index: int | None = None
-    data: msgspec.Raw = _NO_DATA
-    commit_index: int = 0
-
-
 class _Entry(NamedTuple):
     number: int
     start: int  # of its record
     data: msgspec.Raw
-
-
-_RAFT_RECORD = json_decoder(_RaftRecord)
-_SCHEMA_AND_ROWS = json_decoder(tuple[Any, msgspec.Raw])
 
 
 def read_start(content: bytes | bytearray, name: str) -> tuple[Database, LogPosition]:
@@ -97,7 +81,7 @@ class _Replay:
 
     def add(self, record: FileRecord) -> None:
         if record.magic == "CLUSTER":
-            self._add_raft(_RAFT_RECORD.decode(record.body), record.start)
+            self._add_raft(json_decoder(RaftRecord).decode(record.body), record.start)
             return
         if self.index:
             self._transactions.append(json_decoder(msgspec.Raw).decode(record.body))
@@ -105,7 +89,7 @@ class _Replay:
             self._begin(msgspec.json.decode(record.body))
         self.index += 1
 
-    def _add_raft(self, record: _RaftRecord, start: int) -> None:
+    def _add_raft(self, record: RaftRecord, start: int) -> None:
         if record.prev_index is not None:
             self.cluster_id = record.cluster_id
             self._commit(_Entry(record.prev_index, start, record.prev_data))
@@ -125,16 +109,13 @@ class _Replay:
 
     def _commit(self, entry: _Entry) -> None:
         self.index = entry.number
-        if entry.data == _NO_DATA:  # a change of the members or of the election timer
+        if entry.data == NULL:  # a change of the members or of the election timer
             return
-        schema, rows = _SCHEMA_AND_ROWS.decode(entry.data)
-        has_rows = rows != _NO_DATA
-        if schema and (has_rows or self._base.schema is None):
-            self._begin(schema)
-        elif schema:  # since Open vSwitch 3.2, a conversion does not repeat the rows
-            self._transactions.append(msgspec.Raw(msgspec.json.encode({CONVERSION: schema})))
-        if has_rows:
-            self._transactions.append(rows)
+        committed = raft_entry(entry.number, entry.data, has_predecessor=self._base.schema is not None)
+        if committed.schema:
+            self._begin(committed.schema)
+        if committed.data != NULL:
+            self._transactions.append(committed.data)
 
     def _begin(self, schema: Any) -> None:
         self._base = Database("", "", {}).converted(schema)
