@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 
 from ko_tui.i18n import N_, join, tr
+from ko_tui.ovn.language.match import Expression, Or, terms
+from ko_tui.ovn.language.match_parser import parse_or_none
+from ko_tui.ovn.versions import KNOWN
 from ko_tui.util.regex import regex
 
 _OWN_PODS = regex(r"(?:in|out)port == @\S+|ip[46]?|ip[46]\.(?:src|dst) == (?:0\.0\.0\.0/0|::/0)")
@@ -26,7 +29,6 @@ _PEERS = {
     ("src", "!="): N_("not from {address}"),
     ("dst", "!="): N_("not to {address}"),
 }
-_TOKEN = regex(r'"[^"]*"|&&|\|\||[()]')
 
 SetNamer = Callable[[str], str]
 """Returns what to call an address set; "" to leave it out."""
@@ -34,72 +36,50 @@ SetNamer = Callable[[str], str]
 
 def describe_traffic(match: str, name_set: SetNamer) -> str:
     """Return what a match selects besides the pods of its policy: ``TCP 80 from 10.0.0.0/8``; "" for everything."""
-    alternatives = [list(_terms(alternative)) for alternative in _split(match, "||")]
+    tree = parse_or_none(match, KNOWN[-1])
+    if tree is None:
+        return join(" ", (tr("traffic"), tr("where {match}", match=match)))
+    alternatives = _alternatives(tree)
     if pair := _both_directions(alternatives):
         if pair[0] == pair[1]:
             return tr("traffic within {network}", network=pair[0])
         return tr("traffic between {first} and {second}", first=pair[0], second=pair[1])
-    phrases = [_describe_terms(terms, name_set) for terms in alternatives]
+    phrases = [_describe_terms(alternative, name_set) for alternative in alternatives]
     return join(tr(" or "), phrases) if all(phrases) else ""
 
 
-def _split(match: str, operator: str) -> list[str]:
-    """Return the operands of an operator outside parentheses and strings, without parentheses around them."""
-    operands = []
-    depth = start = 0
-    match = _without_parentheses(match)
-    for token in _TOKEN.finditer(match):
-        depth += (token[0] == "(") - (token[0] == ")")
-        if not depth and token[0] == operator:
-            operands.append(match[start : token.start()])
-            start = token.end()
-    return [_without_parentheses(operand) for operand in (*operands, match[start:])]
+def _alternatives(match: Expression) -> Sequence[Expression]:
+    return match.terms if isinstance(match, Or) else (match,)
 
 
-def _without_parentheses(match: str) -> str:
-    match = match.strip()
-    if not match.startswith("("):
-        return match
-    depth = 0
-    for token in _TOKEN.finditer(match):
-        depth += (token[0] == "(") - (token[0] == ")")
-        if not depth:
-            return match[1:-1].strip() if token.end() == len(match) else match
-    return match
-
-
-def _terms(match: str) -> Iterator[str]:
-    """Yield the conditions that must all hold. Those in one level of parentheses count singly."""
-    for operand in _split(match, "&&"):
-        yield from [operand] if len(_split(operand, "||")) > 1 else _split(operand, "&&")
-
-
-def _both_directions(alternatives: Sequence[Sequence[str]]) -> tuple[str, str] | None:
+def _both_directions(alternatives: Sequence[Expression]) -> tuple[str, str] | None:
     """Return two networks if the alternatives are exactly the traffic between them, in both directions."""
     pairs = []
-    for terms in alternatives:
+    for required in map(terms, alternatives):
         peers = {
-            peer[1]: peer[3] for term in terms if (peer := _ADDRESSES.fullmatch(term)) and peer[2] == "=="
+            peer[1]: peer[3]
+            for term in required
+            if (peer := _ADDRESSES.fullmatch(str(term))) and peer[2] == "=="
         }
-        if len(terms) != 2 or len(peers) != 2 or any(peer.startswith("$") for peer in peers.values()):
+        if len(required) != 2 or len(peers) != 2 or any(peer.startswith("$") for peer in peers.values()):
             return None
         pairs.append((peers["src"], peers["dst"]))
     return pairs[0] if {*pairs} == {pairs[0], pairs[0][::-1]} else None
 
 
-def _describe_terms(terms: Sequence[str], name_set: SetNamer) -> str:
+def _describe_terms(match: Expression, name_set: SetNamer) -> str:
     services = []
     peers = []
     others = []
-    for term in terms:
-        if _OWN_PODS.fullmatch(term):
+    for term in terms(match):
+        if _OWN_PODS.fullmatch(str(term)):
             continue
         if service := _describe_services(term):
             services.append(service)
-        elif peer := _ADDRESSES.fullmatch(term):
+        elif peer := _ADDRESSES.fullmatch(str(term)):
             peers.append(_describe_peer(peer[1], peer[2], peer[3], name_set))
         else:
-            others.append(f"({term})" if "||" in term else term)
+            others.append(f"({term})" if isinstance(term, Or) else str(term))
     if others:
         peers.append(tr("where {match}", match=" && ".join(others)))
     ports = [service for service in services if " " in service]  # "tcp && tcp.dst == 80" is TCP 80
@@ -112,9 +92,9 @@ def _describe_peer(side: str, relation: str, addresses: str, name_set: SetNamer)
     return tr(_PEERS[side, relation], address=name) if name else ""
 
 
-def _describe_services(term: str) -> str:
+def _describe_services(term: Expression) -> str:
     """Return the protocols and ports of a term; "" if it also selects by something else."""
-    services = [_describe_service(alternative) for alternative in _split(term, "||")]
+    services = [_describe_service(str(alternative)) for alternative in _alternatives(term)]
     return join(tr(" or "), services) if all(services) else ""
 
 
