@@ -13,11 +13,13 @@ from ko_tui.widgets.line_view import LineView
 class ForkView(LineView):
     """The pairs of stages that differ; all of them once it is unfolded."""
 
-    def __init__(self, comparison: TraceComparison) -> None:
+    def __init__(self, comparison: TraceComparison, chosen: str | None) -> None:
+        """``chosen`` is the UUID of the flow that the second packet was made for."""
         super().__init__(id="fork")
         self.comparison = comparison
         self._rows: list[ForkRow] = []
-        self._is_unfolded = False
+        self._chosen = chosen
+        self._is_unfolded = comparison.same
 
     @property
     def current(self) -> StagePair | None:
@@ -26,9 +28,11 @@ class ForkView(LineView):
 
     def show(self, comparison: TraceComparison) -> None:
         """Show a comparison. The cursor stays on its pair if that is listed, and else goes to the fork."""
-        wanted = filter(None, (self.current, comparison.fork))
+        wanted = filter(None, (self.current, comparison.pair_of(self._chosen), comparison.fork))
         self.comparison = comparison
-        self._rows = list(fork_rows(comparison, self.size.width, is_unfolded=self._is_unfolded))
+        self._rows = list(
+            fork_rows(comparison, self.size.width, is_unfolded=self._is_unfolded, chosen=self._chosen)
+        )
         pairs = [row.pair for row in self._rows]
         self.lines_changed(cursor=next((pairs.index(pair) for pair in wanted if pair in pairs), 0))
 

@@ -134,7 +134,7 @@ class TraceView(Container):
         card_rows = max(least, min(spare, most, height * 2 // 5 - 1))
         card_rows = max(1, min(card_rows, (height - 2 * BORDER) // 2))  # a very short terminal
         if self.rivals.shows_cursor:
-            card_rows = max(card_rows, height - 2 * BORDER - 1)
+            card_rows = max(card_rows, height - 2 * BORDER - 1 - self.rail_view.header_rows)
         self._details.styles.height = "1fr" if is_wide else card_rows + BORDER
 
     def _path_title(self) -> str:

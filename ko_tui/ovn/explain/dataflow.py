@@ -84,7 +84,7 @@ def values_set(stage: ExplainedStage, name: str) -> dict[str, str]:
     }
     if stage.effect.key.startswith("tracked."):  # the trace shows the result only at the next stage
         written["ct_state"] = stage.effect.key.removeprefix("tracked.")
-    written |= {register.name: register.value for register in values_first(stage)}
+    written |= {register.name: register.value for register in (*values_first(stage), *stage.registers)}
     return {part: value for part, value in written.items() if share_bits(name, part)}
 
 

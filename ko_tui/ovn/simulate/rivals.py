@@ -207,7 +207,9 @@ def _describe_failure(clause: Clause, view: View, names: ObjectNames) -> str:
         .replace(" == {", " in {")
         .replace(" != {", " not in {")
     )
-    actual = clause.protocol or clause.packet
+    if clause.protocol:
+        return tr("needs {clause} (the packet is {protocol})", clause=needed, protocol=clause.protocol)
+    actual = clause.packet
     if _PORT_CLAUSE.match(clause.text):
         actual = port_label(actual, names)
     if "!" in clause.text or actual in ("", "0", "1") or " = " in actual:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from rich.cells import cell_len
 
 from ko_tui.i18n import abbreviate, plural, tr
-from ko_tui.ovn.explain.model import ExplainedStage, Weight
+from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.explain.trace.comparison import PipelinePair, StagePair, TraceComparison, differing_fields
 from ko_tui.render.folding import fold, with_ellipsis
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
@@ -59,7 +59,12 @@ def fork_head(
         sides.append((fold([(f"{letter} ", "head"), (one_line(name), "strong")], half, hanging=2), rows))
     lines = [line for left, right in zip(*sides, strict=True) for line in side_by_side(left, right, width)]
     sign = glyphs().diamond if comparison.fork else glyphs().alike
-    return [*lines, *fold([(f"{sign} {one_line(fork_text(comparison))}", "accent")], width, hanging=_LEAD)]
+    lines += fold([(f"{sign} {one_line(fork_text(comparison))}", "accent")], width, hanging=_LEAD)
+    if (loss := comparison.loss) and loss is not comparison.fork:
+        why = comparison.reasons.get(loss) or tr("the flows differ")
+        text = tr("The outcomes part at {stage}: {why}.", stage=loss.stage.stage.name, why=why)
+        lines += fold([(f"{glyphs().bad} {one_line(text)}", "warn")], width, hanging=_LEAD)
+    return lines
 
 
 def fork_text(comparison: TraceComparison) -> str:
@@ -73,19 +78,27 @@ def fork_text(comparison: TraceComparison) -> str:
         "Fork at {stage} of {datapath}: {why}.",
         stage=stage.stage.name,
         datapath=stage.datapath,
-        why=comparison.reason or why,
+        why=comparison.reasons.get(comparison.fork) or why,
     )
 
 
-def fork_rows(comparison: TraceComparison, width: int, *, is_unfolded: bool = False) -> Iterator[ForkRow]:
-    """Yield the fork and the later decisions that differ, each below its pipeline, and count the stages between."""
+def fork_rows(
+    comparison: TraceComparison, width: int, *, is_unfolded: bool = False, chosen: str | None = None
+) -> Iterator[ForkRow]:
+    """Yield the fork and the later decisions that differ, each below its pipeline, and count the stages between.
+
+    ``chosen`` is the UUID of a flow to mark.
+    """
 
     def is_shown(item: tuple[PipelinePair, StagePair]) -> bool:
         pair = item[1]
-        effects = (stage.effect for stage in (pair.a, pair.b) if stage)
-        matters = any(each.weight >= Weight.MINOR and not each.key.startswith("tracked.") for each in effects)
-        return is_unfolded or pair is comparison.fork or (matters and not pair.same)
+        return is_unfolded or pair in signs or not (pair.same or pair.is_bookkeeping)
 
+    signs: dict[StagePair | None, Piece] = {
+        comparison.pair_of(chosen): (glyphs().head, "accent"),
+        comparison.loss: (glyphs().bad, "warn"),
+        comparison.fork: (glyphs().diamond, "accent"),
+    }
     items = [(pipeline, pair) for pipeline in comparison.pipelines for pair in pipeline.pairs]
     headed = None
     for shown, run in groupby(items, key=is_shown):
@@ -95,7 +108,7 @@ def fork_rows(comparison: TraceComparison, width: int, *, is_unfolded: bool = Fa
         for pipeline, pair in run:
             if pipeline is not headed:
                 yield ForkRow(_heading(headed := pipeline, width))
-            first, *others = _pair_lines(pipeline, pair, width, is_fork=pair is comparison.fork)
+            first, *others = _pair_lines(pipeline, pair, width, signs.get(pair))
             yield from (ForkRow(first, pair), *map(ForkRow, others))
 
 
@@ -135,7 +148,7 @@ def _heading(pipeline: PipelinePair, width: int) -> Line:
 
 
 def _folded_line(pairs: Sequence[StagePair], width: int, *, is_first: bool) -> Line:
-    if not all(pair.same for pair in pairs):
+    if not (all(pair.same for pair in pairs) and any(pair.a and pair.b for pair in pairs)):
         counts = (sum(bool(pair.a) for pair in pairs), sum(bool(pair.b) for pair in pairs))
         left, right = (
             text_lines(plural(count, "1 more stage", "{count} more stages"), tone="dim", indent="   ")
@@ -150,15 +163,15 @@ def _folded_line(pairs: Sequence[StagePair], width: int, *, is_first: bool) -> L
     return cut_line([(f"{glyphs().alike} {text}", "dim")], width)
 
 
-def _pair_lines(pipeline: PipelinePair, pair: StagePair, width: int, *, is_fork: bool) -> list[Line]:
+def _pair_lines(pipeline: PipelinePair, pair: StagePair, width: int, sign: Piece | None) -> list[Line]:
     signs = glyphs()
     default = text_lines(tr("no flow but the default matches"), tone="dim", indent="   ")
     left, right = (
         _stage_lines(stage, _half(width)) if stage else default * bool(arrival)
         for stage, arrival in zip((pair.a, pair.b), pipeline.arrivals(pair), strict=True)
     )
-    usual: Piece = (signs.alike if pair.same else " ", "dim")
-    return side_by_side(left, right, width, (signs.diamond, "accent") if is_fork else usual)
+    usual: Piece = (signs.alike if pair.same and pair.a and pair.b else " ", "dim")
+    return side_by_side(left, right, width, sign or usual)
 
 
 def _stage_lines(stage: ExplainedStage, width: int) -> list[Line]:

@@ -60,7 +60,7 @@ def why_not_lines(tables: Sequence[TableFlows], width: int) -> Iterator[Line]:
 
 def lost_text(table: TableFlows) -> str:
     """Return how many flows of a table lost."""
-    return plural(table.count, "1 other flow", "{count:,} other flows, nearest first", none="no other flows")
+    return plural(table.count, "1 other flow", "{count:,} other flows; the nearest:", none="no other flows")
 
 
 def rival_card(flow: ListedFlow, width: int, height: int) -> list[Line]:

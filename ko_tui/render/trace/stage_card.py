@@ -131,7 +131,8 @@ def rule_card(stage: ExplainedStage, width: int, height: int, *first: CardEntry)
     flow = replace(stage.stage, match=rule_match(stage.stage.name, stage.stage.match))
     *action, owner = _flow_entries(stage)
     sets = CardEntry(tr("Sets"), [register_pieces(register, "") for register in values_first(stage)])
-    match = CardEntry(tr("Match"), [_match(replace(stage, stage=flow))])
+    tiers = (f"{each.title} {each.value}" for each in stage.reads if each.name == "reg8[30..31]")
+    match = CardEntry(tr("Match"), [_match(replace(stage, stage=flow)), *text_lines(*tiers, tone="dim")])
     return fitted_card([*first, match], [owner, *action, sets, _table_entry(stage)], width, height)
 
 

@@ -55,18 +55,24 @@ class ForkScreen(BaseScreen):
     mode = "trace"
     crumb = N_("fork")
     is_provisional = False  # until the whole path of B is read
-    legend = {"◆": N_("fork of two traces"), "═": N_("alike in both"), "├": N_("a pipeline begins")}
+    legend = {
+        "◆": N_("fork of two traces"),
+        "✖": N_("the outcomes part"),
+        "▶": N_("the chosen rival"),
+        "═": N_("alike in both"),
+        "├": N_("a pipeline begins"),
+    }
     commands: ClassVar[tuple[Command, ...]] = (
         Command("fork.unfold", Shortcut.UNFOLD, N_("Unfold or fold the stages that are alike"), N_("unfold")),
         Command("fork.path", Shortcut.FORK, N_("Show only the path of B"), N_("only B")),
         Command("fork.edit", Shortcut.EDIT, N_("Edit the packet and trace again"), N_("edit B")),
     )
 
-    def __init__(self, fork: Fork, names: Sequence[str] = ()) -> None:
+    def __init__(self, fork: Fork, names: Sequence[str] = (), chosen: str | None = None) -> None:
         super().__init__()
         self.fork = fork
         self._names = names or [each.plan.request.line() for each in (fork.a, fork.b)]
-        self.pairs = ForkView(fork.comparison)
+        self.pairs = ForkView(fork.comparison, chosen)
         self._cards = SizedText(self._card_lines, id="flows")
 
     def body(self) -> Iterable[Widget]:
@@ -173,12 +179,17 @@ def begin_fork(first: Connection, request: TraceRequest, session: Cluster, cance
     )
 
 
-def open_fork(screen: BaseScreen, first: Connection, find_request: Callable[[Cluster], TraceRequest]) -> None:
-    """Open a trace beside that of another request."""
+def open_fork(
+    screen: BaseScreen,
+    first: Connection,
+    find_request: Callable[[Cluster], TraceRequest],
+    chosen: str | None = None,
+) -> None:
+    """Open a trace beside that of another request; at the flow with the UUID ``chosen``, if one is given."""
     screen.run_task(
         "trace",
         lambda session, cancel: begin_fork(first, find_request(session), session, cancel),
-        lambda fork: screen.app.push_screen(NewForkScreen(fork)),
+        lambda fork: screen.app.push_screen(NewForkScreen(fork, chosen=chosen)),
         label=tr("tracing the other packet"),
         opens_screen=True,
     )

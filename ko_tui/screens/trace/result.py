@@ -264,7 +264,8 @@ class TraceScreen(VerdictScreen):
     def _show_path(self) -> None:
         """Show the stages of a new result, with a mark where they part from those of the previous one."""
         previous = self.previous_result
-        parted = compare(previous.explained, self.result.explained).at_fork if previous else ()
+        comparison = compare(previous.explained, self.result.explained) if previous else None
+        parted = comparison.arrivals(comparison.fork) if comparison else ()
         self.stages.fork = parted[-1].stage if parted else None
         self.rivals.forget()
         self.trace_view.show(WholePath(self.result))

@@ -129,4 +129,6 @@ class StageRivals:
         stage = self._view.rail_view.current
         leg = (stage and leg_of(result, stage)) or result.leg
         first = Connection((Path.of(leg),)) if leg is result.path.reply_leg else result
-        open_fork(self._screen, first, lambda session: nearest_request(session, leg, rival))
+        open_fork(
+            self._screen, first, lambda session: nearest_request(session, leg, rival), rival.flow.uuid[:8]
+        )

@@ -212,7 +212,7 @@ async def test_a_search_finds_a_folded_stage_and_explains_it(running: Running) -
         await driven.type("ls_in_pre_hairpin ")
         await driven.press("enter")
         await driven.until(lambda: screen.stages.current.stage.name == "ls_in_pre_hairpin")
-        await driven.sees("ls_in_pre_hairpin · table", "Packet and registers")
+        await driven.sees("ls_in_pre_hairpin · hairpin check", "Packet and registers")
 
 
 @pytest.mark.slow
@@ -462,7 +462,7 @@ async def test_a_stage_is_explained_in_one_language(running: Running) -> None:
     chinese = Settings(start="pods", lang="zh")
     async with running((100, 40), open_session=open_model, settings=chinese) as driven:
         await driven.command("trace default/server prod/api-6b9f7 tcp 80")
-        shown = await driven.sees("匹配", "读取", "入站 ACL", "在表 3 中设置")
+        shown = await driven.sees("匹配", "读取", "接收方 ACL", "在表 3 中设置")
         assert not any(word in shown for word in (" Match", " Reads", "table 4"))
 
 

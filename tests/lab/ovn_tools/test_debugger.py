@@ -104,11 +104,13 @@ def test_nearest_packet_takes_the_flow(served: Served, count: int) -> None:
     assert missed == []
 
 
-def decisions(text: str) -> Iterator[tuple[int, str, str, list[str], str]]:
+def decisions(text: str, is_same_switch: bool) -> Iterator[tuple[int, str, str, list[str], str]]:
     """Yield the flows in the output of ovn-trace that do more than continue to the next table or tier."""
     for table, name, match, priority, lines in STAGE.findall(text):
         actions = [line.strip() for line in lines.splitlines() if line.endswith(";")]
         is_acl = re.search(r"acl(_after_lb)?(_eval)?$", name) and 1000 <= int(priority) < 34000
+        if not (is_same_switch or is_acl or re.search("lkup|qos|_lb$(?<!pre_lb)|apply", name)):
+            continue
         if is_acl or not (actions == ["next;"] or (name.endswith("_action") and "next(" in lines)):
             yield int(table), name, priority, actions, match if is_acl else ""
 
@@ -129,7 +131,12 @@ def test_fork_is_the_first_differing_decision(served: Served, count: int) -> Non
         )
         if b is None:
             continue
-        real = zip_longest(*(decisions(served.real_trace(each.plan.request)) for each in (a, b)))
+        real = zip_longest(
+            *(
+                decisions(served.real_trace(each.plan.request), a.plan.source.switch == b.plan.source.switch)
+                for each in (a, b)
+            )
+        )
         expected = next((min(filter(None, pair))[1] for pair in real if pair[0] != pair[1]), None)
         fork = compare(a.leg.flows, b.leg.flows).fork
         assert (fork and fork.stage.stage.name) == expected, (a.plan.request.line(), b.plan.request.line())

@@ -137,7 +137,7 @@ def test_drop_has_its_reason(name: str, databases: tuple[Database, Database]) ->
     ("name", "reason"),
     [
         ("wrong port", "needs tcp.dst == 8080, not 80"),
-        ("wrong family", "needs ip4, not IPv6 TCP"),
+        ("wrong family", "needs ip4 (the packet is IPv6 TCP)"),
         ("stale address set", "needs ip4.src in {10.0.0.10}, not 10.0.0.50"),
         ("empty address set", "needs ip4.src == $empty (empty), not 10.0.0.50"),
         ("not for the router's MAC", f"needs eth.dst == {ROUTER}, not {SERVER}"),

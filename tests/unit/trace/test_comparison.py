@@ -62,7 +62,7 @@ def test_only_the_field_that_decides_is_named(model: Cluster) -> None:
     lines = ("default/client prod/api-6b9f7 tcp 80", "default/client prod/api-6b9f7 tcp 81 src-port=5")
     comparison = compare_connections(*(trace_request(model, parse_line(line)) for line in lines))
     assert comparison.fields == ["tcp.dst"]
-    assert comparison.reason == "the flow of A needs tcp.dst == 80, not 81"
+    assert comparison.reasons[comparison.fork] == "the flow of A needs tcp.dst == 80, not 81"
 
 
 @pytest.mark.parametrize("width", [60, 80, 160])

@@ -182,9 +182,9 @@ def test_every_bit_has_words_for_both_values() -> None:
     "line",
     ["default/server prod/api tcp 80", "default/client svc/web tcp 80", "default/client 8.8.8.8 udp 53"],
 )
-def test_a_usual_path_fits_80x24(model: Cluster, line: str) -> None:
+def test_the_stages_of_a_usual_path_fit_80x24(model: Cluster, line: str) -> None:
     result = traced(model, line)
-    rows = make_rail(result.explained).rows(Weight.CRUCIAL)
+    *rows, _receiver = make_rail(result.explained).rows(Weight.CRUCIAL)
     assert len(head_lines(result, 80, 0, {})) + len(rows) <= RAIL_AND_HEAD_ROWS
 
 

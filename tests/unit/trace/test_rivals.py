@@ -14,6 +14,7 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import NotFoundError
 from ko_tui.backend.model.names.lookup import cached_names
 from ko_tui.backend.paths.connection.tracing import trace_request
+from ko_tui.backend.paths.debugger.fork import compare_connections
 from ko_tui.backend.paths.debugger.nearest_packet import nearest_request
 from ko_tui.backend.paths.debugger.rivals import (
     ListedFlow,
@@ -115,6 +116,20 @@ def test_flow_that_is_always_outranked_has_no_packet(demo: Cluster) -> None:
     leg, flows = rivals_at(demo, BLOCKED, "ls_out_pre_stateful")
     with pytest.raises(NotFoundError, match="priority 110"):
         nearest_request(demo, leg, flows[1].rival)
+
+
+@pytest.mark.parametrize(
+    ("a", "b", "fork", "loss"),
+    [
+        ("client prod/api tcp 80", "dhcp-pod prod/api tcp 80", "ls_in_l2_lkup", "ls_out_acl_eval"),
+        ("client svc/web tcp 80", "dhcp-pod svc/web tcp 80", "ls_in_l2_lkup", "lr_in_policy"),
+    ],
+)
+def test_fork_of_two_switches_skips_their_bookkeeping(
+    demo: Cluster, a: str, b: str, fork: str, loss: str
+) -> None:
+    comparison = compare_connections(*(trace_request(demo, parse_line(line)) for line in (a, b)))
+    assert [pair.stage.stage.name for pair in (comparison.fork, comparison.loss) if pair] == [fork, loss]
 
 
 def test_rows_have_no_control_characters(demo: Cluster) -> None:

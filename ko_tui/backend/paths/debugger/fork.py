@@ -14,6 +14,7 @@ from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.simulator import SIMULATOR_LOCK, southbound_is_cached
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.preview import trace_by_flows
+from ko_tui.backend.paths.connection.rows import WholePath
 from ko_tui.backend.paths.connection.service import show_endpoint
 from ko_tui.backend.paths.connection.tracing import trace_whole_path
 from ko_tui.backend.paths.debugger.rivals import Visit, find_visit
@@ -23,7 +24,10 @@ from ko_tui.errors import KoError
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace.comparison import TraceComparison, compare
+from ko_tui.ovn.explain.trace.explain import explain_trace
+from ko_tui.ovn.output.trace_model import UNBOUND
 from ko_tui.ovn.simulate.rivals import compare_flow, rank
+from ko_tui.ovn.verdict import Verdict
 
 
 def trace_on_copy(cluster: Cluster, request: TraceRequest, first: Connection) -> Connection | None:
@@ -44,29 +48,45 @@ def trace_beside(cluster: Cluster, request: TraceRequest, first: Connection, can
         plan = replace(plan, through_balancer=True)
     other = trace_whole_path(cluster, plan, cancel=cancel)
     endpoint = _endpoint_to_show(first, other) if other.works else None
-    return show_endpoint(cluster, other, endpoint, cancel=cancel) if endpoint else other
+    if endpoint is None:
+        return other
+    return replace(show_endpoint(cluster, other, endpoint, cancel=cancel), is_pinned=first.is_pinned)
 
 
 def _endpoint_to_show(first: Connection, other: Connection) -> str | None:
     """Return the endpoint of ``first``, if ``other`` went to a different one by chance."""
-    endpoints = () if other.plan.request.backend else other.leg.service_endpoints
+    endpoints = (
+        () if other.plan.request.backend or not first.leg.service_endpoints else other.leg.service_endpoints
+    )
     return next((each for each in endpoints if first.leg.went_to(each) and not other.leg.went_to(each)), None)
 
 
 def compare_connections(a: Connection, b: Connection, names: ObjectNames | None = None) -> TraceComparison:
     """Align two requests; also their replies if OVN loses one."""
+    names = names or ObjectNames()
     comparison = compare(a.explained, b.explained)
     replies = [each.path.reply_leg.flows for each in (a, b) if each.path.reply_leg]
-    if (a.failed_reply or b.failed_reply) and len(replies) == 2 and all(each.version for each in replies):
-        back = (replace(pipeline, is_reply=True) for pipeline in compare(*replies).pipelines)
+    if (a.failed_reply or b.failed_reply) and len(replies) == 2:
+        explained = (each if each.version else explain_trace(each.trace, names=names) for each in replies)
+        back = (replace(pipeline, is_reply=True) for pipeline in compare(*explained).pipelines)
         comparison = replace(comparison, pipelines=[*comparison.pipelines, *back])
-    visits = list(filter(None, map(find_visit, (a, b), comparison.at_fork)))
-    if comparison.fork is None or len(visits) < 2:
-        return comparison
-    with SIMULATOR_LOCK:
-        return replace(
-            comparison, reason=_reason(visits, comparison.fork.stage.stage.table, names or ObjectNames())
-        )
+    losing = list(filter(None, map(_losing_flow, (a, b))))
+    loss = comparison.pair_of(losing[0]) if len(losing) == 1 else None
+    reasons = {}
+    for pair in filter(None, {comparison.fork, loss}):
+        visits = list(filter(None, map(find_visit, (a, b), comparison.arrivals(pair))))
+        with SIMULATOR_LOCK:
+            reasons[pair] = _reason(visits, pair.stage.stage.table, names) if len(visits) == 2 else None
+    return replace(comparison, loss=loss, reasons=reasons)
+
+
+def _losing_flow(connection: Connection) -> str | None:
+    """Return the UUID of the flow that decides the loss of a request or its reply, or None."""
+    path = WholePath(connection)
+    last = connection.path.legs[-1]
+    is_dropped = last.flows.verdict is Verdict.DROPPED and last.traced.reason != UNBOUND
+    is_lost = connection.works is False and (is_dropped or path.reply)
+    return path.stages[path.deciding_stage()].stage.uuid if is_lost and path.stages else None
 
 
 def _reason(visits: Sequence[Visit], number: int, names: ObjectNames) -> str | None:
@@ -75,6 +95,12 @@ def _reason(visits: Sequence[Visit], number: int, names: ObjectNames) -> str | N
     side = min((1, 0), key=lambda side: rank(steps[side].flow) if steps[side].flow else (inf, 0))
     flow = steps[side].flow
     table = tables[1 - side]
+    if tables[0].datapath.uuid != tables[1].datapath.uuid:
+        return tr(
+            "A is on {one}, and B on {other}",
+            one=tables[0].datapath.friendly,
+            other=tables[1].datapath.friendly,
+        )
     if flow is None:
         return None
     same = (
@@ -84,10 +110,9 @@ def _reason(visits: Sequence[Visit], number: int, names: ObjectNames) -> str | N
     )
     if (counterpart := next(same, None)) is None:
         return tr(
-            "the flow of {one} does not exist on {datapath} for {other}",
+            "the flow of {one} does not exist for {other}",
             one="AB"[side],
             other="BA"[side],
-            datapath=table.datapath.friendly,
         )
     reasons = compare_flow(counterpart, steps[1 - side]).reasons(names)
     return tr("the flow of {one} {needs}", one="AB"[side], needs=join("; ", reasons)) if reasons else None

@@ -1,12 +1,12 @@
 """Align two traces, and find their fork: the first table where a different flow decides.
 
 Two flows decide alike if they have the same priority and actions; those of ACLs also need the same match. A flow that
-only continues to the next table decides nothing.
+only continues to the next table decides nothing. Nor does bookkeeping, if the packets are on different datapaths.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import cached_property
 from itertools import groupby, zip_longest
 from typing import ClassVar
@@ -14,10 +14,12 @@ from typing import ClassVar
 from msgspec import Struct
 
 from ko_tui.ovn.explain.dataflow import is_read
-from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
+from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, Weight
 from ko_tui.ovn.explain.priorities import ACL_OFFSET, NORTHD_PRIORITY
 from ko_tui.ovn.explain.rules import holds_acls
 from ko_tui.ovn.explain.trace.rail import make_rail
+
+_ROUTINE = ("tracked.", "no_rule", "no_acls")
 
 
 class StagePair(Struct, frozen=True, eq=False):
@@ -25,6 +27,7 @@ class StagePair(Struct, frozen=True, eq=False):
 
     a: ExplainedStage | None
     b: ExplainedStage | None
+    shares_datapath: bool = True
 
     @property
     def stage(self) -> ExplainedStage:
@@ -35,7 +38,15 @@ class StagePair(Struct, frozen=True, eq=False):
 
     @property
     def same(self) -> bool:
-        return _decision(self.a) == _decision(self.b)
+        return _decision(self.a) == _decision(self.b) or (self.is_bookkeeping and not self.shares_datapath)
+
+    @property
+    def is_bookkeeping(self) -> bool:
+        """Whether no rule, route or lookup takes effect here for either packet."""
+        effects = (stage.effect for stage in (self.a, self.b) if stage)
+        return all(
+            each.weight < Weight.MINOR or each.key.startswith(_ROUTINE) for each in effects
+        ) and not self.stage.stage.name.endswith("_l2_lkup")
 
 
 class PipelinePair(Struct, frozen=True):
@@ -76,13 +87,17 @@ class StageDifference(Struct, frozen=True):
 
 
 class TraceComparison(Struct, frozen=True, dict=True):
-    """Two traces side by side, in the order of the path. ``reason`` is why one packet misses the other's flow."""
+    """Two traces side by side, in the order of the path.
+
+    ``loss`` is where only one of the packets is lost. ``reasons`` has why a packet misses the other's flow.
+    """
 
     a: ExplainedTrace
     b: ExplainedTrace
     pipelines: Sequence[PipelinePair]
-    reason: str | None = None
-    not_in_json: ClassVar[tuple[str, ...]] = ("a", "b", "pipelines", "reason")
+    loss: StagePair | None = None
+    reasons: Mapping[StagePair, str | None] = {}
+    not_in_json: ClassVar[tuple[str, ...]] = ("a", "b", "pipelines", "loss", "reasons")
     also_in_json: ClassVar[tuple[str, ...]] = ("same", "verdicts", "stages", "differences")
 
     @property
@@ -94,19 +109,28 @@ class TraceComparison(Struct, frozen=True, dict=True):
         """The first table where a different flow decides; None if there is none."""
         return next((pair for pair in self.pairs if not pair.same), None)
 
-    @property
-    def at_fork(self) -> list[ExplainedStage]:
-        """The stages that have the two packets as they arrive at the fork; fewer if one does not."""
-        fork = self.fork
-        forked = next((each for each in self.pipelines if fork in each.pairs), None)
-        return list(filter(None, forked.arrivals(fork))) if fork and forked else []
+    def arrivals(self, pair: StagePair | None) -> list[ExplainedStage]:
+        """Return the stages that have the two packets as they arrive at a table; fewer if one does not."""
+        pipeline = next((each for each in self.pipelines if pair in each.pairs), None)
+        return list(filter(None, pipeline.arrivals(pair))) if pair and pipeline else []
+
+    def pair_of(self, uuid: str | None) -> StagePair | None:
+        """Return the last pair in which only one packet takes a flow, or None."""
+        return next(
+            (
+                pair
+                for pair in reversed(self.pairs)
+                if [each.stage.uuid for each in (pair.a, pair.b) if each].count(uuid or "?") == 1
+            ),
+            None,
+        )
 
     @property
     def fields(self) -> list[str]:
         """The fields and registers that the flows at the fork test, and in which the packets differ."""
         stages = filter(None, (self.fork.a, self.fork.b) if self.fork else ())
         matches = " ".join(stage.stage.match for stage in stages)
-        return [name for name in differing_fields(self.at_fork) if is_read(name, matches)]
+        return [name for name in differing_fields(self.arrivals(self.fork)) if is_read(name, matches)]
 
     @property
     def same(self) -> bool:
@@ -181,7 +205,8 @@ def _pipelines(trace: ExplainedTrace) -> list[list[ExplainedStage]]:
 def _align(a: Sequence[ExplainedStage], b: Sequence[ExplainedStage]) -> PipelinePair:
     left = _by_visit(a)
     right = _by_visit(b)
-    pairs = (StagePair(left.get(visit), right.get(visit)) for visit in left | right)
+    is_shared = len({stage.datapath for stage in (*a, *b)}) == 1
+    pairs = (StagePair(left.get(visit), right.get(visit), is_shared) for visit in left | right)
     return PipelinePair(a, b, sorted(pairs, key=lambda pair: pair.stage.stage.table))
 
 
