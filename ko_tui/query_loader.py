@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from importlib import import_module
+from pkgutil import resolve_name
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
@@ -14,16 +14,11 @@ if TYPE_CHECKING:
 
 def load_query(command: CommandEntry) -> type[Query[Result]]:
     """Import and return the class of a command's query."""
-    query: type[Query[Result]] = _load(command.query)
+    query: type[Query[Result]] = resolve_name(command.query)
     return query
 
 
 def load_renderer(command: CommandEntry) -> Callable[[Any, Any, Page], Iterable[Block]]:
     """Import and return the function that renders a command's result."""
-    renderer: Callable[[Any, Any, Page], Iterable[Block]] = _load(command.renderer)
+    renderer: Callable[[Any, Any, Page], Iterable[Block]] = resolve_name(command.renderer)
     return renderer
-
-
-def _load(reference: str) -> Any:
-    module, _, name = reference.partition(":")
-    return getattr(import_module(module), name)

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import importlib
 from collections.abc import Callable, Iterator
 from functools import partial
+from pkgutil import resolve_name
 from typing import Any
 
 from textual.dom import DOMNode
@@ -87,7 +87,7 @@ def every_command() -> Iterator[tuple[str, Command]]:
     groups = [
         ("everywhere", EVERYWHERE),
         ("lists", (*MOVES, *SORTING)),
-        ("trace result", _load("widgets.rail_view:STEPPING")),
+        ("trace result", resolve_name("ko_tui.widgets.rail_view:STEPPING")),
     ]
     # ``vars`` leaves out inherited commands.
     groups += [(name, vars(_screen_class(name)).get("commands", ())) for name in _SCREENS]
@@ -97,10 +97,4 @@ def every_command() -> Iterator[tuple[str, Command]]:
 
 
 def _screen_class(name: str) -> Any:
-    return _load(f"screens.{_SCREENS[name]}")
-
-
-def _load(path: str) -> Any:
-    """Import and return "module:name", below ko_tui."""
-    module, _, name = path.partition(":")
-    return getattr(importlib.import_module(f"ko_tui.{module}"), name)
+    return resolve_name(f"ko_tui.screens.{_SCREENS[name]}")
