@@ -119,12 +119,16 @@ def cut(text: str, width: int, *, middle: bool = False) -> str:
 
 
 def cut_line(line: Line, width: int) -> Line:
-    """Return at most ``width`` cells of a line, with an ellipsis if it is cut."""
+    """Return at most ``width`` cells of a line, with a mark where it was cut."""
+    if cell_len(plain(line)) <= width:
+        return line
     rest = cut(plain(line), max(0, width))
     pieces: list[Piece] = []
     for text, tone in line:
-        pieces.append((rest[: len(text)], tone))
-        rest = rest[len(text) :]
+        if not rest.startswith(text):
+            return [*pieces, (rest, tone)]
+        pieces.append((text, tone))
+        rest = rest.removeprefix(text)
     return pieces
 
 

@@ -13,9 +13,9 @@ from ko_tui.backend.commands.status.timeline import extend_timeline
 from ko_tui.i18n import tr
 from ko_tui.render.database_log import change_line, moment_text
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import Line, Piece, padded
+from ko_tui.render.lines import Line, Piece, cut_line, padded
 from ko_tui.render.status.observations import StateSpan
-from ko_tui.render.status.signs import RANKS, fitted, sign
+from ko_tui.render.status.signs import RANKS, sign
 from ko_tui.render.status.times import HOUR, clock_time
 from ko_tui.util.escaping import one_line
 
@@ -108,7 +108,7 @@ def _change_row(change: ObjectChange, now: float, width: int) -> Line:
     short = when[5:-3] if len(when) > LABEL else when[:-3]  # without the year and the seconds
     author: Piece = (f"  {tr('by nbctl')}", "warn") if change.commands else ("", "")
     writer: Piece = (f"  {one_line(change.writer)}" if change.writer and not change.commands else "", "dim")
-    return [*fitted([(f"{short}  ", "dim"), *description, writer], width - cell_len(author[0])), author]
+    return [*cut_line([(f"{short}  ", "dim"), *description, writer], width - cell_len(author[0])), author]
 
 
 def _problem_lane(spans: Sequence[StateSpan], lane: Lane) -> Lane:

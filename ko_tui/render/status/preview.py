@@ -5,12 +5,12 @@ from __future__ import annotations
 from ko_tui.backend.commands.status.overview import Overview
 from ko_tui.backend.commands.status.preview import StatusPreview
 from ko_tui.i18n import tr
-from ko_tui.render.lines import Line
+from ko_tui.render.lines import Line, cut_line
 from ko_tui.render.status.banner import Headline
 from ko_tui.render.status.heights import Heights
 from ko_tui.render.status.model import StatusModel
 from ko_tui.render.status.problems import Assessment, ListedProblem
-from ko_tui.render.status.signs import fitted, sign, signed
+from ko_tui.render.status.signs import sign, signed
 from ko_tui.render.status.tiles import Tile
 
 
@@ -36,7 +36,7 @@ class PreviewModel(StatusModel):
             return tile._replace(lines=[*lines])
         line = self._ready_nodes() if name == "nodes" else None
         line = line or signed("info", tr("not checked"))
-        return Tile([fitted(line, width)], tile.state, "" if tile.state == "ok" else tile.footer)
+        return Tile([cut_line(line, width)], tile.state, "" if tile.state == "ok" else tile.footer)
 
     def _ready_nodes(self) -> Line | None:
         total = self._preview.node_count

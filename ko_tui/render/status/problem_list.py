@@ -10,9 +10,9 @@ from ko_tui.backend.model.finding import Finding, is_consequence
 from ko_tui.render.finding import finding_parts
 from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import BLANK, Line, Piece, padded, plain
+from ko_tui.render.lines import BLANK, Line, Piece, cut_line, padded, plain
 from ko_tui.render.status.problems import ListedProblem
-from ko_tui.render.status.signs import fitted, sign
+from ko_tui.render.status.signs import sign
 from ko_tui.render.status.times import clock_time
 from ko_tui.util.escaping import one_line
 
@@ -28,7 +28,9 @@ def entry_blocks(
         if blocks and sum(map(len, blocks)) <= height + 1:
             return [*blocks[:-1], blocks[-1][:-1]]
     return [
-        whole_entry(entry, width) if index == selected else [fitted([*_prefix(entry), _title(entry)], width)]
+        whole_entry(entry, width)
+        if index == selected
+        else [cut_line([*_prefix(entry), _title(entry)], width)]
         for index, entry in enumerate(entries)
     ]
 

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from rich.cells import cell_len
-
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import Line, Piece, Tone, cut, plain
+from ko_tui.render.lines import Line, Piece, Tone
 from ko_tui.util.escaping import one_line
 
 _STYLES: dict[str, tuple[str, Tone]] = {  # the name of the glyph and the tone, the worst state first
@@ -41,17 +39,3 @@ def signed(state: str, text: str, note: str = "") -> Line:
     glyph, tone = sign(state)
     label: Piece = (f" {one_line(text)}", "" if state == "ok" else tone)
     return [(glyph, tone), label, (f"  {one_line(note)}" if note else "", "dim")]
-
-
-def fitted(line: Line, width: int) -> Line:
-    """Return at most ``width`` cells of a line, with a mark where it was cut."""
-    if cell_len(plain(line)) <= width:
-        return line
-    rest = cut(plain(line), width)
-    pieces: list[Piece] = []
-    for text, tone in line:
-        if not rest.startswith(text):
-            return [*pieces, (rest, tone)]
-        pieces.append((text, tone))
-        rest = rest.removeprefix(text)
-    return pieces

@@ -31,13 +31,13 @@ from ko_tui.backend.network.services.lost_endpoints import LostEndpoints
 from ko_tui.backend.network.services.rows import ServiceRows
 from ko_tui.i18n import plural, tr
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import BLANK, Line, Piece, cut, padded
+from ko_tui.render.lines import BLANK, Line, Piece, cut, cut_line, padded
 from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.sparkline import sparkline
 from ko_tui.render.status.connections import check_state
 from ko_tui.render.status.health import status_counts
 from ko_tui.render.status.problems import Assessment
-from ko_tui.render.status.signs import RANKS, fitted, is_problem, sign, signed, worst
+from ko_tui.render.status.signs import RANKS, is_problem, sign, signed, worst
 from ko_tui.render.status.timeline import pod_suffix
 from ko_tui.render.status.times import DAY, age_text, clock_time
 from ko_tui.util.escaping import one_line
@@ -94,7 +94,7 @@ def tile(name: str, assessment: Assessment, width: int, height: int, *, old: boo
     is_unchecked = any(line[0] == sign("unknown") for line in lines)
     if height < SUMMARY_ROWS:
         lines = [_single_row(name, lines[:SUMMARY_ROWS])]
-    lines = [fitted(line, width) for line in lines[:height]]
+    lines = [cut_line(line, width) for line in lines[:height]]
     if old:
         return Tile([_faded(line) for line in lines], "unknown", "")
     if not count:

@@ -13,8 +13,7 @@ from ko_tui.i18n import tr
 from ko_tui.render.cells import CellWriter
 from ko_tui.render.endpoint import state_piece
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import Line, Piece, Tone, cut, padded, plain
-from ko_tui.render.status.signs import fitted
+from ko_tui.render.lines import Line, Piece, Tone, cut, cut_line, padded, plain
 from ko_tui.screens.pods.columns import cell_of
 from ko_tui.screens.pods.groups import PodGroup
 
@@ -90,7 +89,7 @@ class RowWriter:
 
 
 def _filled(line: Line, width: int) -> list[Piece]:
-    shown = fitted(line, width)
+    shown = cut_line(line, width)
     return [*shown, (" " * (width - cell_len(plain(shown))), "")]
 
 
