@@ -10,6 +10,7 @@ from ko_tui.i18n import N_, tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import code_line, highlight
 from ko_tui.render.lines import BLANK, Line, Tone, points, section, spaced, text_lines, warnings
+from ko_tui.render.status.signs import sign
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
@@ -27,17 +28,9 @@ _ROW_TONES: dict[str, Tone] = {"parts": "bad", "quiet": "dim"}
 
 def summary_lines(trace: DatapathTrace) -> list[Line]:
     """Return whether the nodes agree with the logical trace, and the first notes."""
-    tone: Tone
-    if trace.findings:
-        sign = glyphs().bad
-        tone = "bad"
-    elif trace.agrees:
-        sign = glyphs().ok
-        tone = "good"
-    else:
-        sign = glyphs().unknown
-        tone = "warn"
-    return [[(f" {sign} ", tone), (visible(trace.summary), tone)], *warnings(trace.notes[:3])]
+    state = "ok" if trace.agrees else "unknown"
+    glyph, tone = sign("critical" if trace.findings else state)
+    return [[(f" {glyph} ", tone), (visible(trace.summary), tone)], *warnings(trace.notes[:3])]
 
 
 def datapath_lines(trace: DatapathTrace, *, everything: bool = True) -> list[Line]:

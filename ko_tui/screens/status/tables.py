@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, ClassVar
 from textual.widget import Widget
 
 from ko_tui.i18n import N_
-from ko_tui.render.status.health import health_sections
+from ko_tui.render.status.health import health_lines, health_sections
 from ko_tui.screens.frame.named_objects import open_named
 from ko_tui.screens.status.overview import FIND, PAUSE, OverviewScreen
 from ko_tui.widgets.commands import Command
@@ -78,7 +78,5 @@ class StatusTablesScreen(OverviewScreen):
 
     def _draw(self) -> None:
         if self.health is not None and self.is_mounted:
-            sections = health_sections(
-                self.health, self.app.size.width, current=self.error_banner.error is None
-            )
-            self.view.show_lines([line for lines in sections.values() for line in lines], stay=True)
+            lines = health_lines(self.health, self.app.size.width, current=self.error_banner.error is None)
+            self.view.show_lines(lines, stay=True)

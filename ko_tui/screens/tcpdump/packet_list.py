@@ -36,7 +36,8 @@ class PacketList:
 
     def __init__(self, view: TextView, endpoint_count: int, file: str) -> None:
         self._view = view
-        self._merger = PacketMerger(endpoint_count) if endpoint_count > 1 else None
+        self._merger = PacketMerger(endpoint_count)
+        self._names_endpoints = endpoint_count > 1
         self.file = file
         self.queue: deque[EndpointPacket | str] = deque()
         self.count = 0
@@ -52,12 +53,9 @@ class PacketList:
                 self._add_packets(packets)
                 packets = []
                 self.add_note(item)
-            elif self._merger is None:
-                packets.append(item)
             else:
                 packets += self._merger.put(item)
-        if self._merger is not None:
-            packets += self._merger.rest() if final else self._merger.due()
+        packets += self._merger.rest() if final else self._merger.due()
         self._add_packets(packets)
 
     def add_note(self, text: str) -> None:
@@ -82,7 +80,7 @@ class PacketList:
 
     def _format(self, packet: EndpointPacket) -> str:
         """Return the line of a packet with names. Their addresses come last, where a search finds them."""
-        endpoint = f"{packet.endpoint.key}: " if self._merger is not None else ""
+        endpoint = f"{packet.endpoint.key}: " if self._names_endpoints else ""
         decoded = packet.decoded
         named = replace(
             decoded, source=self._named(decoded.source), destination=self._named(decoded.destination)
