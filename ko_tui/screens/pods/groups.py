@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 from ko_tui.backend.commands.pod_states.row_state import CELL_TITLES
 from ko_tui.i18n import N_, plural, tr
@@ -16,6 +16,7 @@ from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.endpoints import Endpoint
+    from ko_tui.backend.access.kinds.subnets import Subnet
     from ko_tui.backend.commands.pod_states.cells import Cell, PodCells
 
 GroupKey = tuple[str, ...]
@@ -31,15 +32,6 @@ _COMMON = {
 _UNNAMED = {"node": N_("no node"), "subnet": N_("no subnet")}
 
 
-class SubnetFacts(NamedTuple):
-    """``free`` is the number of free addresses in the IP family that has fewer; None if it is not reported."""
-
-    vpc: str
-    cidr: str
-    gateway: str
-    free: int | None
-
-
 @dataclass(eq=False)
 class PodGroup:
     """The ``members`` of a node, namespace, workload, subnet or VPC. Only a VPC has ``children``."""
@@ -48,7 +40,7 @@ class PodGroup:
     key: GroupKey
     members: list[Endpoint]
     states: Mapping[str, PodCells]
-    subnet: SubnetFacts | None = None
+    subnet: Subnet | None = None
     children: list[PodGroup] = field(default_factory=list)
     is_open: bool = False
 
@@ -113,12 +105,13 @@ class PodGroup:
         """Return its size and addresses, the most important first. ``brief`` omits the second IP family."""
         if self.subnet is None:
             return [(self.size, "dim")]
-        _, cidr, gateway, free = self.subnet
+        cidr = self.subnet.spec.cidr_block
+        gateway = self.subnet.spec.gateway
         if brief:
             gateway = gateway.partition(",")[0]
             cidr = cidr.partition(",")[0]
         facts: list[Piece] = [(tr("gw {address}", address=gateway), "dim")] if gateway else []
-        if free is not None:
+        if (free := self.subnet.free_ips) is not None:
             facts.append((tr("{count:,} free", count=free), "dim" if free else "bad"))
         return [*facts, (cidr, "dim"), (self.size, "dim")]
 
@@ -127,7 +120,7 @@ def make_groups(
     by: str,
     rows: Iterable[Endpoint],
     states: Mapping[str, PodCells],
-    subnets: Mapping[str, SubnetFacts],
+    subnets: Mapping[str, Subnet],
     *,
     with_empty: bool,
 ) -> list[PodGroup]:
@@ -147,7 +140,7 @@ def make_groups(
 def _in_vpcs(
     members: Mapping[GroupKey, list[Endpoint]],
     states: Mapping[str, PodCells],
-    subnets: Mapping[str, SubnetFacts],
+    subnets: Mapping[str, Subnet],
 ) -> list[PodGroup]:
     groups: dict[GroupKey, PodGroup] = {}
     for (vpc, name), own in members.items():

@@ -31,7 +31,6 @@ from ko_tui.render.lines import Line, plain
 from ko_tui.render.report import step_lines
 from ko_tui.render.whois import whois_lines
 from ko_tui.screens.frame.tasks import TYPING_PAUSE
-from ko_tui.screens.pods.groups import SubnetFacts
 from ko_tui.util.regex import regex
 from ko_tui.widgets.bars import age_text
 
@@ -121,12 +120,9 @@ def select_uids(selector: str, session: Cluster, cancel: Cancel) -> frozenset[st
     return frozenset(item.metadata.uid for listing in listings for item in listing.items)
 
 
-def subnet_facts(session: Cluster) -> dict[str, SubnetFacts]:
+def subnets_by_name(session: Cluster) -> dict[str, Subnet]:
     """Return the VPC and the addresses of each subnet, by its name. Raises ClusterError."""
-    return {
-        item.name: SubnetFacts(item.vpc, item.spec.cidr_block, item.spec.gateway, item.free_ips)
-        for item in list_optional(session, Subnet)
-    }
+    return {item.name: item for item in list_optional(session, Subnet)}
 
 
 def default_port(endpoint: Endpoint, session: Cluster) -> str:

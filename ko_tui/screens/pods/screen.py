@@ -21,7 +21,7 @@ from ko_tui.screens.pods.column_commands import ColumnCommands
 from ko_tui.screens.pods.commands import EndpointCommands, shell_commands
 from ko_tui.screens.pods.details import EndpointDetails
 from ko_tui.screens.pods.filter import PodFilter, PodTableFilter, parse_pod_filter
-from ko_tui.screens.pods.groups import GroupKey, SubnetFacts, problem_count
+from ko_tui.screens.pods.groups import GroupKey, problem_count
 from ko_tui.screens.pods.links import open_policy, rows_of
 from ko_tui.screens.pods.rows import group_sentence, row_sentence
 from ko_tui.screens.pods.states import StateReader
@@ -39,6 +39,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.cluster.endpoints import Endpoint
     from ko_tui.backend.access.cluster.inventory import Inventory
+    from ko_tui.backend.access.kinds.subnets import Subnet
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.commands.pod_states.cells import Cell, PodCells
     from ko_tui.ovn.object_ref import ObjectRef
@@ -360,12 +361,12 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         self._describe_rows()
 
     def _read_subnets(self) -> None:
-        def read(session: Cluster, _cancel: Cancel) -> dict[str, SubnetFacts]:
-            from ko_tui.screens.pods.queries import subnet_facts  # loads the backend
+        def read(session: Cluster, _cancel: Cancel) -> dict[str, Subnet]:
+            from ko_tui.screens.pods.queries import subnets_by_name  # loads the backend
 
-            return subnet_facts(session)
+            return subnets_by_name(session)
 
-        def show(subnets: dict[str, SubnetFacts]) -> None:
+        def show(subnets: dict[str, Subnet]) -> None:
             self.table.subnets = subnets
             self.table.lines_changed()
             self.show_details()

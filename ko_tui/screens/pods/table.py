@@ -13,13 +13,14 @@ from ko_tui.i18n import N_, tr
 from ko_tui.render.cells import CellWriter
 from ko_tui.render.lines import Line
 from ko_tui.screens.pods.columns import default_columns, optional_columns, sized_columns
-from ko_tui.screens.pods.groups import GroupKey, Outline, PodGroup, SubnetFacts, make_groups
+from ko_tui.screens.pods.groups import GroupKey, Outline, PodGroup, make_groups
 from ko_tui.screens.pods.rows import MARGIN, RowWriter
 from ko_tui.widgets.line_table import SAMPLE_ROWS
 from ko_tui.widgets.live_table import LiveTable
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.endpoints import Endpoint
+    from ko_tui.backend.access.kinds.subnets import Subnet
     from ko_tui.backend.commands.pod_states.cells import PodCells
 
 REGROUP_SECONDS = 3.0  # until the groups of a long list follow its changes
@@ -42,7 +43,7 @@ class PodTable(LiveTable["Endpoint"]):
         )
         self.states = states
         self.by = ""  # a key of GROUP_FIELDS, or "" for a plain list
-        self.subnets: Mapping[str, SubnetFacts] = {}
+        self.subnets: Mapping[str, Subnet] = {}
         self.entries: Sequence[PodGroup | Endpoint] = ()
         self.cell = ""  # the key of the selected cell; "" for the whole row
         self._choices: dict[GroupKey, bool] = {}

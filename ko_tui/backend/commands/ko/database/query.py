@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Annotated, Any, ClassVar, Literal
 
-from msgspec import UNSET, Struct, UnsetType
+from msgspec import UNSET, UnsetType
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -28,7 +28,7 @@ from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.facts.central import query_daemons
 from ko_tui.backend.model.facts.members import RaftMember, members_in
-from ko_tui.backend.model.facts.restore_journal import journal_path, load
+from ko_tui.backend.model.facts.restore_journal import StepEvent, journal_path, load
 from ko_tui.backend.model.facts.restore_progress import next_steps
 from ko_tui.backend.model.finding import causes_first
 from ko_tui.backend.model.findings import cluster_findings
@@ -75,20 +75,11 @@ class BackupResult(Result, frozen=True):
     rows: dict[str, int]
 
 
-class RestoreEntry(Struct, frozen=True):
-    """An event from the journal of a restore."""
-
-    time: str
-    what: str
-    step: str
-    detail: str
-
-
 class RestoreResult(Result, frozen=True):
     """The outcome of a restore, or its next steps. ``ok`` is False if it has not ended."""
 
     message: str
-    events: Sequence[RestoreEntry] = ()
+    events: Sequence[StepEvent] = ()
 
 
 DatabaseResult = MembersResult | BackupResult | RestoreResult
@@ -262,6 +253,5 @@ def _last_restore(cluster: Cluster) -> RestoreResult:
     journal = load(journal_path(cluster.info))
     if journal is None:
         return RestoreResult(tr("No restore of this cluster has been started from this machine."), ok=True)
-    events = [RestoreEntry(event.time, event.what, event.step, event.detail) for event in journal.events]
     message = result_text(journal) if journal.ended else next_steps(journal)
-    return RestoreResult(message, events, ok=bool(journal.ended))
+    return RestoreResult(message, journal.events, ok=bool(journal.ended))
