@@ -6,7 +6,6 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import closing, contextmanager
-from contextvars import copy_context
 from functools import cached_property, partial
 from math import inf
 from typing import Any, Unpack
@@ -462,7 +461,7 @@ class Cluster:
         """Begin to read :meth:`database`. From now on, :meth:`rows` waits for it in place of a query."""
         replicator = self.replicators[name]
         replicator.is_expected = replicator.replica is None
-        return self.pool.submit(copy_context().run, partial(self.database, name, cancel=cancel))
+        return self.pool.submit(self.database, name, cancel=cancel)
 
     def inventory(
         self,

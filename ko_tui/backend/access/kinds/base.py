@@ -15,7 +15,7 @@ from ko_tui.backend.access.objects import HasMetadata, KubeObject, Metadata
 from ko_tui.backend.access.source import JsonObject, Resource
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import N_, tr
-from ko_tui.util.decoders import convert, without_nulls
+from ko_tui.util.decoders import convert_without_nulls
 
 DEFAULT_VPC = "ovn-cluster"
 PartT = TypeVar("PartT", bound="Part")
@@ -110,10 +110,7 @@ class TypedObject(Struct, HasMetadata, frozen=True, gc=False):
 
     def _decode(self, fields: JsonObject, part: type[PartT]) -> PartT:
         try:
-            try:
-                return convert(fields, part)
-            except ValidationError:
-                return convert(without_nulls(fields), part)
+            return convert_without_nulls(fields, part)
         except ValidationError as error:
             raise UndecodableError(
                 tr(

@@ -10,10 +10,9 @@ from itertools import groupby
 from operator import itemgetter
 from typing import Any, NamedTuple
 
-from ko_tui.backend.access.snapshot.saved_tables import ToolOptions, only_row
+from ko_tui.backend.access.snapshot.saved_tables import ToolOptions, matching_rows, only_row
 from ko_tui.ovn.addresses import parse_network
 from ko_tui.ovn.ovsdb.database import Database
-from ko_tui.ovn.ovsdb.order import row_order
 from ko_tui.ovn.ovsdb.rows import Row, many
 
 _OWNER_TYPES = {"switch": "Logical_Switch", "port-group": "Port_Group"}
@@ -33,7 +32,7 @@ def list_lines(
 ) -> Iterator[str] | None:
     """Return the lines of one of LIST_COMMANDS; None if its operands are not supported. Raises UsageError."""
     command = LIST_COMMANDS[name]
-    rows = _rows_in_order(database, command.table)
+    rows = matching_rows(database, command.table, {}, ())
     if command.column:
         if len(operands) != 1:
             return None
@@ -46,11 +45,6 @@ def list_lines(
     if name == "lr-route-list":
         rows = _in_route_table(rows, options.get("--route-table"))
     return command.format_rows(rows)
-
-
-def _rows_in_order(database: Database, table: str) -> list[Row]:
-    rows = {row["_uuid"]: row for row in database.table(table).rows()}
-    return [rows[uuid] for uuid in row_order(sorted(rows))]
 
 
 def _named(rows: Iterable[Row], name: str) -> list[Row]:

@@ -48,13 +48,13 @@ def select_table(database: Database, words: Sequence[str], options: ToolOptions)
             row for record in operands for row in _find_record(database, table, all_columns, record, options)
         ]
     else:
-        rows = _matching_rows(database, table, all_columns, operands)
+        rows = matching_rows(database, table, all_columns, operands)
     return SelectedCells(
         columns, [[query.datum(column, row.get(column.name, 0)) for column in columns] for row in rows]
     )
 
 
-def _matching_rows(
+def matching_rows(
     database: Database, table: str, columns: Mapping[str, ColumnType], conditions: Sequence[str]
 ) -> list[Row]:
     """Return the rows that meet all conditions, in the order in which the tools print them."""

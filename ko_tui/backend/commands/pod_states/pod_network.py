@@ -193,8 +193,7 @@ def _with_port(pod: Pod, nic: Endpoint) -> Endpoint:
     """Return a NIC with the name that its logical port has, or will get."""
     if nic.lsp:
         return nic
-    vms = (owner.name for owner in pod.metadata.owner_references if owner.kind == "VirtualMachineInstance")
-    return replace(nic, lsp=logical_port(next(vms, nic.name), nic.namespace, nic.provider))
+    return replace(nic, lsp=logical_port(pod.vm or nic.name, nic.namespace, nic.provider))
 
 
 def passed_step(key: str, title: str, evidence: str, **facts: str) -> Finding:

@@ -9,9 +9,7 @@ from collections.abc import Mapping, Sequence
 
 from ko_tui.backend.access.cluster.all_nodes import map_parallel
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.pods import OVS_LABELS
 from ko_tui.backend.access.cluster.tool_errors import require_success
-from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.replicas.row_query import TOOL_SECONDS
 from ko_tui.backend.access.source import (
     NODES,
@@ -56,11 +54,6 @@ def _set_options(cluster: Cluster, values: Mapping[str, str]) -> None:
     argv = ("ovn-nbctl", f"--timeout={TOOL_SECONDS}", *commands)
     run, _ = cluster.run_on_leader("nb", lambda _: argv, timeout=TOOL_SECONDS + 5, writes=True)
     require_success(run)
-
-
-def ovs_nodes(cluster: Cluster) -> list[str]:
-    """Return the names of the nodes that have an Open vSwitch pod, sorted."""
-    return sorted({Pod(pod).node for pod in cluster.app_pods(*OVS_LABELS)} - {""})
 
 
 def _run_on_node(cluster: Cluster, node: str, argv: Sequence[str], *, writes: bool = False) -> str:

@@ -22,7 +22,6 @@ from ko_tui.backend.commands.temporary.collectors import (
     UNTIL_KEY,
     collector_sets,
     global_options,
-    ovs_nodes,
 )
 from ko_tui.backend.commands.temporary.journal import (
     KINDS,
@@ -45,6 +44,7 @@ from ko_tui.backend.commands.temporary.manifests import (
 from ko_tui.backend.commands.temporary.run import require_write_access
 from ko_tui.backend.commands.temporary.undo import undo
 from ko_tui.backend.model.finding import OnText, quiet
+from ko_tui.backend.model.flows.openflow import ovs_nodes
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.util.regex import regex

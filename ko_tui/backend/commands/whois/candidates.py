@@ -9,10 +9,10 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint, pod_endpoints
 from ko_tui.backend.access.cluster.inventory import Inventory, list_inventory
-from ko_tui.backend.access.source import PODS, Cancel, RequestCancelledError
+from ko_tui.backend.access.source import PODS, Cancel
 from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.model.names.lookup import endpoint_of_port
-from ko_tui.errors import KoError
+from ko_tui.backend.model.unread import read_or
 from ko_tui.ovn.packet import MAC
 
 _NOT_PODS = ("node", "service")
@@ -38,14 +38,11 @@ def inventory_near(cluster: Cluster, addresses: Collection[str], cancel: Cancel 
 
 
 def _nics_by_port(cluster: Cluster, addresses: Collection[str]) -> list[Endpoint] | None:
-    try:
-        ports = port_bindings(cluster).ports.values()
-    except RequestCancelledError:
-        raise
-    except KoError:
+    bindings = read_or(None, port_bindings, cluster)
+    if bindings is None:
         return None
     nics = []
-    for port in ports:
+    for port in bindings.ports.values():
         if (
             port.type == "patch"
             or port.is_router_port

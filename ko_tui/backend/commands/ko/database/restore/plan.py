@@ -179,11 +179,10 @@ def result_text(journal: RestoreJournal) -> str:
     if journal.kept.exists():
         lines.append(tr("previous files: {kept}", kept=journal.kept))
     if journal.ended == "restored":
-        nodes = ", ".join(member.node for member in journal.members)
         lines.append(
             tr(
                 "and on {nodes}: /etc/ovn/*.ko-{stamp} (remove them once the cluster is healthy)",
-                nodes=nodes,
+                nodes=_node_names(journal),
                 stamp=journal.stamp,
             )
         )
