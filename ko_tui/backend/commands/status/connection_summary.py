@@ -35,17 +35,11 @@ class ConnectionSummary(Struct, frozen=True):
 
     @property
     def advice(self) -> str:
-        """The fix, or else the command that shows the whole path."""
+        """The fix, or else the command that traces the connection."""
         request = self.request
-        template = N_("See where the packets are lost: ko-tui trace {pod} {destination} {protocol} {port}")
-        if not request.dst_port:
-            template = N_("See where the packets are lost: ko-tui trace {pod} {destination} icmp")
-        values = {
-            "destination": request.destination,
-            "protocol": str(request.protocol),
-            "port": request.dst_port,
-        }
-        return self.fix or tr(template, pod=request.source, **values)
+        return self.fix or loss_advice(
+            request.source, request.destination, str(request.protocol), request.dst_port
+        )
 
     def as_failure(self, pod: str, target: Target) -> FailedPodConnection:
         """Return a lost connection as that of a NIC."""
@@ -101,3 +95,11 @@ def _describe(result: Connection, verdict: Finding) -> str:
     return (
         cause.title if title in cause.title or verdict.key == MISROUTED else join(" ", (title, cause.title))
     )
+
+
+def loss_advice(pod: str, destination: str, protocol: str, port: int) -> str:
+    """Return the advice to trace a connection that loses packets. Port 0 is a ping."""
+    template = N_("See where the packets are lost: ko-tui trace {pod} {destination} {protocol} {port}")
+    if not port:
+        template = N_("See where the packets are lost: ko-tui trace {pod} {destination} icmp")
+    return tr(template, pod=pod, destination=destination, protocol=protocol, port=port)

@@ -7,6 +7,7 @@ from collections.abc import Hashable, Mapping, Sequence
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.commands.status.connection_summary import loss_advice
 from ko_tui.backend.commands.status.connections import (
     TARGET_NAMES,
     TARGET_PHRASES,
@@ -220,7 +221,7 @@ def _finding(failures: Sequence[FailedPodConnection], root: Finding | None, outa
         CLUSTER_KEYS[first.target],
         _title(first, len(pods), targets),
         tr("{pods}. For {pod}: {why}", **facts) if len(pods) > 1 else first.why,
-        next_step=first.advice or tr(_advice(first), **first.packet),
+        next_step=first.advice or loss_advice(**first.packet),
         object=first.pod,
         facts=plain_facts(facts),
         cause=first.cause,
@@ -238,12 +239,6 @@ def _title(first: FailedPodConnection, pods: int, targets: Sequence[Target]) -> 
             pods, "{pod} reaches only some of {names}", "{count:,} pods reach only some of {names}", **values
         )
     return plural(pods, "{pod} cannot reach {names}", "{count:,} pods cannot reach {names}", **values)
-
-
-def _advice(failure: FailedPodConnection) -> str:
-    if failure.target == "gateway":
-        return N_("See where the packets are lost: ko-tui trace {pod} {destination} icmp")
-    return N_("See where the packets are lost: ko-tui trace {pod} {destination} {protocol} {port}")
 
 
 def _either(names: Sequence[str]) -> str:
