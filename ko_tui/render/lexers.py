@@ -27,8 +27,6 @@ from ko_tui.ovn.language.action_forms import ALL_FORMS
 from ko_tui.ovn.language.symbols import table
 from ko_tui.ovn.versions import KNOWN
 
-__all__ = ["OpenFlowLexer", "OvnActionLexer", "OvnFlowLexer", "OvnMatchLexer", "OvnTraceLexer"]
-
 
 def _groups(*kinds: Any) -> Any:
     """``bygroups`` with types."""

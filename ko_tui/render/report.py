@@ -44,10 +44,8 @@ def report_heading(result: ReportResult) -> Line:
     return [(tr("{name}: {text}", name=result.title, text=result.summary or tr("no checks ran")), "strong")]
 
 
-def report_lines(
-    checks: Sequence[Finding], width: int, *, show_passed: bool, in_order: bool = False
-) -> list[Line]:
-    """Return the checks, the most serious first unless ``in_order`` is set.
+def report_lines(checks: Sequence[Finding], width: int, *, show_passed: bool) -> list[Line]:
+    """Return the checks, the most serious first.
 
     Without ``show_passed``, the last line counts the checks that are OK and names the option that lists them.
     """
@@ -56,8 +54,7 @@ def report_lines(
         for check in checks
         if show_passed or check.severity is not Severity.OK or check.key in ALWAYS_SHOWN
     ]
-    if not in_order:
-        shown = causes_first(shown, lambda check: (check.key, check.object))
+    shown = causes_first(shown, lambda check: (check.key, check.object))
     lines: list[Line] = []
     follows_block = False
     for check, objects in _objects_by_result(shown).items():

@@ -127,7 +127,7 @@ def test_a_backup_is_taken_again_where_the_lead_went(moving: Moving, tmp_path: P
     old = session.leader("nb").pod.name
     done = backup(session, "nb", tmp_path / "saved.db", on_progress=progress)
     assert [run.pod.name for run in moving.of("ovsdb-client")] == [old, moved[0]]
-    assert done.certain and moved[0] in done.pod
+    assert done.certain
     assert done.sha256 == hashlib.sha256(done.path.read_bytes()).hexdigest()
     assert done.size == done.path.stat().st_size
 

@@ -218,7 +218,7 @@ class Frontend:
 
 
 @contextmanager
-def counting_checks(frontend: Frontend) -> Iterator[Callable[[list[Finding]], None]]:
+def counting_checks() -> Iterator[Callable[[list[Finding]], None]]:
     """Provide a callback that counts findings in the line of progress, from any thread."""
     places: set[str] = set()
     failed: list[Finding] = []

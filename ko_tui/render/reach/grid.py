@@ -16,7 +16,7 @@ from ko_tui.backend.paths.reach.grid import GridCell, GridColumn, Grouping, grou
 from ko_tui.backend.paths.reach.result import Reach, ReachState
 from ko_tui.i18n import N_, english, plural, tr
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, named, plain, spaced
+from ko_tui.render.lines import BLANK, Line, Tone, cut, named, plain, spaced
 from ko_tui.render.page import Block, Page, Unfolded, Verbatim
 from ko_tui.render.reach.open_ports import open_ports_lines
 from ko_tui.render.reach.sources import reach_lines, state_word
@@ -173,11 +173,6 @@ def cell_line(cell: GridCell | None) -> Line:
     return [*((f"{text}, ", tone) for text, tone in pieces[:-1]), pieces[-1]]
 
 
-def cell_piece(cell: GridCell | None) -> Piece:
-    """Return the text of a cell in the tone of its worst state."""
-    return plain(cell_line(cell)), state_word(cell.states[0][0])[1] if cell and cell.states else "dim"
-
-
 def grid_lines(columns: Sequence[GridColumn], by: Grouping, width: int) -> list[Line]:
     """Return the grid for a terminal of this width. Columns that do not fit follow in further tables.
 
@@ -263,5 +258,5 @@ def grid_csv(columns: Sequence[GridColumn], by: Grouping) -> str:
     writer = csv.writer(output, lineterminator="\n")
     writer.writerow([by, *(column.target.title for column in columns)])
     for name in group_names(columns, by):
-        writer.writerow([name, *(cell_piece(column.cells(by).get(name))[0] for column in columns)])
+        writer.writerow([name, *(plain(cell_line(column.cells(by).get(name))) for column in columns)])
     return output.getvalue()

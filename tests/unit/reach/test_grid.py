@@ -12,7 +12,7 @@ from ko_tui.backend.commands.query import to_json
 from ko_tui.backend.paths.reach.grid import GridColumn, grid_targets, group_names, reach_grid, summarize_grid
 from ko_tui.cli.entry import main
 from ko_tui.render.lines import plain
-from ko_tui.render.reach.grid import cell_piece, grid_csv, grid_lines
+from ko_tui.render.reach.grid import cell_line, grid_csv, grid_lines
 from tests.support.saved import ON_MODEL, open_model
 
 
@@ -41,9 +41,9 @@ def test_a_narrow_terminal_gets_the_other_columns_below(columns: list[GridColumn
 
 
 def test_a_cell_tells_what_is_not_certain(columns: list[GridColumn]) -> None:
-    words = [[cell_piece(cell)[0] for cell in column.cells("namespace").values()] for column in columns]
+    words = [[plain(cell_line(cell)) for cell in column.cells("namespace").values()] for column in columns]
     assert "8 Allowed, 1 Fails, 1 Not checked" in words[0]
-    assert cell_piece(columns[1].cells("pod")["default/client"]) == ("Fails partly", "bad"), (
+    assert cell_line(columns[1].cells("pod")["default/client"]) == [("Fails partly", "bad")], (
         "the next one connects"
     )
 

@@ -36,7 +36,7 @@ from ko_tui.errors import ClusterError
 from ko_tui.render.fix.repairs import repair_lines
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import plain
-from ko_tui.render.reach.grid import cell_piece
+from ko_tui.render.reach.grid import cell_line
 from tests.support.changed_model import changed_model
 from tests.support.saved import DOUBT, put_in_doubt
 
@@ -122,7 +122,7 @@ def test_a_snapshot_keeps_the_doubt(model: Cluster, tmp_path: Path) -> None:
 @pytest.mark.usefixtures("queried")
 def test_the_grid_counts_connections_through_a_node_that_was_left_out(model: Cluster) -> None:
     result = ReachQuery(to="~kube-dns$", sources="~^default/client$").run(model)
-    assert cell_piece(result.columns[0].cells("pod")["default/client"]) == ("Allowed", "accent")
+    assert cell_line(result.columns[0].cells("pod")["default/client"]) == [("Allowed", "accent")]
     assert result.services[0].groups["default/client"].only_ovn == 1
 
 

@@ -37,7 +37,6 @@ class Qdisc(Struct, frozen=True):
     kind: str
     interface: str
     is_root: bool
-    options: str
     new_drops: int
 
 
@@ -110,7 +109,7 @@ class Hook(Struct, frozen=True):
         for qdisc in parse_qdiscs(output):
             if qdisc.is_root or qdisc.holds_filters:
                 new_drops = qdisc.dropped - before.get(KernelCounter("qdisc", qdisc.kind, qdisc.device), 0)
-                qdiscs.append(Qdisc(qdisc.kind, qdisc.device, qdisc.is_root, qdisc.options, new_drops))
+                qdiscs.append(Qdisc(qdisc.kind, qdisc.device, qdisc.is_root, new_drops))
         return qdiscs
 
     def read_filters(self) -> list[TcFilter]:

@@ -67,7 +67,7 @@ class EnvCheck(Query[ReportResult], frozen=True):
         yield Probe(tr("env-check runs ps and reads settings of each node"))
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ReportResult:
-        with frontend.interruptible(tr("stopping; results so far:")), counting_checks(frontend) as on_checks:
+        with frontend.interruptible(tr("stopping; results so far:")), counting_checks() as on_checks:
             return report_result(env_check(cluster, on_checks=on_checks, cancel=cancel))
 
 

@@ -97,18 +97,17 @@ class PodSurvey:
 
     def read_all(
         self, cluster: Cluster, cancel: Cancel | None = None, inventory: Inventory | None = None
-    ) -> NetworkStates:
-        """Run each stage once, and return the states. Raises ClusterError if the pods cannot be listed.
+    ) -> None:
+        """Run each stage once. Raises ClusterError if the pods cannot be listed.
 
         If they are a few endpoints of an ``inventory``, the rest of the cluster is not checked.
         """
         selected = list(filter(self._is_needed, inventory.endpoints)) if inventory else []
         if inventory and len(selected) <= MAX_FEW:
             self._read_few(cluster, selected, inventory, cancel)
-            return self.states()
+            return
         for read in (self.read_ports, self.read_findings, self.read_connections):
             read(cluster, cancel)
-        return self.states()
 
     def _read_few(
         self, cluster: Cluster, selected: Sequence[Endpoint], inventory: Inventory, cancel: Cancel | None

@@ -40,7 +40,6 @@ class ObjectRefusedError(UsageError):
             ),
             tr("Correct the file. What was applied before stays in effect."),
         )
-        self.manifest = manifest
 
 
 class _KnownFields(Struct, frozen=True, forbid_unknown_fields=True):

@@ -275,7 +275,8 @@ def _worst_pod(cluster: Cluster, name: str, cancel: Cancel, frontend: Frontend) 
     if len(keys) < 2:
         return "".join(keys)
     survey = PodSurvey(set(keys))
-    states = survey.read_all(cluster, cancel, inventory_in(cluster, pods[0].namespace, cancel))
+    survey.read_all(cluster, cancel, inventory_in(cluster, pods[0].namespace, cancel))
+    states = survey.states()
     worst = min(keys, key=lambda key: RANK[states[key].severity if key in states else Severity.UNKNOWN])
     if worst in states and states[worst].severity in PASSED:
         frontend.note(

@@ -42,14 +42,13 @@ class InvalidBackupError(ClusterError):
 class Backup(Struct, frozen=True):
     """A verified backup, with its ``size`` in bytes and the number of ``rows`` by table.
 
-    ``certain`` is False if ``pod`` may not have been the leader; ``why`` then has the reason.
+    ``certain`` is False if its source may not have been the leader; ``why`` then has the reason.
     """
 
     path: Path
     size: int
     sha256: str
     rows: dict[str, int]
-    pod: str
     certain: bool
     why: str
 
@@ -92,7 +91,7 @@ def backup(
         with file.part.open("rb") as content:
             digest = hashlib.file_digest(content, "sha256").hexdigest()
         file.finish()
-    result = Backup(path, path.stat().st_size, digest, rows, str(leader.pod), leader.certain, leader.why)
+    result = Backup(path, path.stat().st_size, digest, rows, leader.certain, leader.why)
     if not leader_changed:
         return result
     warning = tr(

@@ -27,7 +27,6 @@ class KickPlan(Struct, frozen=True):
     database: DatabaseName
     server_id: str
     nick: str
-    address: str
     effect: str
 
 
@@ -48,7 +47,7 @@ def plan_kick(cluster: Cluster, database: DatabaseName, server: str) -> KickPlan
             tr("Stop this member first, so that another is elected leader."),
         )
     effect = _check_quorum(leader, target, schema)
-    return KickPlan(database, full_ids.get(target.nick, target.nick), target.nick, target.address, effect)
+    return KickPlan(database, full_ids.get(target.nick, target.nick), target.nick, effect)
 
 
 def _single_leader(members: Sequence[RaftMember], schema: str) -> RaftStatus:

@@ -43,7 +43,7 @@ class Diagnose(Query[ReportResult], frozen=True):
         may_create = cluster.options.mode == "allow-write" and cluster.live
         if may_create and not self.no_probes and self.scope != "IPPorts":
             return report_result(self._run_with_objects(cluster, cancel, frontend))
-        with frontend.interruptible(tr("stopping; results so far:")), counting_checks(frontend) as on_checks:
+        with frontend.interruptible(tr("stopping; results so far:")), counting_checks() as on_checks:
             report = diagnose(
                 cluster,
                 self.scope,
@@ -59,7 +59,7 @@ class Diagnose(Query[ReportResult], frozen=True):
         frontend.confirm(plan.effect, target=plan.target)
         with (
             frontend.interruptible(tr("stopping; removing the created objects")),
-            counting_checks(frontend) as on_checks,
+            counting_checks() as on_checks,
         ):
             return diagnose_with_probes(
                 cluster, plan, on_checks=on_checks, on_text=frontend.note, cancel=cancel
