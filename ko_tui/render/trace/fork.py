@@ -49,7 +49,7 @@ def comparison_lines(
 def fork_head(
     comparison: TraceComparison, names: Sequence[str], verdicts: Sequence[Line], width: int
 ) -> list[Line]:
-    """Return the name and the verdict of each side, and where they part."""
+    """Return the name and the verdict of each side, and where they diverge."""
     half = _half(width)
     sides = []
     for letter, name, verdict in zip("AB", names, verdicts, strict=True):
@@ -62,13 +62,13 @@ def fork_head(
     lines += fold([(f"{sign} {one_line(fork_text(comparison))}", "accent")], width, hanging=_LEAD)
     if (loss := comparison.loss) and loss is not comparison.fork:
         why = comparison.reasons.get(loss) or tr("the flows differ")
-        text = tr("The outcomes part at {stage}: {why}.", stage=loss.stage.stage.name, why=why)
+        text = tr("The outcomes diverge at {stage}: {why}.", stage=loss.stage.stage.name, why=why)
         lines += fold([(f"{glyphs().bad} {one_line(text)}", "warn")], width, hanging=_LEAD)
     return lines
 
 
 def fork_text(comparison: TraceComparison) -> str:
-    """Return a sentence on where two traces part, and why."""
+    """Return a sentence on where two traces diverge, and why."""
     if comparison.fork is None:
         return tr("Same path: {count} stages match.", count=comparison.stages)
     stage = comparison.fork.stage

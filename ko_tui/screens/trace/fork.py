@@ -1,4 +1,4 @@
-"""The screen with two traces side by side, opened where they part."""
+"""The screen with two traces side by side, opened where they diverge."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ class ForkScreen(BaseScreen):
     is_provisional = False  # until the whole path of B is read
     legend = {
         "◆": N_("fork of two traces"),
-        "✖": N_("the outcomes part"),
+        "✖": N_("the outcomes diverge"),
         "▶": N_("the chosen rival"),
         "═": N_("alike in both"),
         "├": N_("a pipeline begins"),

@@ -262,7 +262,7 @@ class TraceScreen(VerdictScreen):
             self.add_return_path()
 
     def _show_path(self) -> None:
-        """Show the stages of a new result, with a mark where they part from those of the previous one."""
+        """Show the stages of a new result, with a mark where they diverge from those of the previous one."""
         previous = self.previous_result
         comparison = compare(previous.explained, self.result.explained) if previous else None
         parted = comparison.arrivals(comparison.fork) if comparison else ()

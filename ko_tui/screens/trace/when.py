@@ -106,7 +106,7 @@ class HistoryScreen(DetailsScreen[StateChange]):
             times = [moment_text(state.time, self._cluster_time) for state in (earlier, change)]
             show_fork(self, earlier.result, change.result, times)
         else:
-            self.notices.show(tr("There is no trace from before this change."))
+            self.notices.show(tr("No earlier trace to compare with."))
 
     def on_resize(self) -> None:
         self.show_details()

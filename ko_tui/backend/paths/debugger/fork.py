@@ -1,9 +1,10 @@
-"""Trace a second connection beside a first, and explain where the two part."""
+"""Trace a second connection beside a first, and explain where the two diverge."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
+from functools import partial
 from math import inf
 
 from msgspec.structs import replace
@@ -12,19 +13,21 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.question import cached_facts
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.simulator import SIMULATOR_LOCK, southbound_is_cached
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.preview import trace_by_flows
+from ko_tui.backend.paths.connection.reply import walk_reply
 from ko_tui.backend.paths.connection.rows import WholePath
 from ko_tui.backend.paths.connection.service import show_endpoint
 from ko_tui.backend.paths.connection.tracing import trace_whole_path
 from ko_tui.backend.paths.debugger.rivals import Visit, find_visit
+from ko_tui.backend.paths.trace.local import run_local
 from ko_tui.backend.paths.trace.plan import prepare_trace, preview_plan
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import KoError
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace.comparison import TraceComparison, compare
-from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.output.trace_model import UNBOUND
 from ko_tui.ovn.simulate.rivals import compare_flow, rank
 from ko_tui.ovn.verdict import Verdict
@@ -65,10 +68,11 @@ def compare_connections(a: Connection, b: Connection, names: ObjectNames | None 
     """Align two requests; also their replies if OVN loses one."""
     names = names or ObjectNames()
     comparison = compare(a.explained, b.explained)
+    if a.failed_reply or b.failed_reply:
+        a, b = map(_with_reply_stages, (a, b))
     replies = [each.path.reply_leg.flows for each in (a, b) if each.path.reply_leg]
     if (a.failed_reply or b.failed_reply) and len(replies) == 2:
-        explained = (each if each.version else explain_trace(each.trace, names=names) for each in replies)
-        back = (replace(pipeline, is_reply=True) for pipeline in compare(*explained).pipelines)
+        back = (replace(pipeline, is_reply=True) for pipeline in compare(*replies).pipelines)
         comparison = replace(comparison, pipelines=[*comparison.pipelines, *back])
     losing = list(filter(None, map(_losing_flow, (a, b))))
     loss = comparison.pair_of(losing[0]) if len(losing) == 1 else None
@@ -78,6 +82,16 @@ def compare_connections(a: Connection, b: Connection, names: ObjectNames | None 
         with SIMULATOR_LOCK:
             reasons[pair] = _reason(visits, pair.stage.stage.table, names) if len(visits) == 2 else None
     return replace(comparison, loss=loss, reasons=reasons)
+
+
+def _with_reply_stages(connection: Connection) -> Connection:
+    """Return a connection with the leg of its reply. For the endpoints of a Service, only a lost one is kept."""
+    path = connection.path
+    if path.reply_leg or not connection.endpoints:
+        return connection
+    with cached_facts():
+        traced = read_or(path, walk_reply, path, partial(run_local, connection.leg.model.cluster))
+    return connection.showing(replace(path, reply_leg=traced.reply_leg))
 
 
 def _losing_flow(connection: Connection) -> str | None:
