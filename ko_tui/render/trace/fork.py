@@ -61,7 +61,9 @@ def fork_head(
     sign = glyphs().diamond if comparison.fork else glyphs().alike
     lines += fold([(f"{sign} {one_line(fork_text(comparison))}", "accent")], width, hanging=_LEAD)
     if (loss := comparison.loss) and loss is not comparison.fork:
-        why = comparison.reasons.get(loss) or tr("the flows differ")
+        why = comparison.reasons.get(loss) or " / ".join(
+            each.effect.text for each in (loss.a, loss.b) if each
+        )
         text = tr("The outcomes diverge at {stage}: {why}.", stage=loss.stage.stage.name, why=why)
         lines += fold([(f"{glyphs().bad} {one_line(text)}", "warn")], width, hanging=_LEAD)
     return lines

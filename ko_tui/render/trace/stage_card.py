@@ -101,7 +101,7 @@ def stage_card(
 def printed_card(stage: ExplainedStage, width: int, *, with_effect: bool) -> list[Line]:
     """Return the table of a stage and what it sets. A stage that decides something also has its match and owner."""
     [purpose] = _table_entry(stage).items
-    entries = [CardEntry(tr("Table"), [[(f"{one_line(stage.stage.name)}: ", "dim"), *purpose]])]
+    entries = [CardEntry(tr("Table"), [[(f"{one_line(stage.title)}: ", "dim"), *purpose]])]
     if with_effect:
         entries.append(CardEntry(tr("Effect"), [[(one_line(stage.effect.text), "")]]))
     if stage.effect.weight is Weight.MAJOR:

@@ -272,8 +272,11 @@ class TraceScreen(VerdictScreen):
         self.watches.restore()
 
     def show_result(self, result: Connection) -> None:
-        """Update the path too. The stages stay, unless a kernel sends another packet than was traced."""
-        has_same_stages = result.leg.flows.trace is self.result.leg.flows.trace
+        """Update the path too. The stages stay, unless a kernel sends another packet or the reply is lost."""
+        has_same_stages = (
+            result.leg.flows.trace is self.result.leg.flows.trace
+            and result.failed_reply is self.result.failed_reply
+        )
         super().show_result(result)
         if has_same_stages:
             self.trace_view.extend(WholePath(result, self.stages.rail.shows_tables))

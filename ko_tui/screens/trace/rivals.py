@@ -57,9 +57,10 @@ class StageRivals:
         """List the rivals of the selected stage; only those that test a register or field, if one is given."""
         rail = self._view.rail_view
         stage = None if rail.current_step else rail.current
-        if (id(stage), testing) == self._shown:
+        wanted = id(stage and stage.stage), testing
+        if wanted == self._shown:
             return
-        self._shown = id(stage), testing
+        self._shown = wanted
         self._screen.cancel_task(_TOPIC)
         visit = find_visit(self._screen.result, stage) if stage else None
         if stage is None or visit is None:

@@ -51,3 +51,14 @@ async def test_watch_leads_to_the_flows_that_test_it(running: Running) -> None:
         await driven.sees("Unknown register or field: reg99")
         await driven.press("escape")
         assert driven.app.screen is screen and not screen.stages.watches
+
+
+@pytest.mark.slow
+async def test_watch_covers_a_lost_reply_that_is_traced_later(running: Running) -> None:
+    async with running((160, 48), open_session=open_demo) as driven:
+        screen = await driven.traced("dhcp-pod web-0 tcp 8080")
+        await driven.command("watch reg0")
+        await driven.press("r")
+        await driven.settled()
+        await driven.until(lambda: screen.stages.rail.reply and screen.stages.watches)
+        assert len(screen.stages.watches[0].stages) == len(screen.stages.rail.stages)
