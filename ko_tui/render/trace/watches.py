@@ -12,6 +12,7 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.explain.dataflow import find_setter, is_read, is_register, values_set
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.explain.trace.rail import RailRow
+from ko_tui.ovn.explain.trace.symbolic_packet import register_bits
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, plain, sized_line
 
@@ -66,6 +67,12 @@ class Watch(Struct, frozen=True, dict=True):
     def _has_value(self, index: int) -> bool:
         return bool(self.first_value) or find_setter(self.stages, index, self.name) is not None
 
+    def _value_text(self, part: str, value: str) -> str:
+        """Return a value with the part that gets it. A wider register is only named."""
+        if register_bits(part) & ~register_bits(self.name):
+            return part.partition("[")[0]
+        return value if part == self.name else f"{part.removeprefix(self.name)}={value}"
+
     def _mark(self, index: int) -> Line:
         signs = glyphs()
         stage = self.stages[index]
@@ -73,10 +80,7 @@ class Watch(Struct, frozen=True, dict=True):
         if is_read(self.name, stage.stage.match, stage.stage.actions):
             pieces.append((signs.read, "accent"))
         if written := values_set(stage, self.name):
-            values = (
-                value if part == self.name else f"{part.removeprefix(self.name)}={value}"
-                for part, value in written.items()
-            )
+            values = (self._value_text(part, value) for part, value in written.items())
             pieces.append((f"{signs.filled} {' '.join(values)}", "change"))
         if index in self.testers and not pieces:
             pieces.append((f"{signs.tested} {sum(self.testers[index].values()):,}", "dim"))

@@ -145,6 +145,7 @@ def test_rows_have_no_control_characters(demo: Cluster) -> None:
         ("reg0[2]", "ls_in_pre_lb", "● 1"),
         ("reg0[2]", "ls_in_pre_stateful", "◀"),
         ("reg0[7]", "ls_in_acl_eval", "◁ 11"),
+        ("reg0[7]", "lr_in_admission", "● xreg0"),
         ("xxreg1", "ls_in_lb", "● reg4=10.96.0.10"),
         ("ip4.dst", "ls_in_lb", "◀● 10.16.0.5"),
         ("ct_state", "ls_in_pre_stateful", "● new"),
