@@ -6,9 +6,13 @@ from collections.abc import Iterator
 from itertools import groupby
 from typing import TYPE_CHECKING
 
-from ko_tui.i18n import N_, tr
+from ko_tui.i18n import N_, plural, tr
+from ko_tui.ovn.explain.openflow.fields import OpenFlowContext, logical_terms
+from ko_tui.ovn.explain.openflow.syntax import describe_match, describe_traced
+from ko_tui.ovn.ovs_flow import matched_protocol
+from ko_tui.ovn.versions import DEFAULT
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.highlight import code_line, highlight
+from ko_tui.render.highlight import code_line
 from ko_tui.render.lines import BLANK, Line, Tone, points, section, spaced, text_lines, warnings
 from ko_tui.render.status.signs import sign
 from ko_tui.util.escaping import one_line, visible
@@ -83,13 +87,33 @@ def step_lines(trace: DatapathTrace, node_pass: NodePass, lookup: TableLookup) -
     ]
 
 
+def lookup_match(lookup: TableLookup) -> str:
+    """Return the match of a lookup in the language of logical flows."""
+    terms = logical_terms(lookup.rule.match, _context(lookup).for_reads())
+    return " && ".join(str(term) for _, term in terms) or tr("any packet")
+
+
+def _context(lookup: TableLookup) -> OpenFlowContext:
+    return OpenFlowContext(
+        lookup.release or DEFAULT,
+        stages=tuple(lookup.stage.split(" / ")),
+        protocol=matched_protocol(lookup.rule.match),
+        is_ovn=lookup.release is not None,
+    )
+
+
 def _lookup_rows(node_pass: NodePass, everything: bool) -> list[Line]:
     lines: list[Line] = []
     for is_hidden, lookups in groupby(
         node_pass.lookups, lambda lookup: lookup.fit == "quiet" and not everything
     ):
         if is_hidden:
-            lines += text_lines(tr("   {count} tables without effect", count=len(list(lookups))), tone="dim")
+            lines += text_lines(
+                plural(
+                    len(list(lookups)), "   {count} table without effect", "   {count} tables without effect"
+                ),
+                tone="dim",
+            )
         else:
             lines += [line for lookup in lookups for line in _lookup_row(lookup)]
     return lines
@@ -100,9 +124,7 @@ def _lookup_row(lookup: TableLookup) -> list[Line]:
     if rule.no_match:
         flow = tr("no flow matches")
     else:
-        flow = tr(
-            "{match}, priority {priority}", match=rule.match or tr("any packet"), priority=rule.priority
-        )
+        flow = tr("{match}, priority {priority}", match=lookup_match(lookup), priority=rule.priority)
     row: Line = [
         (f"   {'  ' * min(lookup.rule.depth, 4)}{rule.table:>3} ", "dim"),
         (f"{one_line(lookup.stage or lookup.bridge):<25} ", "name"),
@@ -128,8 +150,8 @@ def _match_lines(lookup: TableLookup) -> list[Line]:
     rule = lookup.rule
     if rule.no_match:
         return [BLANK, [(tr("No flow of this table matched."), "head")]]
-    match = code_line(rule.match or tr("any packet"), "openflow")
-    return section(tr("When"), [match], (tr("  priority {priority}", priority=rule.priority), "dim"))
+    match = points(describe_match(rule.match, _context(lookup)), " ")
+    return section(tr("When"), match, (tr("  priority {priority}", priority=rule.priority), "dim"))
 
 
 def _origin_lines(lookup: TableLookup) -> list[Line]:
@@ -146,11 +168,11 @@ def _origin_lines(lookup: TableLookup) -> list[Line]:
 
 
 def _action_lines(lookup: TableLookup) -> Iterator[Line]:
-    for line in lookup.rule.lines:
+    for line in describe_traced(lookup.rule.lines, _context(lookup)):
         if line.startswith("->"):  # a remark of ofproto/trace on the action before it
             yield [(f"     {glyphs().arrow} {visible(line[2:].strip())}", "dim")]
-        elif line:
-            yield [(f" {glyphs().bullet} ", "dim"), *highlight(visible(line), "openflow")]
+        else:
+            yield [(f" {glyphs().bullet} ", "dim"), (visible(line), "")]
 
 
 def _end_line(node_pass: NodePass, prefix: str) -> Line:

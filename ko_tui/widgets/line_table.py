@@ -44,14 +44,13 @@ class LineTable(WrappingView, Generic[T]):
         *,
         identity: Callable[[T], object] = id,
         empty: str = "Empty.",
-        no_match_hint: str = "",
         id: str | None = None,
     ) -> None:
         super().__init__(id=id)
         self.columns = self.all_columns = tuple(columns)
         self.identity = identity
         self.empty = empty
-        self.no_match_hint = no_match_hint
+        self.no_match_hint = ""  # what Enter does while no row matches
         self.rows: Sequence[T] = ()
         self.order: Sequence[int] = range(0)  # all rows, sorted
         self.matching: Sequence[int] = range(0)  # the part of ``order`` that passes the filter

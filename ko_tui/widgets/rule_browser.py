@@ -61,7 +61,7 @@ class RuleBrowser(Vertical, Generic[R]):
         """Mark the next reference of the selected rule."""
         if references := self._references():
             self.followed = references[(references.index(self.marked) + 1) % len(references)]
-            self._show_details()
+            self.show_details()
 
     def _references(self) -> Sequence[str]:
         rule = self.rules.current
@@ -98,7 +98,7 @@ class RuleBrowser(Vertical, Generic[R]):
         else:
             self.rules.show(rows, selected=table.taken[0] if table.taken else table.first_own)
         self.show_title()
-        self._show_details()
+        self.show_details()
 
     def show_title(self) -> None:
         """Show which table the rules belong to, and where their packets were counted."""
@@ -113,7 +113,7 @@ class RuleBrowser(Vertical, Generic[R]):
             dotted(count, self.counted_on),
         )
 
-    def _show_details(self) -> None:
+    def show_details(self) -> None:
         table = self.table
         rule = self.rules.current
         if table is None:
@@ -137,11 +137,11 @@ class RuleBrowser(Vertical, Generic[R]):
         if self.table is not self._listed:
             self.show_rules()
         elif event.view is self.rules:
-            self._show_details()
+            self.show_details()
 
     def on_descendant_focus(self) -> None:
         self.in_rules = not self.tables.has_focus
-        self._show_details()
+        self.show_details()
 
     def on_pane_list_sideways(self, event: PaneList.Sideways) -> None:
         event.stop()

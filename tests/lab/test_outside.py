@@ -219,6 +219,7 @@ def test_a_trace_goes_on_through_the_gateway(lab_cluster: Lab, session: Cluster,
     assert result.explained.headline.startswith(
         f"Sent out by NAT gateway kube-system/{GATEWAY} from the address {EIP}. Its rule has counted "
     )
+    assert " 1 connections" not in result.explained.headline
 
 
 @pytest.mark.slow

@@ -49,9 +49,11 @@ def _pass_lines(switch_pass: SwitchPass, *, everything: bool) -> Iterator[Line]:
     if switch_pass.recirculation:
         yield [(visible(f"recirc({switch_pass.recirculation}) {switch_pass.resumed_because}"), "dim")]
     for lookup in switch_pass.flows:
-        yield from _flow_lines(lookup)
+        match = tr("{match}, priority {priority}", match=lookup.matches, priority=lookup.priority)
+        yield _table_line(lookup)
+        yield from text_lines(tr("no flow matches") if lookup.no_match else match, indent="   ")
         if everything:
-            yield from text_lines(*lookup.lines, tone="dim", indent="      ")
+            yield from text_lines(*lookup.does, tone="dim", indent="      ")
     yield [(tr("in the datapath"), "head")]
     yield from points(switch_pass.words, "   ")
 
@@ -67,16 +69,19 @@ def datapath_dump_lines(dump: ExplainedDatapathDump) -> Iterator[Line]:
         yield from points(flow.words, "   ")
 
 
-def _flow_lines(flow: ExplainedOpenFlow) -> Iterator[Line]:
+def _table_line(flow: ExplainedOpenFlow) -> Line:
     origin = tr("created from southbound row {cookie}...", cookie=flow.cookie)
-    yield [
+    return [
         (tr("OpenFlow table {table}", table=flow.table), "strong"),
         (f"  {visible(flow.title)}", "" if flow.known else "warn"),
         (f"  {origin}" if flow.cookie else "", "dim"),
     ]
-    if flow.matches:
-        yield [(f"   {tr('if')} ", "dim"), (visible(flow.matches), "")]
-        yield [(f"   {tr('then')} ", "dim"), (visible(join("; ", flow.does)), "")]
+
+
+def _flow_lines(flow: ExplainedOpenFlow) -> Iterator[Line]:
+    yield _table_line(flow)
+    yield [(f"   {tr('if')} ", "dim"), (visible(flow.matches), "")]
+    yield [(f"   {tr('then')} ", "dim"), (visible(join("; ", flow.does)), "")]
     if flow.packets is not None:
         yield [(f"   {_describe_packets(flow.packets)}", "dim")]
     yield [(f"   {visible(flow.source)}", "dim")]

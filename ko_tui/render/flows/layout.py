@@ -22,6 +22,7 @@ PRIORITY = 5
 PACKETS = 7
 RATE = 7
 MIN_TEXT = 10
+WHOLE_ACTION = 38  # a wide list does not cut actions up to this width, such as a reply with its MAC
 ACTION_FROM = 50
 ALL_COLUMNS_FROM = 70
 OWNER_FROM = 100
@@ -70,20 +71,29 @@ class RuleLayout(NamedTuple):
 def rule_layout(rows: Sequence[RuleRow], width: int, *, has_rates: bool) -> RuleLayout:
     """Return the layout of these rows in ``width`` cells.
 
-    Where room is short, owners are shown only beside short actions, such as verdicts: other rows name their objects.
+    Where room is short, owners are shown beside short actions, such as verdicts, or in the cells that are left over.
     """
     table = min(max(MIN_TEXT + GAP, width // 6), _longest(row.table or "" for row in rows))
     rate = RATE if has_rates and width >= ALL_COLUMNS_FROM else 0
     usual_action = median_high([cell_len(row.action) for row in rows] or [0])
+    match = max(MIN_TEXT, _longest(row.when for row in rows) + GAP)
+    room = width - (table or PRIORITY) - GAP - PACKETS - rate
     has_owners = width >= (ALL_COLUMNS_FROM if usual_action <= MIN_TEXT else OWNER_FROM)
-    owners = _longest(row.owner for row in rows if has_owners or (row.warning and width >= ALL_COLUMNS_FROM))
-    owner = min(width // 5 - 1, max(MIN_TEXT, owners + GAP)) if owners else 0
-    room = max(2 * MIN_TEXT, width - (table or PRIORITY) - GAP - owner - PACKETS - rate)
-    spare = room - max(MIN_TEXT, _longest(row.when for row in rows) + GAP)
+    has_warnings = width >= ALL_COLUMNS_FROM and any(row.warning for row in rows)
+    available = room if has_owners or has_warnings else room - match - usual_action - GAP
+    owner = _owner_width(rows, min(width // 5 - 1, available))
+    room = max(2 * MIN_TEXT, room - owner)
     share = MIN_TEXT + GAP if usual_action <= MIN_TEXT else room * 9 // 20
     wanted = max(MIN_TEXT, _longest(row.action for row in rows) + GAP)
-    action = min(wanted, max(spare, share)) if width >= ACTION_FROM else 0
+    if width >= OWNER_FROM and wanted <= WHOLE_ACTION:
+        share = wanted
+    action = min(wanted, max(room - match, share)) if width >= ACTION_FROM else 0
     return RuleLayout(table, room - action, action, owner, rate)
+
+
+def _owner_width(rows: Sequence[RuleRow], most: int) -> int:
+    longest = _longest(row.owner for row in rows)
+    return min(most, max(MIN_TEXT, longest + GAP)) if longest and most >= MIN_TEXT else 0
 
 
 def _longest(texts: Iterable[str]) -> int:

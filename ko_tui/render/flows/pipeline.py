@@ -27,11 +27,12 @@ from ko_tui.render.flows.match_summary import match_conditions
 from ko_tui.render.flows.rows import Condition, RuleRow, TableRows
 from ko_tui.render.flows.rule_use import rule_use_lines
 from ko_tui.render.flows.tables import dotted
+from ko_tui.render.flows.traffic import node_packets_text
 from ko_tui.render.folding import folded
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import code_line
 from ko_tui.render.lines import Line, Tone, section, text_lines
-from ko_tui.render.trace.stage_card import flow_card
+from ko_tui.render.trace.stage_card import flow_card, squeezed
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
@@ -40,6 +41,7 @@ if TYPE_CHECKING:
     from ko_tui.ovn.output.dump_flows import Traffic
 
 _COLUMNS_PER_NAME = 40
+_MIN_CARD_ROWS = 3  # the match, the action and the nodes
 _MAX_NAMES = 50
 _FAMILIES = {"IPv4": regex(r"\bip4\b"), "IPv6": regex(r"\bip6\b")}
 _REASON = regex(r"(?:: |：).*")  # after the verdict of a built-in ACL, whose match shows the same
@@ -116,7 +118,17 @@ class LogicalRules(Struct):
         if owner := self.owners.of(flow):
             stage.objects = [owner]
         use = folded(self._use_lines(twins, max(1, width // _COLUMNS_PER_NAME)), width)
-        return [*use, *flow_card(stage, width, max(1, height - len(use)), marked)]
+        nodes = text_lines(dotted(*self._node_packets(twins)))
+        card = flow_card(stage, width, max(_MIN_CARD_ROWS, height - len(use)), marked, nodes)
+        return [*squeezed([use], width, max(1, height - len(card))), *card]
+
+    def _node_packets(self, twins: Twins) -> list[str]:
+        """Return the packets of a rule on each node that was read, the busiest first."""
+        if self.counts is None:
+            return []
+        packets = self.counts.by_node(self.uuids([twins]))
+        nodes = sorted(self.counts.nodes, key=lambda node: (-packets.get(node, -1), node))
+        return [f"{node}: {node_packets_text(packets.get(node))}" for node in nodes]
 
     def _use_lines(self, twins: Twins, most: int) -> list[Line]:
         use = self.uses.get(twins)
@@ -141,6 +153,7 @@ class LogicalRules(Struct):
             twin_lines += [code_line(twin.match, "match"), code_line(twin.actions, "actions")]
         return [
             *lines,
+            *section(tr("Nodes"), text_lines(*self._node_packets(twins), indent=" ")),
             *section(tr("Connections"), self._use_lines(twins, _MAX_NAMES)),
             *section(tr("Other flows of this rule"), twin_lines),
         ]

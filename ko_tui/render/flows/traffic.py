@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ko_tui.i18n import tr
+from ko_tui.i18n import plural, tr
 from ko_tui.render.lines import short_count
 
 if TYPE_CHECKING:
@@ -17,6 +17,13 @@ def packets_text(traffic: Traffic | None) -> str:
     if traffic is None:
         return "-"
     return f"{traffic.packets:,}" if traffic.packets < 1_000_000 else short_count(traffic.packets)
+
+
+def node_packets_text(packets: int | None) -> str:
+    """Return the packets of a flow on one node. ``packets`` is None if the node does not have the flow."""
+    return (
+        tr("not installed") if packets is None else plural(packets, "{count:,} packet", "{count:,} packets")
+    )
 
 
 def rate_text(per_second: float | None) -> str:

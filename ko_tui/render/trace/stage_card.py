@@ -94,7 +94,7 @@ def stage_card(
         entries = _main_entries(stages, index, selected, brief=True)
     if len(entries) > height:
         del entries[1]  # the row of the winner has the match too
-    rows = _squeezed([columns.joined(entry) for entry in entries], width, height)
+    rows = squeezed([columns.joined(entry) for entry in entries], width, height)
     return _filled(rows, [columns.joined(packet)], height)  # the packet strip has the same changes
 
 
@@ -113,13 +113,17 @@ def printed_card(stage: ExplainedStage, width: int, *, with_effect: bool) -> lis
     return [row for entry in entries for row in _Columns(LABEL_CELLS, width).joined(entry)]
 
 
-def flow_card(stage: ExplainedStage, width: int, height: int, selected: str) -> list[Line]:
-    """Return the card of a flow without a packet. ``selected`` is a register, port group or address set to mark."""
+def flow_card(stage: ExplainedStage, width: int, height: int, selected: str, nodes: list[Line]) -> list[Line]:
+    """Return the card of a flow without a packet. ``selected`` is a register, port group or address set to mark.
+
+    ``nodes`` has its packets on each node.
+    """
     match: Line = [(text, "marked" if text == selected else tone) for text, tone in _match(stage)]
     action, *owner = _flow_entries(stage)
     entries = [
         CardEntry(tr("Match"), [match]),
         action,
+        CardEntry(tr("Nodes"), nodes),
         CardEntry(tr("Reads"), [register_pieces(register, selected) for register in stage.reads]),
         CardEntry(tr("Sets"), [register_pieces(register, selected) for register in values_first(stage)]),
     ]
@@ -144,7 +148,7 @@ def fitted_card(
     rows = [row for entry in (*entries, *extras) for row in columns.listed(entry)]
     if len(rows) <= height:
         return rows
-    rows = _squeezed([columns.joined(entry) for entry in entries], width, height)
+    rows = squeezed([columns.joined(entry) for entry in entries], width, height)
     return _filled(rows, map(columns.joined, extras), height)
 
 
@@ -244,7 +248,7 @@ def _filled(rows: list[Line], extras: Iterable[list[Line]], height: int) -> list
     return rows
 
 
-def _squeezed(entries: list[list[Line]], width: int, height: int) -> list[Line]:
+def squeezed(entries: list[list[Line]], width: int, height: int) -> list[Line]:
     """Return the entries in ``height`` rows: the longest lose their last rows, and end in an ellipsis."""
     counts = [len(rows) for rows in entries]
     while sum(counts) > height and max(counts) > 1:

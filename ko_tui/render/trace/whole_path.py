@@ -119,13 +119,13 @@ def _table_line(node_pass: NodePass, lookup: TableLookup | None, width: int) -> 
     }
     rule = lookup.rule
     is_drop = node_pass.end == "dropped" and lookup is node_pass.lookups[-1]
-    match = tr("no flow matches") if rule.no_match else rule.match or tr("any packet")
+    match = tr("no flow matches") if rule.no_match else openflow.lookup_match(lookup)
     line: Line = [
         by_fit.get("parts" if is_drop else lookup.fit, (signs.down, "dim")),
         (f"  {rule.table:>3} ", "dim"),
         (f"{one_line(lookup.stage or lookup.bridge):<23} ", "dim" if lookup.fit == "quiet" else "name"),
     ]
-    return [*line, *highlight(cut(one_line(match), max(1, width - cell_len(plain(line)))), "openflow")]
+    return [*line, *highlight(cut(one_line(match), max(1, width - cell_len(plain(line)))), "match")]
 
 
 def _point_name(point: PointCounts) -> str:

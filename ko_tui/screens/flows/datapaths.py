@@ -80,7 +80,6 @@ class PipelineScreen(TableScreen[Place]):
             self._columns(),
             identity=lambda row: row.uuid or row.name,
             empty=N_("Waiting for the switches and routers."),
-            no_match_hint=tr("Enter searches all flows; ") if self.mode == "flows" else "",
             id="datapaths",
         )
         yield Panel(table, title=tr(self.list_title), id="datapaths-panel")
@@ -190,9 +189,11 @@ class PipelineScreen(TableScreen[Place]):
         self.table.typed = ""
         self.matching = {}
         self.table.restrict(None)
+        is_cached = self.session is not None and has_all_flows(self.session)
+        needs_enter = self.mode == "flows" and not is_cached
+        self.table.no_match_hint = tr("Enter searches all flows; ") if needs_enter else ""
         super().filter_changed(text)
-        session = self.session
-        if text and self.table.current is None and session is not None and has_all_flows(session):
+        if text and self.table.current is None and is_cached:
             self._search_flows(text, pause=TYPING_PAUSE if self.typing else 0)
 
     def _search_flows(self, text: str, *, pause: float = 0) -> None:
@@ -205,7 +206,7 @@ class PipelineScreen(TableScreen[Place]):
         self.run_task("find", search, partial(self._show_matching, text), label=tr("searching all flows"))
 
     def _show_matching(self, text: str, counts: dict[str, int]) -> None:
-        """Show the datapaths that have matching flows, and select the one with the most."""
+        """Show the datapaths that have matching flows, and select the one with the most; of equals, the largest."""
         if not counts:
             self.notices.warn(tr("No flow matches {text!r}.", text=text))
             return
@@ -214,7 +215,7 @@ class PipelineScreen(TableScreen[Place]):
         self.matching = counts
         self.table.restrict(lambda datapath: datapath.uuid in counts)
         self.table.read_again()
-        shown_counts = [counts[datapath.uuid] for datapath in self.table.shown()]
+        shown_counts = [(counts[row.uuid], self.counts.get(row.uuid, 0)) for row in self.table.shown()]
         self.table.move_to(shown_counts.index(max(shown_counts)))
         self.update_title()
 
@@ -222,7 +223,7 @@ class PipelineScreen(TableScreen[Place]):
         """Open a datapath. If the filter matches none, search all flows for its text."""
         if self.table.current is not None:
             super().activate_line()
-        elif text := self.filter_text():
+        elif (text := self.filter_text()) and "find" not in self.tasks:
             self._search_flows(text)
 
     def open_row(self, row: Place) -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar
@@ -11,16 +10,17 @@ from msgspec.structs import replace
 
 from ko_tui.backend.model.flows.counts import CountedFlows, FlowCounts, openflow_selector
 from ko_tui.backend.model.flows.logical import DatapathInfo, known_datapaths, logical_flows
+from ko_tui.backend.model.flows.openflow import ovs_nodes
 from ko_tui.backend.model.flows.owners import FlowOwners, find_owners
 from ko_tui.backend.model.flows.pipeline import Pipelines, RuleTable, TracedFlows, uuid_of
 from ko_tui.backend.model.flows.subjects import Subjects, find_subjects, nodes_of_match, set_members
-from ko_tui.i18n import N_, plural, tr
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.dataflow import OUTPORT, is_register
 from ko_tui.ovn.explain.labels import object_label
 from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.ovn.explain.rules import Twins, holds_acls
 from ko_tui.render.flows.pipeline import LogicalRules, flows_of
-from ko_tui.render.flows.traffic import nodes_read_text
+from ko_tui.render.flows.traffic import node_packets_text, nodes_read_text
 from ko_tui.render.lines import Piece, named, table_lines
 from ko_tui.screens.flows.browser import BROWSER_COMMANDS, BrowserScreen
 from ko_tui.screens.flows.datapath_links import datapath_object, sbctl_command
@@ -51,7 +51,6 @@ class FlowsScreen(BrowserScreen[Twins]):
     mode = "flows"
     topic = "flows"
     commands: ClassVar[tuple[Command, ...]] = (
-        *BROWSER_COMMANDS,
         Command(
             "flows.openflow",
             Shortcut.OPENFLOW,
@@ -59,6 +58,7 @@ class FlowsScreen(BrowserScreen[Twins]):
             N_("OpenFlow"),
             action="on_node",
         ),
+        *BROWSER_COMMANDS,
         Command(
             "flows.setter",
             Shortcut.SETTER,
@@ -116,8 +116,8 @@ class FlowsScreen(BrowserScreen[Twins]):
         if not self.in_rules:
             return super().hints()
         keys = self.first_keys()
-        follow = f"{keys.get('setter', '')} {keys.get('reader', '')}"
-        return (*super().hints(), (keys.get("mark", ""), tr("mark")), (follow, tr("register")))
+        follow = " ".join(keys.get(name, "") for name in ("mark", "setter", "reader"))
+        return (*super().hints(), (follow, tr("register")))
 
     def crumbs(self) -> Sequence[str]:
         pods = [endpoint.short_key for endpoint in self.subjects.endpoints]
@@ -285,6 +285,7 @@ class FlowsScreen(BrowserScreen[Twins]):
         if self.loaded.rules.counts is not self._counter.counts:
             self.loaded.rules.counts = self._counter.counts
             self.browser.rules.lines_changed()
+            self.browser.show_details()
 
     def _show_counts(self) -> None:
         self._watch_counts()
@@ -366,7 +367,7 @@ class FlowsScreen(BrowserScreen[Twins]):
         return find
 
     def action_on_node(self) -> None:
-        """Show the OpenFlow flows of the selected rule or table. If several nodes can have them, prompt for one."""
+        """Show the OpenFlow flows of the selected rule or table. If there are several nodes, prompt for one."""
         rules = self.browser.rules.selected
         if not rules and self.selected_rule() is None:
             return
@@ -375,26 +376,24 @@ class FlowsScreen(BrowserScreen[Twins]):
 
         def find(session: Cluster, _cancel: Cancel) -> tuple[list[str], str]:
             nodes = nodes_of_match(session, " ".join(flow.match for flow in flows), self.datapath)
-            return nodes, openflow_selector(session, self.datapath, position).replace(",", " ")
+            return list(dict.fromkeys([*nodes, *ovs_nodes(session)])), openflow_selector(
+                session, self.datapath, position
+            ).replace(",", " ")
 
         self.run_task("nodes", find, lambda found: self._choose_node(flows, *found), opens_screen=True)
 
     def _choose_node(self, flows: Sequence[Flow], nodes: list[str], table_filter: str) -> None:
         """Offer the nodes, first the one on which the flows, or else their table, have the most packets."""
-        installed = (self._counter.counts or FlowCounts()).openflow(
-            flow.uuid for flow in flows or self.shown_flows()
+        counts = self._counter.counts or FlowCounts()
+        uuids = [flow.uuid for flow in flows or self.shown_flows()]
+        packets = counts.by_node(uuids)
+        cookies = sorted(
+            {flow.uuid for flow in flows} | {rate.flow.cookie for _, rate in counts.openflow(uuids)}
         )
-        packets = Counter[str]()
-        for node, rate in installed:
-            packets[node] += rate.flow.packets or 0
-        cookies = sorted({flow.uuid for flow in flows} | {rate.flow.cookie for _, rate in installed})
         self._node_filter = " or ".join(f"cookie=0x{cookie}" for cookie in cookies) if flows else table_filter
         self._offered_nodes = sorted(nodes, key=lambda node: -packets[node])
         choices = [
-            (
-                node,
-                plural(packets[node], "{count:,} packet", "{count:,} packets") if node in packets else "node",
-            )
+            (node, node_packets_text(packets.get(node)) if node in counts.nodes else "node")
             for node in self._offered_nodes
         ]
         if len(nodes) == 1:

@@ -48,3 +48,15 @@ async def test_the_first_list_opens_a_node(running: Running) -> None:
         await driven.sees("TUNNEL KEY", "kube-ovn-worker2")
         await driven.press("end", "enter")
         await driven.until(lambda: getattr(driven.app.screen, "node", None) == "kube-ovn-worker2")
+
+
+async def test_a_traced_flow_has_its_packets_by_node_and_offers_every_node(running: Running) -> None:
+    async with running((80, 24), open_session=open_demo) as driven:
+        await driven.traced("server prod/api tcp 80")
+        await driven.press("P")
+        await driven.sees("kube-ovn-worker2: 337 packets", "F OpenFlow")
+        await driven.press("F")
+        await driven.sees("node:")
+        await driven.paste("control")
+        await driven.press("enter")
+        await driven.until(lambda: getattr(driven.app.screen, "node", None) == "kube-ovn-control-plane")

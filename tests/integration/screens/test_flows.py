@@ -9,7 +9,7 @@ from ko_tui.screens.flows.logical_filter import flow_test
 from ko_tui.screens.flows.openflow_filter import filter_flows
 from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.widgets.commands import BY_MODE
-from tests.integration.screens.conftest import Running
+from tests.integration.screens.conftest import Running, open_demo
 from tests.integration.screens.driving import drives
 from tests.integration.screens.recorded import open_recorded
 from tests.support.saved import open_model
@@ -108,3 +108,28 @@ async def test_a_rule_shows_its_connections_and_traces_one(running: Running) -> 
         await driven.press("t")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
         await driven.sees("OVN forwards it to prod/api-6b9f7")
+
+
+@pytest.mark.parametrize(
+    ("size", "table", "texts"),
+    [
+        ((80, 24), "ovn-cluster lr_in_policy", ("OWNER", "rerouted via 203.0.113.1  ")),
+        ((160, 48), "ovn-default ls_in_arp_rsp", ("OWNER", "replies with MAC 9a:64:e3:be:4a:ba  ")),
+    ],
+)
+async def test_owners_and_whole_addresses_fit(
+    running: Running, size: tuple[int, int], table: str, texts: tuple[str, ...]
+) -> None:
+    async with running(size, open_session=open_demo) as driven:
+        await driven.command(f"flows {table}")
+        await driven.sees(*texts)
+
+
+async def test_a_search_needs_no_enter_and_selects_the_largest_of_equal_switches(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.command("flows")
+        await driven.sees("1,736 flows")
+        await driven.press("slash", *"10.96.0.10", "enter")
+        await driven.sees("6 of 220", "6 of 369")
+        assert not driven.app.screen.table.no_match_hint
+        assert driven.app.screen.table.current.name == "ovn-default"

@@ -133,7 +133,7 @@ async def test_a_rule_is_explained_below_the_lists(running: Running) -> None:
         await driven.press("g", "j")
         await driven.sees("(ct.est && ct.rpl && ct_mark.blocked == 1)", "dropped")
         await driven.press("enter")
-        await driven.sees("Egress policy: ACLs", "When")
+        await driven.sees("sender's ACLs", "When")
         await driven.press("escape", "tab")
         assert driven.app.focused is browser.tables
         await driven.sees("Kube-OVN:")

@@ -74,7 +74,16 @@ async def test_names_and_tables_are_as_in_a_shell(running: Running) -> None:
         assert "is not running" not in driven.text()
 
 
-async def test_a_match_is_explained_after_the_colon(running: Running) -> None:
+@pytest.mark.parametrize(
+    ("typed", "shown"),
+    [
+        ("'reg0[2] == 1 && tcp'", "Services need conntrack"),
+        ("!ct.est && 1000 <= udp.dst <= 2000", "destination port"),
+        ('udp.dst > 5 && inport == "a" --stage ls_in_lb', "destination port"),
+        ("reg0 > out.txt", "need a shell"),
+    ],
+)
+async def test_a_match_is_explained_after_the_colon(running: Running, typed: str, shown: str) -> None:
     async with running(open_session=open_model) as driven:
-        await driven.command("explain 'reg0[2] == 1 && tcp'")
-        await driven.sees("Services need conntrack")
+        await driven.command(f"explain {typed}")
+        await driven.sees(shown)

@@ -115,7 +115,7 @@ def test_a_switch_trace_tells_its_verdict(explain):
     assert out.startswith("Sent through a tunnel to another node, ")
     assert "look up its connection in conntrack zone 24" in out
     _, everything, _ = explain("--all", given=openflow()["ofproto-trace-acl-np-ingress-drop"])
-    assert "set_field:0x18/0xffff->reg13" in everything and "set_field:0x18/0xffff->reg13" not in out
+    assert "(reg13[0..15]) to 24" in everything and "(reg13[0..15]) to 24" not in out
     _, out, _ = explain("--json", given=openflow()["ofproto-trace-svc-dns-udp"])
     form = explanation(out)
     assert form["verdict"] == "unfinished"

@@ -5,11 +5,15 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.commands.explain.text import explain_text
+from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
 from ko_tui.ovn.explain.logs.messages import parse_messages
 from ko_tui.ovn.explain.outputs.explain import explain_state
 from ko_tui.ovn.output.listings import parse_acls
 from ko_tui.ovn.output.ofproto_trace import OfVerdict
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.render.explain.openflow import switch_trace_lines
+from ko_tui.render.lines import plain
+from ko_tui.render.openflow import lookup_match, step_lines
 from tests.support.folders import FIXTURES
 
 
@@ -62,3 +66,15 @@ def test_pass_is_not_allow() -> None:
     text = "from-lport     5 (udp) {action} [tier 1]\n  to-lport     5 (udp) drop [tier 1]\n"
     assert explain_state(text.format(action="allow")).problems
     assert not explain_state(text.format(action="pass")).problems
+
+
+def test_the_lookups_of_a_switch_trace_have_the_registers_of_ovn() -> None:
+    explained = explain_text(recorded("vip")).sections[0].content
+    rule = explained.trace.blocks[0].rules[-1]
+    lookup = TableLookup(rule, "br-int", 0, "ls_in_pre_stateful", release=explained.version)
+    card = step_lines(DatapathTrace(()), NodePass("node", 1, "pod", "", ""), lookup)
+    assert "reg0[2] == 1" in lookup_match(lookup)
+    for lines in (card, switch_trace_lines(explained, everything=True)):
+        text = " ".join(map(plain, lines))
+        assert "Service IP (reg4) to 10.96.0.1" in text
+        assert not any(raw in text for raw in ("set_field", "NXM_", "/0x"))

@@ -37,14 +37,13 @@ _HEADLINES = {
 
 
 class LookupRow(ExplainedOpenFlow, frozen=True):
-    """A table lookup of an ``ofproto/trace``. ``lines`` are its actions with the switch's notes about them."""
+    """A table lookup of an ``ofproto/trace``. ``does`` includes the switch's remarks on the actions."""
 
     match: str
     no_match: bool
     actions: Sequence[str]
-    lines: Sequence[str]
 
-    not_in_json: ClassVar[tuple[str, ...]] = ("lines", "matches", "does", "packets")
+    not_in_json: ClassVar[tuple[str, ...]] = ("matches", "does", "packets")
 
 
 class ExplainedDump(Struct, frozen=True):
@@ -170,7 +169,6 @@ def _switch_pass(block: OfBlock, explained: Sequence[ExplainedOpenFlow]) -> Swit
             match=rule.match,
             no_match=rule.no_match,
             actions=rule.actions,
-            lines=rule.lines,
         )
         for rule, flow in zip(block.rules, explained, strict=True)
     ]

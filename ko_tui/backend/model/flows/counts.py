@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
@@ -59,6 +59,13 @@ class FlowCounts(Struct, frozen=True):
     def of(self, uuids: Iterable[str]) -> Traffic | None:
         """Return the packets of some logical flows together; None if no node that was read has any of them."""
         return total_traffic([rate for _, rate in self.openflow(uuids)])
+
+    def by_node(self, uuids: Iterable[str]) -> Counter[str]:
+        """Return the packets of some logical flows on each node that has any of these flows."""
+        packets = Counter[str]()
+        for node, rate in self.openflow(uuids):
+            packets[node] += rate.flow.packets or 0
+        return packets
 
     def openflow(self, uuids: Iterable[str]) -> list[tuple[str, Rate]]:
         """Return each OpenFlow flow of some logical flows once, with its node."""

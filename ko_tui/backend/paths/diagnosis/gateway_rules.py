@@ -22,7 +22,7 @@ from ko_tui.backend.network.gateways.pods import (
 )
 from ko_tui.backend.paths.diagnosis.subject_rules import end_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
-from ko_tui.i18n import join, tr
+from ko_tui.i18n import join, plural, tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.output.nat_rules import NatRule
 from ko_tui.ovn.verdict import Verdict
@@ -267,7 +267,15 @@ def _describe(gateway: GatewayPass) -> str:
     if not gateway.is_read:
         return sent
     return join(
-        " ", (sent, tr("Its rule has counted {count} connections.", count=f"{gateway.snat.packets:,}"))
+        " ",
+        (
+            sent,
+            plural(
+                gateway.snat.packets,
+                "Its rule has counted {count:,} connection.",
+                "Its rule has counted {count:,} connections.",
+            ),
+        ),
     )
 
 

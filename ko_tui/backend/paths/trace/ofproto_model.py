@@ -9,6 +9,7 @@ from msgspec import Struct, field
 
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.model.finding import Finding
+from ko_tui.ovn.versions import OvnVersion
 
 if TYPE_CHECKING:
     from ko_tui.backend.model.facts.switch_ports import SwitchPort
@@ -44,7 +45,7 @@ PassEnd = Literal["delivered", "tunnel", "controller", "dropped", "chosen", "unf
 class TableLookup(Struct, frozen=True):
     """The lookup of a packet in one OpenFlow table."""
 
-    not_in_json = ("rule", "title", "tracking")
+    not_in_json = ("rule", "title", "tracking", "release")
     also_in_json = {
         "rule.depth": "depth",
         "rule.table": "table",
@@ -66,6 +67,7 @@ class TableLookup(Struct, frozen=True):
     fit: Fit = ""
     fit_reason: str = field(default="", name="why")
     tracking: frozenset[str] = frozenset()  # the conntrack state at the lookup; empty if it is not tracked
+    release: OvnVersion | None = None  # None on a bridge that OVN does not program
 
     @property
     def uuid(self) -> str:

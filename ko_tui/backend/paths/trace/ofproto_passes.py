@@ -168,6 +168,7 @@ def _conntrack_state(flow: str) -> frozenset[str]:
 def _named(lookup: TableLookup, flows: LogicalFlows, release: OvnVersion | None) -> TableLookup:
     if lookup.bridge != BRIDGE:
         return lookup
+    lookup = replace(lookup, release=release or DEFAULT)
     if lookup.uuid and lookup.uuid in flows:
         stage, match = flows[lookup.uuid]
         meaning = meaning_of("stages", stage)

@@ -16,7 +16,7 @@ from ko_tui.ovn.explain.openflow.release import (
     has_cookie,
     is_on_integration_bridge,
 )
-from ko_tui.ovn.explain.openflow.syntax import describe_actions, describe_match
+from ko_tui.ovn.explain.openflow.syntax import describe_actions, describe_match, describe_traced
 from ko_tui.ovn.explain.openflow.tables import (
     INTEGRATION_BRIDGE,
     OpenFlowTable,
@@ -40,7 +40,7 @@ _DATAPATH_FIELD = regex(
 class ExplainedOpenFlow(Struct, frozen=True):
     """One explained flow, with the fields of its ``OpenFlowTable``.
 
-    Only flows of a dump have ``matches``, ``does`` and ``packets``."""
+    Only flows of a dump have ``packets``."""
 
     table: int
     title: str
@@ -97,7 +97,7 @@ def explain_openflow(
 
 
 def _explain_flow(flow: FlowOrLookup, table: OpenFlowTable, context: OpenFlowContext) -> ExplainedOpenFlow:
-    matches, does = _describe(flow, context) if isinstance(flow, OpenFlow) else ("", [])
+    matches, does = _describe(flow, context)
     return ExplainedOpenFlow(
         table.number,
         table.title,
@@ -112,14 +112,19 @@ def _explain_flow(flow: FlowOrLookup, table: OpenFlowTable, context: OpenFlowCon
     )
 
 
-def _describe(flow: OpenFlow, context: OpenFlowContext) -> tuple[str, list[str]]:
+def _describe(flow: FlowOrLookup, context: OpenFlowContext) -> tuple[str, list[str]]:
     """Return the words for the match of a flow, and for each of its actions."""
-    if flow.key == _MISS_RULE:
+    if isinstance(flow, OpenFlow) and flow.key == _MISS_RULE:
         return tr("a lookup in another table finds no flow"), [
             tr("count the miss. This is not a count of lost packets")
         ]
     context = replace(context, protocol=matched_protocol(flow.match))
-    return join("; ", describe_match(flow.match, context)), list(describe_actions(flow.actions, context))
+    does = (
+        describe_traced(flow.lines, context)
+        if isinstance(flow, OfRule)
+        else describe_actions(flow.actions, context)
+    )
+    return join("; ", describe_match(flow.match, context)), list(does)
 
 
 def _datapath_key(flow: FlowOrLookup) -> str:

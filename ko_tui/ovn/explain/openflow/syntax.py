@@ -5,7 +5,7 @@ Tests and assignments have the words of logical flows. An unknown action is show
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.actions import describe_assignment
@@ -70,6 +70,7 @@ _ACTION_PATTERNS = (
     (regex(r"sample(?:[(:]|$)"), N_("send a sample to a collector")),
 )
 _MOVE = regex(r"move:(.+)->(.+)")
+_NEW_VALUE = regex(r"-> (\S+) is now (\S+)")
 _NAT = regex(r"nat\((src|dst)=([^,)]*)")
 _REWRITES = {"src": N_("rewrite the source to {address}"), "dst": N_("rewrite the destination to {address}")}
 
@@ -94,6 +95,16 @@ def describe_actions(actions: str, context: OpenFlowContext, depth: int = 0) -> 
             yield from (describe_assignment(str(field), value, context) for field, value in values.items())
         else:
             yield _describe_simple_action(action, context)
+
+
+def describe_traced(lines: Iterable[str], context: OpenFlowContext) -> Iterator[str]:
+    """Yield phrases for the lines below a lookup of ofproto/trace. Its remarks keep their leading ``->``."""
+    for line in lines:
+        if result := _NEW_VALUE.fullmatch(line):
+            values = assigned_values(f"load:{result[2]}->{result[1]}", context)
+            yield from (f"-> {field} = {value}" for field, value in values.items())
+        else:
+            yield from [line] if " " in line else describe_actions(line, context)
 
 
 def _describe_simple_action(action: str, context: OpenFlowContext) -> str:

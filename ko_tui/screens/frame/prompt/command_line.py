@@ -38,6 +38,8 @@ if TYPE_CHECKING:
     from ko_tui.screens.frame.prompt.command_prompt import TypedCommand
 
 _OPTION = regex(r"--?[A-Za-z][\w-]*(?:=.*)?")
+# A match or actions without quotes, and the options after them. A pipe or a redirection is not an operator.
+_EXPRESSION = regex(r"""(?!['"-])((?:(?! --).)*?(?:[=&<;]|\|\||> *\d).*?)( --.*)?""")
 _HELP = {"-h", "--help"}
 _LISTS = ("pods", "drops", "changes")  # their screens also take /FILTER
 
@@ -183,6 +185,8 @@ def _open_in_namespace(screen: CommandHost, typed: TypedCommand, command: Parsed
 
 def _words_and_filter(typed: TypedCommand, name: str) -> tuple[list[str], str]:
     """Return the words for the parser, and the filter of a list. Without options, that needs no slash."""
+    if name == "explain" and (expression := _EXPRESSION.fullmatch(typed.args)):
+        return [expression[1], *split_words(expression[2] or "")], ""
     text, filter_text = split_filter(typed.args) if name in _LISTS else (typed.args, "")
     words = split_words(text)
     if words[-1:] and words[-1] in (option.flag for option in COMMON_OPTIONS if option.metavar == "FILE"):
