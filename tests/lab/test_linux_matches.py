@@ -15,6 +15,7 @@ from ko_tui.ovn.linux.nft_expressions import FIELDS, OPERATORS
 from ko_tui.ovn.linux.nftables import NftTable
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.linux.rules import MISS, Context, Effect, Rule
+from ko_tui.ovn.output.nat_rules import read_rules
 from tests.support.linux_node import Flow, Network, linux_network, outcome
 
 pytestmark = pytest.mark.lab
@@ -139,7 +140,7 @@ def counters(network: Network, iptables: str) -> Counter[str]:
     native = NftTable(network.change("nft -j list table inet t"))
     counted = Counter[str]()
     for chain in ("all", "all_", "received", "sent"):
-        for rule in (*(mangle.chain(chain) or ()), *(native.rules(chain) or ())):
+        for rule in (*read_rules("\n".join(mangle.lines.get(chain, ()))), *(native.rules(chain) or ())):
             counted[rule.text] += rule.packets
     return counted
 

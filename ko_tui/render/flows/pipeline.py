@@ -193,7 +193,7 @@ def _conditions(flows: Sequence[Flow], context: MatchContext) -> list[Condition]
     conditions = match_conditions(match, context, both_families=len(families) > 1)
     # The name or the count that replaces an address does not show its IP version.
     if families == ["IPv6"] and not any("v6" in condition.text for condition in conditions):
-        conditions.append(Condition("IPv6"))
+        conditions.insert(0, Condition("IPv6"))
     return conditions
 
 

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import OUTPORT, find_setter, values_first
-from ko_tui.ovn.explain.labels import port_label
+from ko_tui.ovn.explain.labels import object_label, port_label
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.objects import ObjectNames, owner_label
 from ko_tui.ovn.explain.rules import rule_match
@@ -131,12 +131,16 @@ def flow_card(stage: ExplainedStage, width: int, height: int, selected: str, nod
 
 
 def rule_card(stage: ExplainedStage, width: int, height: int, *first: CardEntry) -> list[Line]:
-    """Return the card of a flow that is compared with others. An ACL has its own match, without ovn-northd's terms."""
+    """Return the card of a flow that is compared with others. An ACL's own match comes before ovn-northd's terms."""
     flow = replace(stage.stage, match=rule_match(stage.stage.name, stage.stage.match))
     *action, owner = _flow_entries(stage)
     sets = CardEntry(tr("Sets"), [register_pieces(register, "") for register in values_first(stage)])
-    tiers = (f"{each.title} {each.value}" for each in stage.reads if each.name == "reg8[30..31]")
-    match = CardEntry(tr("Match"), [_match(replace(stage, stage=flow)), *text_lines(*tiers, tone="dim")])
+    omitted = (
+        register_pieces(each, "")
+        for each in stage.reads
+        if each.name in stage.stage.match and each.name not in flow.match
+    )
+    match = CardEntry(tr("Match"), [_match(replace(stage, stage=flow)), *omitted])
     return fitted_card([*first, match], [owner, *action, sets, _table_entry(stage)], width, height)
 
 
@@ -229,8 +233,13 @@ def _flow_entries(stage: ExplainedStage) -> Iterator[CardEntry]:
 
 
 def _owner_entry(stage: ExplainedStage) -> CardEntry:
+    """Return the owner of a flow. An object that is known only from an address or a port need not own it."""
+    is_only_named = all(not each.uuid and object_label(each) for each in stage.objects)
     owners = [*(owner_label(owner) for owner in stage.objects), stage.use]
-    return CardEntry(tr("Owner"), [[(one_line(owner), "")] for owner in dict.fromkeys(owners) if owner])
+    return CardEntry(
+        tr("About") if is_only_named else tr("Owner"),
+        [[(one_line(owner), "")] for owner in dict.fromkeys(owners) if owner],
+    )
 
 
 def _table_notes(stage: ExplainedStage) -> Iterator[CardEntry]:

@@ -93,7 +93,7 @@ class TraceScreen(VerdictScreen):
         Command(
             "stages.watch",
             Shortcut.WATCH,
-            N_("Pin or unpin the marked name as a column"),
+            N_("Choose a register or field to pin as a column, or to unpin"),
             N_("watch"),
             colon=("watch",),
             usage="REGISTER | FIELD",
@@ -300,7 +300,8 @@ class TraceScreen(VerdictScreen):
         def attach(objects_by_part: list[dict[str, ObjectRef]]) -> None:
             for part, objects in zip(result.path.legs, objects_by_part, strict=True):
                 for stage in part.flows.stages:
-                    if not stage.objects and (owner := objects.get(stage.stage.uuid)) is not None:
+                    owner = objects.get(stage.stage.uuid)
+                    if owner and (not stage.objects or owner.kind.startswith("Logical_Router_")):
                         stage.objects = [owner]
             self.show_details()
 
@@ -344,6 +345,9 @@ class TraceScreen(VerdictScreen):
             rail, number = self.stages.rail.locate(self.stages.current_number)
             trace = replace(rail.trace, stages=list(rail.stages), outcomes=rail.ending.outcomes)
             self.show_text(stage.stage.name, lines=stage_lines(trace, number))
+
+    def prompt_submitted(self, sign: str, text: str) -> None:
+        self.watches.choose(text.strip())
 
     def action_details(self) -> None:
         self.trace_view.toggle_details()

@@ -23,6 +23,7 @@ from ko_tui.screens.trace.verdict import VerdictScreen
 from ko_tui.widgets.rail_view import RailView
 
 MAX_PINNED = 3
+WATCH_SIGN = "watch: "
 
 
 class Watches:
@@ -60,16 +61,34 @@ class Watches:
         return list(dict.fromkeys((*registers, *names_read(stage.stage.match), *fields)))
 
     def action_next_register(self) -> None:
+        """Show the column of the marked name; if it has one, mark the next."""
+        is_shown = self._followed_at == self._view.current_number
         if names := self._names():
-            position = names.index(self.marked) + 1 if self.marked in names else 0
+            position = names.index(self.marked) + 1 if is_shown and self.marked in names else 0
             self._follow(names[position % len(names)])
 
     def action_watch(self) -> None:
-        if self.marked:
-            self._toggle(self.marked)
+        self._screen.prompt.open(WATCH_SIGN, completer=self._choices)
+
+    def _choices(self, text: str) -> list[tuple[str, str]]:
+        """Return the names that contain a text, with their meanings: the marked one comes first."""
+        stages = [*filter(None, [self._view.current]), *self._view.rail.stages]
+        titles = {
+            each.name: each.title for stage in reversed(stages) for each in (*stage.reads, *stage.registers)
+        }
+        names = dict.fromkeys(filter(None, (self.marked, *self._pinned, *self._names(), *titles)))
+        return [
+            (name, tr("unpin") if name in self._pinned else titles.get(name, ""))
+            for name in names
+            if text in name
+        ]
+
+    def choose(self, text: str) -> None:
+        """Pin or unpin a name, or else the first choice that contains the text."""
+        self.take_watch(text if _is_field(text) else next((name for name, _ in self._choices(text)), text))
 
     def take_watch(self, name: str) -> None:
-        if isinstance(parse_or_none(f"{name} == 0", DEFAULT), Compare) or name in ("inport", "outport"):
+        if _is_field(name):
             self._toggle(name)
         else:
             self._screen.notices.warn(
@@ -126,6 +145,7 @@ class Watches:
         if stage is None:
             self._screen.notices.show(refusal)
         else:
+            self._screen.notices.clear()
             self._followed_at = stage
             self._view.go_to(stage)
 
@@ -156,3 +176,7 @@ class Watches:
             show(count())
         else:
             self._screen.run_task("watches", count, show, opens_screen=True)  # later keys wait for it
+
+
+def _is_field(name: str) -> bool:
+    return isinstance(parse_or_none(f"{name} == 0", DEFAULT), Compare) or name in ("inport", "outport")

@@ -30,5 +30,5 @@ async def test_a_snapshot_offers_and_replays_only_what_it_has_recorded(running: 
         await driven.until(lambda: trace.stages.rail.datapath)
         await driven.traced("server host-agent tcp 9100")
         await driven.press("f")
-        await driven.sees("has no packets of this connection", "F OpenFlow")
+        await driven.sees("has no packets of this connection", "e edit")
         assert not any(text in driven.text() for text in ("recorded at", "p probe", "f follow", "K snapshot"))

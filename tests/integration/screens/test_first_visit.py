@@ -67,6 +67,6 @@ async def test_a_firewall_is_exported_and_its_port_is_not_kept(running: Running)
 async def test_a_verdict_is_provisional_until_the_path_is_read(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         screen = TraceScreen(trace_request(driven.app.screen.session, parse_line(FIREWALLED)))
-        screen.add_return_path = lambda then: None
+        screen.add_return_path = lambda: None
         await driven.app.push_screen(screen)
         await driven.sees("? Allowed so far")

@@ -51,4 +51,4 @@ async def test_connection_is_compared_with_itself_before_a_change(running: Runni
         await driven.press("J")
         await driven.settled()
         await driven.press("equals_sign")
-        await driven.sees("Fork at lr_in_policy", "does not exist")
+        await driven.sees("Fork at lr_in_policy", "does not exist", "About  Pod default/web-0")

@@ -38,7 +38,7 @@ async def test_watch_leads_to_the_flows_that_test_it(running: Running) -> None:
     async with running((160, 48), open_session=open_demo) as driven:
         screen = await driven.traced(BLOCKED)
         screen.stages.go_to([each.stage.name for each in screen.stages.rail.stages].index("ls_in_acl_hint"))
-        await driven.press("X", "greater_than_sign")
+        await driven.press("X", "enter", "greater_than_sign")
         await driven.sees("◁ 11", "11 flows of ls_in_acl_eval test reg0[7]", "flows that test reg0[7]")
         assert all(
             "reg0[7]" in flow.rival.flow.match for flow in screen.trace_view.rivals.tables[0].flows[1:]

@@ -164,13 +164,12 @@ async def test_where_they_part_is_shown_first(running: Running, running_lab: Run
         screen = await driven.traced(SAME_NODE)
         switch.run("ovs-ofctl", "add-flow", "br-int", f"{match},actions=drop")
         try:
-            await driven.command("counts")
+            await driven.press("F")
             await driven.until(lambda: screen.result.datapath is not None)
         finally:
             switch.run("ovs-ofctl", "--strict", "del-flows", "br-int", match)
         await driven.sees("does not follow the logical flows")
         assert screen.result.works is False, "as for trace --ovs"
-        await driven.press("F")
         await driven.until(lambda: driven.app.screen.stages.rail.datapath)
         assert driven.app.screen.current_lookup.fit == "parts"
         await driven.sees("Paths diverge here.")

@@ -85,7 +85,7 @@ def test_headline_says_the_verdict(version):
 def test_service_is_followed_to_the_backend_that_was_chosen():
     made = explained("trace-svc-dns-udp")
     balancer = stage_of(made, "ls_in_lb")
-    assert balancer.title == "Load balancing: Service to endpoint"
+    assert balancer.title == "Service"
     backend = balancer.packet["ip4.dst"]
     assert backend in ("10.16.0.4", "10.16.0.5")
     assert "ip4.dst" in balancer.changed

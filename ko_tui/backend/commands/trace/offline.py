@@ -7,7 +7,7 @@ from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
 from typing import Annotated, TextIO
 
-from msgspec import UNSET, DecodeError, Meta, Struct, UnsetType, json
+from msgspec import UNSET, DecodeError, Meta, Struct, UnsetType
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -30,6 +30,7 @@ from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator, simulate_in_network
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.util.decoders import json_decoder
 
 
 class _BatchRequest(Struct, frozen=True):
@@ -37,7 +38,9 @@ class _BatchRequest(Struct, frozen=True):
     datapath: str | None = None
     ct: tuple[str, ...] | str | None = None
     lb_dst: str | None = None
-    select_id: Annotated[int, Meta(ge=0, le=0xFFFF)] | None = None
+    select_id: (
+        Annotated[int, Meta(ge=0, le=0xFFFF)] | Annotated[str, Meta(pattern=r"^[0-9]{1,5}$")] | None
+    ) = None
 
 
 class BatchAnswer(Struct, frozen=True):
@@ -142,9 +145,11 @@ def answer_line(simulator: Simulator, line: str) -> BatchAnswer:
 def _parse_request(line: str) -> tuple[str | None, str, SimulationOptions]:
     """Return datapath, microflow and options of a line. Raises UsageError."""
     try:
-        request = json.decode(line, type=_BatchRequest, strict=False)
+        request = json_decoder(_BatchRequest).decode(line)
     except (DecodeError, UnicodeError, RecursionError) as error:
         raise UsageError(tr("Invalid request: {error}", error=reason_of(error))) from None
     states = (request.ct,) if isinstance(request.ct, str) else request.ct or ()
-    options = SimulationOptions(tuple(filter(None, states)), request.lb_dst or "", request.select_id or 0)
+    options = SimulationOptions(
+        tuple(filter(None, states)), request.lb_dst or "", int(request.select_id or 0)
+    )
     return request.datapath or None, request.microflow, options
