@@ -150,7 +150,7 @@ def _heading(pipeline: PipelinePair, width: int) -> Line:
 
 
 def _folded_line(pairs: Sequence[StagePair], width: int, *, is_first: bool) -> Line:
-    if not (all(pair.same for pair in pairs) and any(pair.a and pair.b for pair in pairs)):
+    if not (all(pair.is_alike for pair in pairs) and any(pair.a and pair.b for pair in pairs)):
         counts = (sum(bool(pair.a) for pair in pairs), sum(bool(pair.b) for pair in pairs))
         left, right = (
             text_lines(plural(count, "1 more stage", "{count} more stages"), tone="dim", indent="   ")
@@ -172,7 +172,7 @@ def _pair_lines(pipeline: PipelinePair, pair: StagePair, width: int, sign: Piece
         _stage_lines(stage, _half(width)) if stage else default * bool(arrival)
         for stage, arrival in zip((pair.a, pair.b), pipeline.arrivals(pair), strict=True)
     )
-    usual: Piece = (signs.alike if pair.same and pair.a and pair.b else " ", "dim")
+    usual: Piece = (signs.alike if pair.is_alike and pair.a and pair.b else " ", "dim")
     return side_by_side(left, right, width, sign or usual)
 
 

@@ -13,6 +13,9 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import NotFoundError
 from ko_tui.backend.model.names.lookup import cached_names
+from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.paths.connection.round_trip import complete_connection
+from ko_tui.backend.paths.connection.service import show_endpoint
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.debugger.fork import compare_connections
 from ko_tui.backend.paths.debugger.nearest_packet import nearest_request
@@ -28,6 +31,7 @@ from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.ovn import DEMO
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.render.lines import plain
+from ko_tui.render.trace.fork import fork_rows
 from ko_tui.render.trace.rivals import why_not_lines
 from ko_tui.render.trace.watches import Watch
 from tests.support.saved import open_model
@@ -130,6 +134,14 @@ def test_fork_of_two_switches_skips_their_bookkeeping(
 ) -> None:
     comparison = compare_connections(*(trace_request(demo, parse_line(line)) for line in (a, b)))
     assert [pair.stage.stage.name for pair in (comparison.fork, comparison.loss) if pair] == [fork, loss]
+    assert "alike" not in plain(next(fork_rows(comparison, 80)).line)
+
+
+@pytest.mark.parametrize("line", [DNS, "client svc/web tcp 80"])
+def test_recorded_outcome_is_the_same_for_each_shown_endpoint(demo: Cluster, line: str) -> None:
+    trace = trace_request(demo, parse_line(line))
+    shown = (show_endpoint(demo, trace, endpoint) for endpoint in trace.endpoints)
+    assert {complete_connection(demo, each, cancel=None).outcome for each in shown} == {Outcome.DELIVERED}
 
 
 def test_rows_have_no_control_characters(demo: Cluster) -> None:

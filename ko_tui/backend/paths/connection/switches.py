@@ -32,6 +32,7 @@ from ko_tui.backend.paths.trace.ofproto_passes import describe_culprit, end_of, 
 from ko_tui.backend.paths.trace.outdated import why_outdated
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, join, plural, tr
+from ko_tui.ovn.explain.model import Effect
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.output.ofproto_trace import parse
 from ko_tui.ovn.output.trace_model import MISROUTED
@@ -139,11 +140,15 @@ def _check_translated_reply(walks: Sequence[Walk], traces: Sequence[tuple[Leg, o
     ]
     if not translated:
         return
-    leg, trace = max(translated, key=lambda pair: len(pair[1].passes))  # port security is on the first node
-    record = PathRecord()
-    record.is_reply = True
-    with record.until_end(), reading("openflow", f"node/{trace.passes[-1].node}"):
-        _repeat_last_pass(leg, trace)
+    translated.sort(key=lambda pair: -len(pair[1].passes))  # port security is on the first node
+    for leg, trace in translated:
+        record = PathRecord()
+        record.is_reply = True
+        with record.until_end(), reading("openflow", f"node/{trace.passes[-1].node}"):
+            _repeat_last_pass(leg, trace)
+        # A snapshot has the reply of the endpoint that was shown when it was saved.
+        if leg.model.cluster.live or all(hop.effect is not Effect.NOT_READ for hop in record.reply):
+            break
     for walk in walks:
         walk.record.reply += record.reply
 

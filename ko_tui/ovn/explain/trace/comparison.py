@@ -18,6 +18,7 @@ from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, Weight
 from ko_tui.ovn.explain.priorities import ACL_OFFSET, NORTHD_PRIORITY
 from ko_tui.ovn.explain.rules import holds_acls
 from ko_tui.ovn.explain.trace.rail import make_rail
+from ko_tui.ovn.output.trace_model import Stage
 
 _ROUTINE = ("tracked.", "no_rule", "no_acls")
 
@@ -38,15 +39,17 @@ class StagePair(Struct, frozen=True, eq=False):
 
     @property
     def same(self) -> bool:
-        return _decision(self.a) == _decision(self.b) or (self.is_bookkeeping and not self.shares_datapath)
+        """Whether no different flow decides here."""
+        return self.is_alike or (self.is_bookkeeping and not self.shares_datapath)
+
+    @property
+    def is_alike(self) -> bool:
+        return _decision(self.a) == _decision(self.b)
 
     @property
     def is_bookkeeping(self) -> bool:
         """Whether no rule, route or lookup takes effect here for either packet."""
-        effects = (stage.effect for stage in (self.a, self.b) if stage)
-        return all(
-            each.weight < Weight.MINOR or each.key.startswith(_ROUTINE) for each in effects
-        ) and not self.stage.stage.name.endswith("_l2_lkup")
+        return all(map(_is_bookkeeping, filter(None, (self.a, self.b))))
 
 
 class PipelinePair(Struct, frozen=True):
@@ -175,11 +178,23 @@ def _compared_flow(stage: ExplainedStage | None) -> ComparedFlow | None:
     return ComparedFlow(stage.datapath, flow.priority, flow.match, flow.uuid, flow.actions)
 
 
+def _is_from_acl(flow: Stage) -> bool:
+    """Return whether a northbound ACL gives a flow. A stateless one also has a flow before conntrack."""
+    is_acl_table = holds_acls(flow.name) or flow.name.endswith("_pre_acl")
+    return is_acl_table and ACL_OFFSET <= (flow.priority or 0) < NORTHD_PRIORITY
+
+
+def _is_bookkeeping(stage: ExplainedStage) -> bool:
+    if _is_from_acl(stage.stage) or stage.stage.name == "ls_in_l2_lkup":
+        return False
+    return stage.effect.weight < Weight.MINOR or stage.effect.key.startswith(_ROUTINE)
+
+
 def _decision(stage: ExplainedStage | None) -> object:
     if stage is None:
         return None
     flow = stage.stage
-    if holds_acls(flow.name) and ACL_OFFSET <= (flow.priority or 0) < NORTHD_PRIORITY:
+    if _is_from_acl(flow):
         return flow.priority, flow.actions, flow.match
     return None if flow.actions == ["next;"] else (flow.priority, flow.actions)
 
