@@ -84,8 +84,10 @@ async def test_a_register_is_followed_through_a_trace(running: Running) -> None:
         stages = (await driven.traced("default/server prod/api tcp 80")).stages
         assert (stages.current.stage.name, driven.app.screen.watches.marked) == ("ls_out_acl", "reg0[9]")
         await driven.press("less_than_sign")
+        await driven.settled()
         assert (stages.current.stage.name, driven.app.screen.watches.marked) == ("ls_out_acl_hint", "reg0[9]")
         await driven.press("greater_than_sign", "x", "less_than_sign")
+        await driven.settled()
         assert (stages.current.stage.name, driven.app.screen.watches.marked) == ("ls_in_l2_lkup", "outport")
         await driven.press("less_than_sign")
         await driven.sees("No earlier stage of this pipeline sets outport.")
