@@ -34,6 +34,7 @@ Standing = Literal["wins", "ties", "outranked", "fails", "ignored"]
 MAX_EVALUATED = 300  # flows of a table; in a larger one they are preselected by signature
 MAX_SPELLED = 4  # members of a set
 _TIER = regex(r"reg8\[30\.\.31\] == (\d)")
+_RANGE_OF_ONE = regex(r"\b(\d+) <= (\S+) <= \1\b")  # as Kube-OVN writes a single port
 _NAMED = regex(r'"([^"]*)"|([$@])([\w.]+)')
 _PORT_CLAUSE = regex(r"(?:in|out)port\b")
 # The distance that a failed clause adds. A flow for another port is the least relevant.
@@ -203,7 +204,7 @@ def _candidates(flows: Sequence[CompiledFlow], step: Step) -> Sequence[CompiledF
 
 def _describe_failure(clause: Clause, view: View, names: ObjectNames) -> str:
     needed = (
-        _NAMED.sub(partial(_spell, view.scope, names), clause.text)
+        _NAMED.sub(partial(_spell, view.scope, names), _RANGE_OF_ONE.sub(r"\2 == \1", clause.text))
         .replace(" == {", " in {")
         .replace(" != {", " not in {")
     )

@@ -37,7 +37,7 @@ def _command_section(title: str, commands: Iterable[str]) -> list[Line]:
 
 def shell_commands(result: Connection) -> list[str]:
     """Return a command that traces the same packet, then every command that ran, or that the simulator replaced."""
-    runs = [run for part in (*result.path.legs, result.path.reply_leg) if part for run in part.commands]
+    runs = [run for part in result.path.all_legs for run in part.commands]
     if result.datapath is not None:
         runs += result.datapath.commands
     commands = [run.kubectl() for run in runs] or [

@@ -167,7 +167,7 @@ def _folded_line(pairs: Sequence[StagePair], width: int, *, is_first: bool) -> L
 
 def _pair_lines(pipeline: PipelinePair, pair: StagePair, width: int, sign: Piece | None) -> list[Line]:
     signs = glyphs()
-    default = text_lines(tr("no flow but the default matches"), tone="dim", indent="   ")
+    default = text_lines(tr("only the default flow matches"), tone="dim", indent="   ")
     left, right = (
         _stage_lines(stage, _half(width)) if stage else default * bool(arrival)
         for stage, arrival in zip((pair.a, pair.b), pipeline.arrivals(pair), strict=True)

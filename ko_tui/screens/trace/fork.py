@@ -165,9 +165,10 @@ class NewForkScreen(ForkScreen):
             )
         else:
             pair = self.pairs.current
-            self.app.switch_screen(
-                make_screen("trace result", self._logical, fork=self.fork, stage=pair and pair.b)
-            )
+            screen = make_screen("trace result", self._logical, fork=self.fork, stage=pair and pair.b)
+            assert isinstance(screen, BaseScreen)
+            screen.caveats = self.caveats
+            self.app.switch_screen(screen)
 
 
 def begin_fork(first: Connection, request: TraceRequest, session: Cluster, cancel: Cancel) -> Fork:

@@ -30,7 +30,7 @@ from ko_tui.screens.flows.datapath_links import datapath_object
 from ko_tui.screens.frame.demo_guide import note_trace
 from ko_tui.screens.frame.jumps import open_logical_flow, open_traced_flows
 from ko_tui.screens.frame.links import flow_object
-from ko_tui.screens.trace.fork import Fork
+from ko_tui.screens.trace.fork import COPY_WIDTH, Fork
 from ko_tui.screens.trace.packet_commands import PacketCommands
 from ko_tui.screens.trace.real_packets import TOPIC, RealPackets
 from ko_tui.screens.trace.rivals import StageRivals
@@ -50,8 +50,6 @@ if TYPE_CHECKING:
     from ko_tui.backend.paths.trace.ofproto_model import TableLookup
     from ko_tui.ovn.object_ref import ObjectRef
     from ko_tui.screens.frame.links import ObjectLookup
-
-COPY_WIDTH = 100  # cells
 
 
 class TraceScreen(VerdictScreen):

@@ -24,8 +24,9 @@ async def test_fork_opens_where_another_flow_decides(running: Running) -> None:
         await driven.press("z")
         assert screen.pairs.current is screen.fork.comparison.fork
         assert "stages alike" not in driven.text()
+        screen.caveats = ["DNS was not checked."]
         await driven.press("equals_sign")
-        await driven.sees("Path ·", "◆  6 ls_out_acl_eval")
+        await driven.sees("DNS was not checked.", "Path ·", "◆  6 ls_out_acl_eval")
         await driven.press("equals_sign")
         await driven.sees("A server", "B client")
 

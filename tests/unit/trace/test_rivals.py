@@ -69,7 +69,7 @@ def rivals_at(cluster: Cluster, line: str, table: str) -> tuple[Leg, list[Listed
         ),
         (
             "client prod/db-0 tcp 3306",
-            "needs 5432 <= tcp.dst <= 5432, not 3306",
+            "needs tcp.dst == 5432, not 3306",
             "client -> prod/db-0:5432 tcp",
         ),
     ],

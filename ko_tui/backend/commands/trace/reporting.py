@@ -29,10 +29,9 @@ def trace_report(result: Connection, info: SourceInfo | None, taken_at: float) -
 
     ``info`` describes the cluster, and ``taken_at`` is in time.time() seconds.
     """
-    parts = filter(None, (*result.path.legs, result.path.reply_leg))
     fields = explained_fields(result.explained)
     fields["flow"] = result.leg.flows.trace.flow
-    fields["commands"] = [run for part in parts for run in part.commands]
+    fields["commands"] = [run for part in result.path.all_legs for run in part.commands]
     fields["headline"] = result.headline
     return TraceReport(
         ok=result.works,

@@ -66,6 +66,11 @@ class Path(Struct, frozen=True, dict=True):
     def hops(self) -> tuple[Hop, ...]:
         return self.request + self.reply
 
+    @property
+    def all_legs(self) -> list[Leg]:
+        """The legs of the request, and that of the reply if it was kept."""
+        return list(filter(None, (*self.legs, self.reply_leg)))
+
     @cached_property
     def end(self) -> Hop:
         """The hop that stops the request or the reply, or may; else the one that states where the request goes."""

@@ -129,4 +129,4 @@ def _reason(visits: Sequence[Visit], number: int, names: ObjectNames) -> str | N
             other="BA"[side],
         )
     reasons = compare_flow(counterpart, steps[1 - side]).reasons(names)
-    return tr("the flow of {one} {needs}", one="AB"[side], needs=join("; ", reasons)) if reasons else None
+    return tr("the flow of {one} {needs}", one="AB"[side], needs=join(" and ", reasons)) if reasons else None

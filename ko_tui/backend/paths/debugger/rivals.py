@@ -72,17 +72,12 @@ class Visit(Struct, frozen=True):
             )
 
 
-def shown_legs(connection: Connection) -> list[Leg]:
-    """Return the legs whose stages a connection can show."""
-    return list(filter(None, (*connection.path.legs, connection.path.reply_leg)))
-
-
 def leg_of(connection: Connection, stage: ExplainedStage) -> Leg | None:
     """Return the leg that has a stage; None for one that is only assumed."""
     return next(
         (
             leg
-            for leg in shown_legs(connection)
+            for leg in connection.path.all_legs
             if any(each.stage is stage.stage for each in leg.flows.stages)
         ),
         None,
