@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+
+from msgspec.structs import replace
 
 from ko_tui.backend.commands.reach.query import ReachQuery, ReachResult
 from ko_tui.backend.commands.report_result import ReportResult
@@ -10,12 +12,14 @@ from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.whois.query import WhoisResult
 from ko_tui.backend.commands.why.connections import PATH_NOT_CHECKED
 from ko_tui.backend.commands.why.doubts import is_only_allowed
+from ko_tui.backend.commands.why.objects import ObjectReport, ServiceReport
 from ko_tui.backend.commands.why.query import Why, WhyResult
-from ko_tui.backend.model.finding import PASSED, RANK, Severity
+from ko_tui.backend.model.finding import PASSED, RANK, Finding, Severity
 from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.i18n import tr
-from ko_tui.render.lines import BLANK, Line, spaced, text_lines
+from ko_tui.render.lines import BLANK, Line, section, spaced, text_lines
+from ko_tui.render.object_view import MESSAGES_TITLE, SETTINGS_TITLE, message_lines, setting_lines
 from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.page import Block, Page
 from ko_tui.render.reach.grid import render_reach
@@ -25,14 +29,27 @@ from ko_tui.render.trace.command import render_trace
 from ko_tui.render.whois import whois_lines
 
 
-def render_why(result: WhyResult, query: Why, page: Page) -> Iterable[Block]:
-    """Return the verdict on a pod with all steps in order, or the output of the command that gave the result."""
+def render_why(result: WhyResult, query: Why, page: Page) -> Iterator[Block]:
+    """Yield the verdict and the checks, and for an object its fields and messages. A screen has panes for these."""
+    yield from _checks(result, query, page)
+    if isinstance(result, ObjectReport | ServiceReport) and not page.is_screen:
+        yield from section(
+            tr(SETTINGS_TITLE), setting_lines(result.view, page.text_width, is_unfolded=query.all)
+        )
+        yield from section(
+            tr(MESSAGES_TITLE), message_lines(result.view, page.text_width, is_unfolded=query.all)
+        )
+    if isinstance(result, ReportResult):
+        yield from _next_step(result, page)
+
+
+def _checks(result: WhyResult, query: Why, page: Page) -> Iterable[Block]:
     words = (query.pod, *query.words)
     match result:
         case ReportResult(has_steps=False):
             return render_report(result, query, page)
         case ReportResult():
-            return [_verdict(result), *_steps(result, page), *_next_step(result, page)]
+            return [_verdict(result), *_steps(result if query.all else _with_setup_folded(result), page)]
         case ReachResult():
             causes = [
                 finding for finding in result.findings if is_of_problem(finding) or finding.key == "unread"
@@ -43,6 +60,23 @@ def render_why(result: WhyResult, query: Why, page: Page) -> Iterable[Block]:
         case WhoisResult():
             return whois_lines(result)
     return render_trace(result, TraceQuery(words), page)
+
+
+def _with_setup_folded(result: ReportResult) -> ReportResult:
+    """Return a pod's result with one row for the steps up to its address, if all of these are done."""
+    passed = [step for step in result.checks if step.severity is Severity.OK]
+    ends = [index for index, step in enumerate(passed) if step.key in ("pod.started", "pod.inside")]
+    if not ends:
+        return result
+    setup = passed[: ends[-1] + 1]
+    text = tr(
+        "{count} steps; {address} on {node}",
+        count=len(setup),
+        address=setup[-1].evidence,
+        node=setup[0].evidence,
+    )
+    others = (step for step in result.checks if step not in setup)
+    return replace(result, checks=[Finding(Severity.OK, "pod.setup", tr("Setup"), text), *others])
 
 
 def _steps(result: ReportResult, page: Page) -> list[Line]:
@@ -70,9 +104,7 @@ def _next_step(result: ReportResult, page: Page) -> list[Line]:
     unchecked = [step for step in result.checks if step.key == PATH_NOT_CHECKED and step.next_step]
     if result.ok is None and unchecked:
         return spaced(text_lines(unchecked[0].next_step, tone="dim"))
-    if not (result.ok and result.source):
+    if page.is_screen or not (result.ok and result.source):
         return []
-    if page.is_screen:
-        return spaced(text_lines(tr("Press t to trace a connection."), tone="dim"))
     command = page.options.command_line("trace", result.source, "DESTINATION")
     return spaced(text_lines(tr("To trace a connection: {command}", command=command), tone="dim"))

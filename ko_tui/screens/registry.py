@@ -38,6 +38,7 @@ _SCREENS = _MODE_SCREENS | {
     "node flows": "flows.openflow:NodeFlowsScreen",
     "names": "frame.output:NamesScreen",
     "text": "frame.text:TextScreen",
+    "object": "frame.object_screen:ObjectScreen",
     "output": "frame.output:OutputScreen",
     "repairs": "trace.repairs:RepairsScreen",
     "fork": "trace.fork:ForkScreen",

@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 
 JsonObject = dict[str, Any]
 
+MAX_LOG_BYTES = 4 << 20  # of one request
+
 
 class Resource(Struct, frozen=True):
     """A kind of object in the API, such as ``Resource("", "v1", "pods")``."""
@@ -453,6 +455,7 @@ class Source(Protocol):
         """Return the last ``tail`` lines of a container's log, or that of its ``previous`` run.
 
         ``timestamps`` prefixes each line with its RFC 3339 time. ``timeout`` is the seconds to wait for data.
+        The end is cut off after MAX_LOG_BYTES.
         """
         ...
 

@@ -10,7 +10,7 @@ from ko_tui.backend.network.objects import deletions, events, ignored, readiness
 from ko_tui.backend.network.objects.subject import ObjectStatus, Outlier
 from ko_tui.backend.network.ports.launchers import Launcher
 from ko_tui.backend.network.services import health_check_sources, load_balancer_pods, lost_endpoints
-from ko_tui.backend.network.subnets import addresses, counters, held_back, ip_objects, manifests, vpcs
+from ko_tui.backend.network.subnets import addresses, counters, held_back, ip_objects, vpcs
 from ko_tui.backend.network.subnets.refusals import check as refusals
 from ko_tui.backend.network.subnets.refusals import plugin
 from ko_tui.backend.network.subnets.refusals.subject import PendingPod
@@ -26,7 +26,6 @@ __all__ = [
     "learned_routes",
     "load_balancer_pods",
     "lost_endpoints",
-    "manifests",
     "plugin",
     "readiness",
     "references",

@@ -112,6 +112,8 @@ def _listed(finding: Finding) -> ListedProblem:
         )
     if finding.key.startswith("service."):
         return ListedProblem(finding, command=f"why svc/{finding.object}")
+    if finding.key in ("log.object", "object.event", "object.not_ready", "nat.not_ready"):
+        return ListedProblem(finding, command=f"why {finding.facts['kind']}/{finding.object}")
     is_about_pod = finding.object and (
         finding.key.startswith(("port.", "pod.")) or finding.facts.get("kind") == "Pod"
     )

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Sequence
 from functools import partial
 
+from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.commands.whois.owners import Owner, read_index
-from ko_tui.backend.network.policies.decoding import POLICY_KINDS
 from ko_tui.i18n import tr
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.prompt.advice import advised_command
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
-from ko_tui.screens.pods.links import open_policy, rows_of
 from ko_tui.screens.registry import make_screen
 
 
@@ -42,12 +42,8 @@ def _open_one_of(screen: BaseScreen, owners: Sequence[Owner]) -> None:
 
 
 def open_owner(screen: BaseScreen, owner: Owner) -> None:
-    """Open a policy, pod or Service in its list, the pods of a node, subnet or VPC, and anything else as YAML."""
-    if owner.kind in POLICY_KINDS:
-        open_policy(screen, owner.ref)
-    elif not owner.network and (rows := rows_of(owner.kind, owner.ref.path)):
-        screen.navigator.open_above("pods", rows)
-    elif owner.key and not owner.inner:  # a secondary NIC is found by its address: the list shortens its name
-        screen.navigator.open_above("pods", owner.addresses[0] if owner.network else owner.key)
+    """Open the view of an object, or the YAML of a row."""
+    if owner.kind in KINDS:
+        screen.run_line(shlex.join(["why", f"{owner.kind}/{owner.ref.path}"]))
     else:
         screen.inspector.open_object(owner.ref)

@@ -18,6 +18,7 @@ from ko_tui.ovn.explain.glossary import term_names
 from ko_tui.render.whois import owner_details, whois_lines
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.help import palette_rows
+from ko_tui.screens.frame.named_objects import open_owner
 
 MIN_QUERY_LENGTH = 3
 MAX_OBJECTS = 30
@@ -63,10 +64,10 @@ def _look_up(screen: BaseScreen, text: str) -> WhoisResult:
 
 
 def _open(screen: BaseScreen, owner: Owner) -> None:
-    """Show a policy, pod, node or Service in its list, and anything else as YAML."""
+    """Show a policy, pod, node or Service in its list, and anything else in its view."""
     if owner.ref.kind in POLICY_KINDS:
         screen.navigator.begin_visit("sg" if owner.ref.kind == "SecurityGroup" else "netpol", owner.ref.name)
     elif owner.key and not owner.inner:  # a secondary NIC is found by its address: the list shortens its name
         screen.navigator.begin_visit("pods", owner.addresses[0] if owner.ref.detail else owner.key)
     else:
-        screen.inspector.open_object(owner.ref)
+        open_owner(screen, owner)

@@ -37,6 +37,19 @@ class VolumeMount(Part, frozen=True):
     mount_path: str = ""
 
 
+class ProbeTarget(Part, frozen=True):
+    host: str = ""
+    port: int | str = 0
+
+
+class ContainerProbe(Part, frozen=True):
+    """A probe of the kubelet. One that runs a command has no target."""
+
+    http_get: ProbeTarget | None = None
+    tcp_socket: ProbeTarget | None = None
+    grpc: ProbeTarget | None = None
+
+
 class Container(Part, frozen=True):
     """A container. That of a listed or saved pod has no command, arguments, environment or mounts."""
 
@@ -49,6 +62,9 @@ class Container(Part, frozen=True):
     env: list[EnvironmentVariable] = []
     security_context: SecurityContext | None = None
     volume_mounts: tuple[VolumeMount, ...] = ()
+    startup_probe: ContainerProbe | None = None
+    readiness_probe: ContainerProbe | None = None
+    liveness_probe: ContainerProbe | None = None
 
 
 class ContainerState(Part, frozen=True):

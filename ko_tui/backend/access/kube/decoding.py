@@ -42,9 +42,23 @@ class _SecurityContext(TypedDict, total=False):
     capabilities: _Capabilities
 
 
+class _ProbeTarget(TypedDict, total=False):
+    host: str
+    port: int | str
+
+
+class _Probe(TypedDict, total=False):
+    httpGet: _ProbeTarget
+    tcpSocket: _ProbeTarget
+    grpc: _ProbeTarget
+
+
 class _Container(TypedDict, total=False):
     name: str
     image: str
+    startupProbe: _Probe
+    readinessProbe: _Probe
+    livenessProbe: _Probe
     ports: list[_Port]
     securityContext: _SecurityContext
 

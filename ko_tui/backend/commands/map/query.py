@@ -34,6 +34,7 @@ from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.slow_reads import list_in_parallel
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS
+from ko_tui.backend.network.settings.conditions import why_not_by_nodes
 from ko_tui.backend.network.subnets.vpcs import MAX_OVERLAPS_NAMED, overlapping_vpcs
 from ko_tui.i18n import abbreviate, plural, tr
 from ko_tui.ovn.ovsdb.rows import Row, many
@@ -135,6 +136,8 @@ def _subnet_details(model: Model, subnet: Subnet) -> Iterator[str]:
         yield tr("attachment {name}", name=subnet.provider.partition(".")[0])
     if subnet.spec.private:
         yield tr("private")
+    if why_not_by_nodes(model, subnet):
+        return
     if subnet.spec.gateway_type == "centralized":
         node = _gateway_node(subnet)
         yield tr("gateway on {node}", node=node) if node else tr("no gateway node")

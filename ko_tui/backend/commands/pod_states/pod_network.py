@@ -89,8 +89,8 @@ _StepReader = Callable[[], list[Finding]]
 def pod_network(cluster: Cluster, nic: Endpoint, *other_nics: Endpoint, ahead: bool = False) -> Report:
     """Return the steps to a pod's network that are done, and the first that is not. Raises ClusterError.
 
-    If the controller refuses the pod, its reason replaces the missing step. Either is followed by the last line about
-    the pod in the log of the component that is responsible. With ``ahead``, all steps are read at once: that is
+    If the controller refuses the pod, its reason replaces the missing step.
+    With ``ahead``, all steps are read at once: that is
     faster, but also reads those after a missing one.
     """
     pod = Pod(cluster.source.get(PODS, nic.namespace, nic.name))
@@ -401,7 +401,7 @@ def _release_time(cluster: Cluster, nic: Endpoint) -> str:
 def _explained(
     cluster: Cluster, pod: Pod, component: str, step: Finding, messages: ComponentMessages
 ) -> list[Finding]:
-    """Return a missing step or its cause, whether its component runs, and what that last reported."""
+    """Return a missing step or its cause, and whether its component runs."""
     if component == CNI and (event := waits_for_kubelet(cluster, pod)) is not None:
         nic = Nic.of(nics_of_pod(pod)[0])
         problem = StartFailed(nic, event.reason, event.message, pod.namespace, pod.name)
@@ -423,7 +423,7 @@ def _explained(
         return [*steps, _unreadable_step(pod, error)]
     if notes and not pod.ip and (steps == [step] or "error" in steps[0].facts):
         steps = [notes[0], caused_by(replace(steps[0], next_step=""), notes.pop())]
-    return [*steps, *notes, *_last_message(cluster, pod, component, messages)]
+    return [*steps, *notes]
 
 
 def _database_loss(model: Model, pod: Pod, messages: ComponentMessages) -> list[Finding]:
@@ -464,24 +464,6 @@ def _plugin_step(model: Model, pod: Pod, messages: ComponentMessages) -> Finding
     )
     step = Finding(Severity.CRITICAL, SetupFailed.key, title, error, next_step=advice, facts={"error": error})
     return step if is_of_other_plugin else _with_advice_of_error(step, error)
-
-
-def _last_message(
-    cluster: Cluster, pod: Pod, component: str, messages: ComponentMessages
-) -> Iterator[Finding]:
-    if messages.last_line:
-        yield _quote(
-            N_("Last log line of {name} about pod {pod}"), messages.last_line, pod=pod.key, name=component
-        )
-    elif messages.event:
-        yield _quote(N_("Last event from kube-ovn-controller for pod {pod}"), messages.event, pod=pod.key)
-    elif not pod.ip and (event := last_kubelet_event(cluster, pod)) is not None:
-        line = ": ".join(filter(None, (event.reason, event.message)))
-        yield _quote(N_("Last event from the kubelet for pod {pod}"), line, pod=pod.key)
-
-
-def _quote(title: str, line: str, **facts: str) -> Finding:
-    return Finding(Severity.INFO, "pod.log", tr(title, **facts), line, facts={**facts, "line": line})
 
 
 def _is_set_up(pod: Pod, step: Finding) -> bool:

@@ -90,6 +90,7 @@ from ko_tui.backend.model.facts.controller import controller_container
 from ko_tui.backend.model.facts.controller_flags import arguments_to_save
 from ko_tui.backend.model.facts.daemon_logs import read_daemon_logs
 from ko_tui.backend.model.facts.drop_counters import EARLIER_DROPS, NodeCounters, read_node
+from ko_tui.backend.model.facts.manifests import applied_manifest
 from ko_tui.backend.model.facts.members import describe_unreached
 from ko_tui.backend.model.facts.pod_failures import POD_EVENT_REASONS
 from ko_tui.backend.model.facts.switch_ports import LIST_INTERFACES
@@ -98,7 +99,6 @@ from ko_tui.backend.model.names.kinds import CUSTOM_GROUPS, LAST_APPLIED
 from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.gateways.pods import record_gateways
-from ko_tui.backend.network.subnets.manifests import applied_subnets
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.ovsdb.writer import standalone_file
@@ -422,8 +422,10 @@ class _Saver(Struct):
             self._write_objects(CRDS, lambda _: replace(listing, items=items))
 
     def _event_to_save(self, event: KubeObject) -> KubeObject:
-        """Return an event without its message, except an error of Kube-OVN, or why a pod of it does not start."""
+        """Return an event without its message, unless that is from Kube-OVN, or is why a pod of it does not start."""
         message = self._message_to_save(event, event.message) if event.reason in POD_EVENT_REASONS else ""
+        if Event(event).component.startswith("kube-ovn"):
+            message = event.message
         message = message or Event(event).webhook_error or Event(event).plugin_error
         return replace(without_secrets(event), message=message)
 
@@ -435,7 +437,8 @@ class _Saver(Struct):
             if key in _CONTAINER_STATUSES
         }
         saved = replace(_to_save(PODS, pod), status={**pod.status, **containers})
-        if subnets := applied_subnets(pod):
+        applied = applied_manifest(pod).annotations
+        if subnets := {key: value for key, value in applied.items() if key.endswith("/logical_switch")}:
             return _with_applied_record(saved, {"metadata": {"annotations": subnets}})
         return saved
 

@@ -11,7 +11,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import CONTAINERS, CONTROLLER, tool_container
 from ko_tui.backend.access.cluster.tool_errors import lacks_file, require_success
 from ko_tui.backend.access.kinds.pods import Pod
-from ko_tui.backend.access.source import PodRef
+from ko_tui.backend.access.source import MAX_LOG_BYTES, PodRef
 from ko_tui.ovn.explain.logs.messages import LogMessage, parse_messages
 from ko_tui.util.regex import regex
 
@@ -92,6 +92,9 @@ def read_log(
 ) -> list[LogLine]:
     """Return the last lines of a container's log, or of that of its previous run. Raises a ClusterError."""
     log = cluster.source.logs(container, tail=tail, timestamps=True, previous=previous, timeout=timeout)
+    if len(log) >= MAX_LOG_BYTES and tail > 1:  # the latest lines are missing
+        fewer = max(log.count(b"\n") // 4, 1)
+        return read_log(cluster, container, daemon, previous=previous, tail=fewer, timeout=timeout)
     return [_parse_line(daemon, line) for line in log.decode("utf-8", "replace").splitlines()]
 
 

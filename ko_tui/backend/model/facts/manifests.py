@@ -30,7 +30,7 @@ def read_manifest(cluster: Cluster, reference: ObjectRef) -> tuple[str, str]:
             item = whole_object(
                 cluster.source, resource, owner.namespace if resource.namespaced else "", owner.name
             )
-            return f"{owner.kind} {item.key}", as_yaml(manifest_of(owner.kind, _without_passwords(item)))
+            return f"{owner.kind} {item.key}", as_yaml(manifest_of(owner.kind, _safe_to_show(item)))
         except NotFoundError:
             if not reference.uuid:
                 raise
@@ -38,24 +38,30 @@ def read_manifest(cluster: Cluster, reference: ObjectRef) -> tuple[str, str]:
     return f"{reference.kind} {reference.name or reference.uuid[:8]}", as_yaml({reference.kind: row})
 
 
-def _without_passwords(item: KubeObject) -> KubeObject:
+def _safe_to_show(item: KubeObject) -> KubeObject:
     """Return an object without the BGP password of a BgpConf or VpcNatGateway, which kubectl's record also has."""
     annotations = {
         key: value
         for key, value in item.annotations.items()
         if key != LAST_APPLIED or '"password"' not in value
     }
-    return replace(item, metadata=replace(item.metadata, annotations=annotations), spec=_masked(item.spec))
+    return replace(
+        item, metadata=replace(item.metadata, annotations=annotations), spec=without_passwords(item.spec)
+    )
 
 
-def _masked(value: Any) -> Any:
+def without_passwords(value: Any) -> Any:
+    """Return a part of a spec with asterisks in place of BGP passwords."""
     if isinstance(value, list):
-        return [_masked(child) for child in value]
+        return [without_passwords(child) for child in value]
     if not isinstance(value, dict):
         return value
     if value.get("name") == "BGP_PASSWORD" and value.get("value"):  # in the pod of an egress gateway
         return value | {"value": "***"}
-    return {key: "***" if key == "password" and child else _masked(child) for key, child in value.items()}
+    return {
+        key: "***" if key == "password" and child else without_passwords(child)
+        for key, child in value.items()
+    }
 
 
 def _northbound_row(cluster: Cluster, reference: ObjectRef) -> Any:
@@ -118,7 +124,7 @@ def _to_apply(kind: str, item: KubeObject) -> KubeObject:
     spec = item.spec
     annotations = {key: value for key, value in item.annotations.items() if key != LAST_APPLIED}
     if kind == "Pod":
-        last = _last_applied(item)
+        last = applied_manifest(item)
         spec = item.spec if last.spec else {}
         annotations = {
             key: value
@@ -130,7 +136,8 @@ def _to_apply(kind: str, item: KubeObject) -> KubeObject:
     )
 
 
-def _last_applied(item: KubeObject) -> KubeObject:
+def applied_manifest(item: KubeObject) -> KubeObject:
+    """Return the manifest that ``kubectl apply`` has recorded in an object; an empty one if there is none."""
     try:
         return json_decoder(KubeObject).decode(item.annotations.get(LAST_APPLIED, "{}"))
     except msgspec.MsgspecError:

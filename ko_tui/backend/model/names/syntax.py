@@ -103,7 +103,7 @@ def describing_command(alias: str, name: str) -> list[str]:
         "Endpoints": ["why", f"svc/{name}"],
         "IP": ["whois", name],
     }
-    return commands.get(kind, ["why" if kind in _SHORT_NAMES else "whois", f"{alias}/{name}"])
+    return commands.get(kind, ["why", f"{alias}/{name}"])
 
 
 def join_kinds(words: Sequence[str], endpoints: int) -> list[str]:

@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import CENTRAL, CONTROLLER, tool_container
 from ko_tui.backend.access.source import PodRef
 from ko_tui.backend.model.fact import fact
-from ko_tui.backend.model.facts.daemon_logs import TAIL, read_log
-from ko_tui.backend.model.facts.logged_errors import quoted
+from ko_tui.backend.model.facts.daemon_logs import TAIL, LogLine, read_log
 from ko_tui.backend.model.facts.pod_messages import LOG_LINES
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
@@ -20,8 +18,7 @@ from ko_tui.backend.network.control_plane.controller import STALE_LEASE_SECONDS,
 from ko_tui.backend.network.control_plane.leaders import leader_labels
 from ko_tui.backend.network.control_plane.subject import Components
 from ko_tui.backend.network.control_plane.workloads import component_pods
-from ko_tui.backend.network.nodes.logs import RepeatsError, denied_requests, lasting_error
-from ko_tui.ovn.explain.logs.messages import LogMessage, denial_in, group_messages
+from ko_tui.backend.network.messages.repeated import repeated_errors
 
 TIMEOUT = 3.0  # seconds; a note is not worth a longer wait
 
@@ -44,28 +41,23 @@ def check_central_errors(model: Model, subject: Components) -> Sequence[Problem]
 
 
 def _logged_problems(model: Model, subject: Components, daemon: str, names: set[str]) -> Iterator[Problem]:
-    """Yield the denied requests of each named pod that is ready, or else one error. Logs are optional."""
+    """Yield the lasting errors of each named pod that is ready. Logs are optional."""
     cluster = model.cluster
     if cluster.is_past or not cluster.options.log_seconds or not names:
         return
     # A snapshot keeps one log of a pod, and that of the controller is also searched for pods.
     tail = LOG_LINES if daemon == CONTROLLER and not cluster.runner.reads_selectively else TAIL
     for pod in component_pods(cluster, daemon):
-        if not (pod.is_ready and pod.name in names):
-            continue
-        errors = read_or((), _repeated_errors, model, pod.node, tool_container(pod.raw), tail)
-        if denied := denied_requests(cluster, subject, daemon, errors):
-            yield from denied
-        elif error := lasting_error(cluster, errors):
-            yield RepeatsError(subject, daemon, pod.namespace, pod.name, error.key, quoted(error.text))
+        if pod.is_ready and pod.name in names:
+            container = tool_container(pod.raw)
+            errors = read_or((), _error_lines, model, pod.node, container, tail)
+            yield from repeated_errors(model, subject, daemon, container, errors)
 
 
 @log_fact
-def _repeated_errors(cluster: Cluster, node: str, container: PodRef, tail: int) -> Sequence[LogMessage]:
-    """Only equal texts or denials count: on a busy cluster, many objects fail once."""
-    by_text = defaultdict(list)
-    for line in read_log(cluster, container, tail=tail, timeout=TIMEOUT):
-        denial = denial_in(line.text)
-        if (denial or line.text.startswith("E")) and (message := line.message()):
-            by_text[denial or message.text].append(message)
-    return [group for messages in by_text.values() for group in group_messages(messages)]
+def _error_lines(cluster: Cluster, node: str, container: PodRef, tail: int) -> Sequence[LogLine]:
+    return [
+        line
+        for line in read_log(cluster, container, tail=tail, timeout=TIMEOUT)
+        if not line.text.startswith("I")
+    ]

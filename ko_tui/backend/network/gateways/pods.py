@@ -16,13 +16,14 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.all_nodes import map_parallel
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.tool_errors import ToolFailedError, require_success
-from ko_tui.backend.access.kinds.base import ObjectT
+from ko_tui.backend.access.kinds.base import ObjectT, TypedObject
 from ko_tui.backend.access.kinds.nat_gateways import (
     IptablesDnatRule,
     IptablesEIP,
     IptablesFIPRule,
     IptablesRule,
     IptablesSnatRule,
+    VpcNatGateway,
 )
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.objects import KubeObject
@@ -149,6 +150,30 @@ def gateway_pods(cluster: Cluster, kind: str) -> list[KubeObject]:
     return sorted(running, key=started_at, reverse=True)
 
 
+def running_gateway_pods(model: Model, name: str) -> list[KubeObject]:
+    """Return the running pods of a VpcNatGateway."""
+    return [pod for pod in gateway_pods(model.cluster, NAT_GATEWAY) if gateway_name(pod) == name]
+
+
+def pods_of_gateway(cluster: Cluster, item: TypedObject) -> list[KubeObject]:
+    """Return the pods of a NAT or egress gateway in any phase; none for an object of another kind."""
+    if item.kind == NAT_GATEWAY:
+        pods = cluster.source.list(PODS, label_selector=_NAT_LABEL).items
+        return [pod for pod in pods if gateway_name(pod) == item.name]
+    if item.kind != _KIND_BY_LABEL[_EGRESS_LABEL]:
+        return []
+    return list(
+        cluster.source.list(
+            PODS, namespace=item.namespace, label_selector=f"{_EGRESS_LABEL}={item.name}"
+        ).items
+    )
+
+
+def gateway_of(model: Model, pod: Pod) -> VpcNatGateway | None:
+    """Return the VpcNatGateway that a pod belongs to, or None."""
+    return model.object(VpcNatGateway, gateway_name(pod.raw)) if _NAT_LABEL in pod.labels else None
+
+
 def started_at(pod: KubeObject) -> str:
     """Return when a container of a pod last started. After a reboot of its node, the pod has no NAT rules."""
     starts = (status.started_at for status in Pod(pod).container_statuses if status.state == "running")
@@ -263,14 +288,15 @@ def object_rules(cluster: Cluster, gateway: str) -> Iterator[tuple[IptablesRule,
     for kind in (IptablesFIPRule, IptablesDnatRule, IptablesSnatRule):
         for item in _listed(cluster, kind):
             if item.status.v4_ip and item.is_ready and item.status.gateway == gateway:
-                yield from ((item, rule) for rule in _rules_of(item))
+                yield from ((item, rule) for rule in rules_of(item))
 
 
 def _listed(cluster: Cluster, kind: type[ObjectT]) -> list[ObjectT]:
     return [kind(item) for item in cluster.source.list(kind.resource).items]
 
 
-def _rules_of(item: IptablesRule) -> Iterator[NatRule]:
+def rules_of(item: IptablesRule) -> Iterator[NatRule]:
+    """Yield the rules of iptables that an object stands for."""
     address = item.status.v4_ip
     internal = item.internal_side
     if isinstance(item, IptablesDnatRule):

@@ -146,7 +146,7 @@ def check_service(model: Model, _: Subject, service: Service) -> Iterator[Differ
     if service.name in _CENTRAL_SERVICES and not is_recorded(model.image_release):
         return
     work = Expectation(model, service)
-    slices = _slices_of(model, service)
+    slices = indexed_slices(model, service)
     differences: list[Difference] = []
     has_template = False
     for entry in service_vips(work, service, listed_backends(work, service, slices)):
@@ -170,7 +170,8 @@ def _rewrite_advice(model: Model, service: Service, slices: Sequence[KubeObject]
     return resync_advice("endpointslices", service.namespace, "-l", f"{SERVICE_NAME_LABEL}={service.name}")
 
 
-def _slices_of(model: Model, service: Service) -> list[KubeObject]:
+def indexed_slices(model: Model, service: Service) -> list[KubeObject]:
+    """Return the EndpointSlices of a Service."""
     return [
         item.raw for key in model.lookup(_SLICES, service.key) if (item := model.object(EndpointSlice, key))
     ]

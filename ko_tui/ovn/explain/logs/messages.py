@@ -46,6 +46,7 @@ _HEADINGS = {
     "warn": N_("warning: {means}"),
     "info": N_("harmless: {means}"),
 }
+_EMPTY_ARGUMENT = regex(r'command "(?:[^" ]+ )+?([^" ]+)  ')
 _NUMBER = regex(r"\d+")
 _VARIABLE_WORD = regex(r"""(?<!\S)[^\s\d/.'"-]*+[\d/.'"-]\S*""")  # it looks like a name, number or address
 _WRAPPER = regex(r'^"Unhandled Error" err="|, requeuing" logger="UnhandledError"$')  # of client-go
@@ -84,6 +85,8 @@ class LogMessage(Struct):
     is_fatal: bool = False  # the program exits after it
     lasting_minutes: int = 0  # for which a message that is normally temporary was repeated about one object
     bursts: int = 1  # the lines of one second count once
+    joined: int = 0  # further lines of its failures
+    later: tuple[str, ...] = ()  # the texts of those of the last failure
 
     @property
     def meaning(self) -> str:
@@ -148,6 +151,9 @@ class LogMessage(Struct):
         lines = [self._heading()]
         if self.key in _STEPS and (text := self._quoted_values()["text"]) not in lines[0]:
             lines.append(tr("Error: {text}", text=text))
+        lines += (tr("Then: {text}", text=_shorten(text, MAX_QUOTED)) for text in self.later)
+        if empty := _EMPTY_ARGUMENT.search("\n".join((self.text, *self.later))):
+            lines.append(tr('The command has an empty argument after "{word}".', word=empty[1]))
         if operation := self._operation():
             lines.append(tr("Operation: {text}", text=operation))
         if self.weight != "info" and (root_cause := self.root_cause):
@@ -360,7 +366,7 @@ def group_messages(messages: Iterable[LogMessage]) -> list[LogMessage]:
     groups: dict[tuple[str, str], LogMessage] = {}
     streaks: dict[tuple[str, ...], _Streak] = {}
     for message in messages:
-        if message.last and _is_passing(message.key):
+        if message.last and is_passing(message.key):
             _extend_streak(streaks, message)
         key = message.group_key
         group = groups.setdefault(key if len(groups) < MAX_GROUPS or key in groups else (key[0], ""), message)
@@ -373,7 +379,7 @@ def group_messages(messages: Iterable[LogMessage]) -> list[LogMessage]:
 
 
 @cache
-def _is_passing(key: str) -> bool:
+def is_passing(key: str) -> bool:
     """Return whether a known message is harmless only if it stops."""
     return has_text(f"logs.{key}.passing")
 
@@ -409,6 +415,7 @@ def _merge(group: LogMessage, message: LogMessage) -> None:
     """Add a line to its group, which quotes a fatal line, else the one repeated the longest, else the last."""
     if (message.is_fatal, message.lasting_minutes) >= (group.is_fatal, group.lasting_minutes):
         group.text = message.text
+        group.later = message.later
         group.values = message.values
         group.source = message.source
         group.module = message.module
@@ -419,3 +426,4 @@ def _merge(group: LogMessage, message: LogMessage) -> None:
     group.last = max(group.last, message.last)
     group.is_fatal |= message.is_fatal
     group.count += 1
+    group.joined += message.joined

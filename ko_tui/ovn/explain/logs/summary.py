@@ -7,7 +7,13 @@ from collections.abc import Iterable, Iterator, Sequence
 from msgspec.structs import replace
 
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.logs.messages import MAX_STREAKS, LogMessage, group_messages, parse_messages
+from ko_tui.ovn.explain.logs.messages import (
+    MAX_LINKS,
+    MAX_STREAKS,
+    LogMessage,
+    group_messages,
+    parse_messages,
+)
 from ko_tui.ovn.explain.logs.other_lines import OtherLines
 from ko_tui.ovn.explain.logs.waits import StartupWaits
 from ko_tui.ovn.explain.outputs.model import ExplainedState
@@ -40,7 +46,7 @@ def explain_messages(messages: Iterable[LogMessage]) -> ExplainedState:
     """Explain the messages of one log."""
     port_events: dict[str, str] = {}
     waits = StartupWaits()
-    groups = group_messages(_record_events(messages, port_events, waits))
+    groups = group_messages(_record_events(_joined_failures(messages), port_events, waits))
     first, last = _time_span(groups)
     is_one_day = first[:-_CLOCK_LENGTH] == last[:-_CLOCK_LENGTH]
     problems = []
@@ -65,6 +71,28 @@ def explain_messages(messages: Iterable[LogMessage]) -> ExplainedState:
             )
     problems += _implied_problems(groups, port_events)
     return ExplainedState(_summary(groups, first, last), problems, rows, kind="log", critical=tuple(critical))
+
+
+def _joined_failures(messages: Iterable[LogMessage]) -> Iterator[LogMessage]:
+    """Yield a failed command as one message, with its output and the errors of its callers in the same second."""
+    head: LogMessage | None = None
+    for message in messages:
+        if head and message.is_general and message.weight != "info" and message.last in ("", head.last):
+            cause = message.text.rpartition(": ")[2]
+            head.later = (
+                *(text for text in head.later[-MAX_LINKS:] if not text.endswith(cause)),
+                message.text,
+            )
+            head.joined += 1
+            head.is_fatal |= message.is_fatal
+            continue
+        if head:
+            yield head
+        head = message if message.key == "command_failed" and message.last else None
+        if head is None:
+            yield message
+    if head:
+        yield head
 
 
 def _implied_problems(groups: Sequence[LogMessage], port_events: dict[str, str]) -> Iterator[str]:
@@ -110,7 +138,7 @@ def _time_span(groups: Sequence[LogMessage]) -> tuple[str, str]:
 
 
 def _summary(groups: Sequence[LogMessage], first: str, last: str) -> str:
-    count = sum(group.count for group in groups)
+    count = sum(group.count + group.joined for group in groups)
     if first:
         return tr(
             "Log lines: {count}, from {first} to {last}; message types: {kinds}.",

@@ -221,6 +221,8 @@ def _open(screen: CommandHost, typed: TypedCommand, command: ParsedCommand, filt
         _open_reach(screen, replace(query, namespace=command.namespace))
     elif command.name == "explain":
         _explain(screen, command, query)
+    elif command.name == "why" and not query.prints_json:
+        screen.app.push_screen(make_screen("object", screen.mode, command))
     else:
         screen.app.push_screen(make_screen("output", screen.mode, command))
 

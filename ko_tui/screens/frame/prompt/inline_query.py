@@ -89,6 +89,8 @@ class LineCollector(Frontend):
         self.options = SessionOptions()
         self.lines: list[Line] = []
         self.source = ""  # the endpoint that the result is about
+        self.notes: list[Line] = []  # the lines before the result
+        self.result: object = None  # the last one
         self._query = command.query
         self._columns = 0 if command.query.output_format == "wide" else columns
 
@@ -103,6 +105,8 @@ class LineCollector(Frontend):
 
     def emit(self, item: Any) -> None:
         self.source = item.source if isinstance(item, ReportResult) else ""
+        self.result = item
+        self.notes = list(self.lines)
         del self.lines[:-MAX_STREAM_LINES]
         if self._query.prints_json:
             self.lines += verbatim_lines(structured_text(item, self._query, json_indent=2))

@@ -28,12 +28,9 @@ from ko_tui.backend.commands.status.consequences import with_connections
 from ko_tui.backend.commands.status.node_connections import follow_nodes
 from ko_tui.backend.commands.status.rules import passed_checks
 from ko_tui.backend.commands.status.subjects import StatusScope
-from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.switch_ports import LIST_INTERFACES
 from ko_tui.backend.model.finding import Finding, OnFindings, Report, Severity, plain_facts, quiet, unread
 from ko_tui.backend.model.names.printed_names import whole_name
-from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.network.nodes.logs import node_messages
 from ko_tui.errors import UsageError
 from ko_tui.i18n import abbreviate, join, tr
 from ko_tui.ovn.ovsdb.rows import Row, parse_table
@@ -178,22 +175,10 @@ def _node_groups(
 
 
 def check_node(cluster: Cluster, node: str, *, cancel: Cancel | None = None) -> list[Finding]:
-    """Check the interfaces and the logs of a node. Raises KoError if no command can run there."""
+    """Check the interfaces of a node. Raises KoError if no command can run there."""
     listing = node_runner(cluster, node, cancel)(cluster.ovs(node), LIST_INTERFACES)
     interfaces = parse_table(require_success(listing).stdout)
-    return [*_check_interfaces(cluster, node, interfaces), *_most_serious_message(cluster, node)]
-
-
-def _most_serious_message(cluster: Cluster, node: str) -> list[Finding]:
-    messages = read_or(
-        (), node_messages, current_model(cluster), node
-    )  # the logs may not be readable or saved
-    message = next((message for message in messages if message.weight != "info"), None)
-    if message is None:
-        return []
-    title = tr("Most serious log message of the last hour")
-    seen = tr("{lines}x: {line}", lines=message.count, line=message.meaning)
-    return [Finding(Severity.INFO, "log.errors", title, seen, object=node, facts={"lines": message.count})]
+    return _check_interfaces(cluster, node, interfaces)
 
 
 def _check_interfaces(cluster: Cluster, node: str, interfaces: Sequence[Row]) -> list[Finding]:

@@ -27,7 +27,6 @@ from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.network.gateways.routes import EmptyRouter
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.logs.context import count_failures, open_entries
-from ko_tui.ovn.explain.logs.messages import LogMessage, group_messages, parse_messages
 from ko_tui.ovn.ovsdb.rows import many
 
 SERVICE_ACCOUNTS = Resource("", "v1", "serviceaccounts")
@@ -159,7 +158,7 @@ def _load_balancers(flags: ControllerFlags, number: int) -> Finding:
 
 
 def check_controller_log(cluster: Cluster) -> list[Finding]:
-    """Count the errors in the last log lines of each ready kube-ovn-controller, or explain those that last."""
+    """Count the errors in the last log lines of each ready kube-ovn-controller."""
     result = partial(Finding, key="controller.log", title=tr("Log of kube-ovn-controller"))
     checks = []
     for pod in map(Pod, cluster.app_pods(CONTROLLER)):
@@ -167,26 +166,10 @@ def check_controller_log(cluster: Cluster) -> list[Finding]:
             continue
         lines = [line.text for line in read_log(cluster, tool_container(pod.raw))]
         errors = [entry for entry in open_entries(lines) if entry.is_error]
-        if lasting := [
-            message for message in group_messages(parse_messages(lines)) if message.lasting_minutes
-        ]:
-            checks += [_lasting_message(pod, message) for message in lasting]
-        elif errors:
+        if errors:
             facts = {"errors": count_failures(errors), "line": errors[-1].line}
             evidence = tr("{errors} recent errors; latest: {line}", **facts)
             checks.append(result(Severity.INFO, evidence=evidence, object=pod.name, facts=facts))
         else:
             checks.append(result(Severity.OK, evidence=tr("no recent errors"), object=pod.name))
     return checks
-
-
-def _lasting_message(pod: Pod, message: LogMessage) -> Finding:
-    return Finding(
-        Severity.WARNING,
-        "controller.lasting",
-        tr("kube-ovn-controller has repeated a message for {minutes} min", minutes=message.lasting_minutes),
-        message.meaning,
-        next_step=message.next_step,
-        object=pod.name,
-        facts={"message": message.key, "minutes": message.lasting_minutes},
-    )

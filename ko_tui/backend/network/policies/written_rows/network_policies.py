@@ -89,10 +89,7 @@ def check_network_policy(model: Model, _: Subject, item: NetworkPolicy) -> Itera
     if item.metadata.deletion_timestamp:
         return
     policy = decode_policy("NetworkPolicy", item.raw)
-    port_number = partial(_port_number, model, policy)
-    own = PolicySettings(
-        model.release, model.flags.np_enforcement == "lax", port_number, with_cluster_ips=False
-    )
+    own = policy_settings(model, policy)
     comparison = _comparison(model, policy, own)
     if comparison.group and not _has_all_rules(comparison):
         others = (_comparison(model, policy, settings) for settings in _other_settings(model, own))
@@ -113,6 +110,14 @@ def check_admin_policy(model: Model, _: Subject, item: TypedObject) -> Iterator[
         needed = admin_policy_rows(policy, Workloads(model, running_only=True))
         permitted = partial(admin_policy_rows, policy, Workloads(model))
         yield from GroupComparison(model, item.kind, item.raw, needed, permitted).differences()
+
+
+def policy_settings(model: Model, policy: Policy) -> PolicySettings:
+    """Return the settings with which the running controller writes a NetworkPolicy."""
+    port_number = partial(_port_number, model, policy)
+    return PolicySettings(
+        model.release, model.flags.np_enforcement == "lax", port_number, with_cluster_ips=False
+    )
 
 
 def _require_enforced(model: Model, kind: str) -> None:

@@ -1,0 +1,101 @@
+"""Trace the kubelet's probes of a pod that is not ready."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from functools import partial
+from typing import NamedTuple
+
+from ko_tui.backend.access.cluster.pods import why_not_running
+from ko_tui.backend.access.kinds.containers import ContainerProbe
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.status.connection_summary import (
+    ConnectionSummary,
+    loss_advice,
+    summarize_connection,
+)
+from ko_tui.backend.model.finding import RANK, Finding, Severity, plain_facts
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.paths.connection.round_trip import follow_connections
+from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.packet import Protocol
+
+NOT_READY = "pod.not_ready"
+MAX_PROBES = 3
+
+
+class _KubeletProbe(NamedTuple):
+    """The ``field`` of a container that makes the kubelet connect to a TCP ``port`` of the pod."""
+
+    field: str
+    port: int
+
+
+def readiness_findings(model: Model, pod: Pod, cancel: Cancel) -> list[Finding]:
+    """Return a finding for each probe of a running pod that is not ready, losses first; none for any other pod."""
+    if pod.is_ready or not pod.is_running:
+        return []
+    probes = list({probe.port: probe for probe in _probes(model, pod)}.values())[:MAX_PROBES]
+    if pod.host_network or not (probes and pod.ip):
+        title = tr("{pod} is not ready", pod=pod.key)
+        return [Finding(Severity.INFO, NOT_READY, title, why_not_running(pod.raw), object=pod.key)]
+    family = 6 if ":" in pod.ip else 4
+    requests = [
+        TraceRequest(f"node/{pod.node}", pod.key, Protocol.TCP, probe.port, family=family, engine="local")
+        for probe in probes
+    ]
+    summaries = map(summarize_connection, requests, follow_connections(model.cluster, requests, cancel))
+    findings = map(partial(_finding, model, pod), probes, summaries)
+    return sorted(findings, key=lambda finding: RANK[finding.severity])
+
+
+def _probes(model: Model, pod: Pod) -> Iterator[_KubeletProbe]:
+    """Snapshots of ko-tui 0.3.0 lack the probes. There, the first port of the container stands for them."""
+    ready = {status.name for status in pod.container_statuses if status.ready}
+    for container in (each for each in pod.containers if each.name not in ready):
+        numbers = {port.name: port.port for port in container.ports if port.protocol == "TCP"}
+        probes = {
+            "livenessProbe": container.liveness_probe,
+            "startupProbe": container.startup_probe,
+            "readinessProbe": container.readiness_probe,
+        }
+        if numbers and not model.cluster.live and not any(probes.values()):
+            yield _KubeletProbe(tr("assumed probe"), next(iter(numbers.values())))
+        for name, probe in probes.items():
+            if port := probe and _port(probe, numbers):
+                yield _KubeletProbe(name, port)
+
+
+def _port(probe: ContainerProbe, numbers: Mapping[str, int]) -> int | None:
+    """Return the port of the pod that a probe connects to, or None."""
+    target = probe.http_get or probe.tcp_socket or probe.grpc
+    if target is None or target.host:
+        return None
+    return numbers.get(target.port) if isinstance(target.port, str) else target.port
+
+
+def _finding(model: Model, pod: Pod, probe: _KubeletProbe, summary: ConnectionSummary) -> Finding:
+    """In a custom VPC, kube-ovn-cni relays the probes past OVN (Kube-OVN 1.16, pkg/daemon/tproxy_linux.go)."""
+    outcome = summary.outcome
+    why = summary.why
+    if summary.is_lost and pod.ovn_annotation("logical_router") not in ("", model.flags.cluster_router):
+        outcome = Outcome.NOT_CHECKED
+        why = tr("In a custom VPC, it needs the TPROXY rules that kube-ovn-cni adds with --enable-tproxy.")
+    severity, result = {
+        Outcome.BLOCKED: (Severity.CRITICAL, N_("is blocked")),
+        Outcome.FAILS: (Severity.CRITICAL, N_("fails")),
+        Outcome.NOT_CHECKED: (Severity.UNKNOWN, N_("was not checked")),
+    }.get(outcome, (Severity.INFO, N_("passes the network")))
+    facts = {"pod": pod.key, "probe": probe.field, "port": probe.port, "node": pod.node}
+    title = tr(
+        "{pod} is not ready: its {probe} from {node} to TCP {port} {result}", result=tr(result), **facts
+    )
+    advice = (
+        loss_advice(summary.request.source, pod.key, "tcp", probe.port)
+        if severity is Severity.CRITICAL
+        else ""
+    )
+    return Finding(severity, NOT_READY, title, why, "", advice, pod.key, plain_facts(facts), summary.cause)

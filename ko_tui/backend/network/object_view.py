@@ -1,0 +1,63 @@
+"""The facts about one object: what was set, what came of it, and what the components have reported."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from msgspec import Struct
+
+from ko_tui.backend.access.cluster.endpoints import nics_of_pod
+from ko_tui.backend.access.kinds.base import TypedObject
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.access.kinds.vms import VirtualMachine
+from ko_tui.backend.model.facts.clock import cluster_now
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.network.gateways.pods import gateway_of, pods_of_gateway
+from ko_tui.backend.network.messages.collect import ObjectMessage, ReadSource, collect_messages
+from ko_tui.backend.network.objects.links import links_of
+from ko_tui.backend.network.settings.effects import inherited_settings, object_settings, unmet_settings
+from ko_tui.backend.network.settings.fields import FieldEffect, Setting
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.util.escaping import utc_time
+
+_SERVING_KINDS = ("IptablesEIP", "OvnEip", "VpcNatGateway", "QoSPolicy", "Vlan", "ProviderNetwork")
+
+
+class ObjectView(Struct, frozen=True):
+    """``settings`` and ``messages`` start with the most serious. ``sources`` are the logs, and all failed reads."""
+
+    object: ObjectRef
+    settings: Sequence[Setting]
+    messages: Sequence[ObjectMessage]
+    sources: Sequence[ReadSource]
+    read_at: str  # RFC 3339
+
+
+def read_view(model: Model, item: TypedObject) -> ObjectView:
+    """Return the view of an object. An earlier state has no messages. Raises only when cancelled."""
+    related = read_or([], _related, model, item)
+    settings = object_settings(model, item)
+    settings += (setting for other in related for setting in unmet_settings(model, other))
+    if isinstance(item, Pod):
+        settings += (setting for nic in nics_of_pod(item) for setting in inherited_settings(model, nic))
+    settings.sort(key=lambda setting: list(FieldEffect).index(setting.effect))
+    messages, sources = ([], []) if model.cluster.is_past else collect_messages(model, [item, *related])
+    return ObjectView(
+        ObjectSubject.of(item).owner, settings, messages, sources, utc_time(cluster_now(model.cluster))
+    )
+
+
+def _related(model: Model, item: TypedObject) -> list[TypedObject]:
+    """Return the VM or gateway of a pod, the pods of a gateway, or the objects that serve another."""
+    if isinstance(item, Pod):
+        owners = (
+            model.object(VirtualMachine, f"{item.namespace}/{item.vm}") if item.vm else None,
+            gateway_of(model, item),
+        )
+        return list(filter(None, owners))
+    links = (link for link in links_of(item) if link.kind in _SERVING_KINDS)
+    related = list(filter(None, (model.object(KINDS[link.kind], link.name) for link in links)))
+    return [*related, *map(Pod, pods_of_gateway(model.cluster, item))]

@@ -1,0 +1,240 @@
+"""Read the effects of fields that the writers do not give. Readers raise KoError; None means no answer."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable, Mapping, Sequence
+
+from ko_tui.backend.access.cluster.endpoints import Endpoint, nics_of_pod
+from ko_tui.backend.access.kinds.attachments import OBJECT_NAME
+from ko_tui.backend.access.kinds.ips import IPPool
+from ko_tui.backend.access.kinds.pods import Namespace, Pod
+from ko_tui.backend.access.kinds.registry import CLUSTER_POLICY_KINDS
+from ko_tui.backend.access.kinds.services import Service
+from ko_tui.backend.model.facts.manifests import applied_manifest
+from ko_tui.backend.model.facts.pods import pod_links, pod_netns, uses_host_kernel
+from ko_tui.backend.model.facts.routes import Link
+from ko_tui.backend.model.facts.stack import Stack
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.unread import SkippedError, read_or
+from ko_tui.backend.network.gateways.pods import read_addresses, running_gateway_pods
+from ko_tui.backend.network.gateways.stack import GatewayStack
+from ko_tui.backend.network.policies.decoding import decode_policy
+from ko_tui.backend.network.policies.workloads import Workloads, pod_nics
+from ko_tui.backend.network.ports.pod_rows import SWITCH_OF_PORT
+from ko_tui.backend.network.settings.fields import FieldEffect, Found, SetField, words_of
+from ko_tui.backend.network.subnets.rows.keys import PORT_GROUP, pods_in
+from ko_tui.backend.network.writers.topology_rows import SWITCH, SWITCH_PORT
+from ko_tui.i18n import N_, abbreviate, tr
+from ko_tui.ovn.addresses import canonical_text, in_ranges, is_plain_address, parse_network, split_list
+from ko_tui.ovn.row_names import security_group_port_group
+
+Reader = Callable[[SetField], Found | None]
+MAX_LISTED = 3
+
+
+def mtu_in_pod(field: SetField, nic: Endpoint) -> Found | None:
+    """Compare the MTU of a Subnet with the interface of one of its pods."""
+    link = _link(field.model, nic)
+    if link is None:
+        return None
+    text = tr("{name} has {value}", name=f"{nic.pod_key} {link.name}", value=link.mtu)
+    return Found.read(link.mtu == field.value, text)
+
+
+def _link(model: Model, nic: Endpoint) -> Link | None:
+    links = pod_links(model, nic)
+    own = (link for link in links if link.mac == nic.mac or set(nic.ips) & set(link.addresses))
+    return next(own, None) if uses_host_kernel(model, nic) else None
+
+
+def _nic(field: SetField) -> Endpoint:
+    for nic in nics_of_pod(Pod(field.item.raw)):
+        if nic.provider == field.provider and nic.lsp:
+            return nic
+    raise SkippedError
+
+
+def _mtu_of_sample(field: SetField) -> Found | None:
+    """The MTU is set when a pod starts, so other pods may have another."""
+    keys = sorted(pods_in(field.model, SWITCH, field.item.name))[:MAX_LISTED]
+    nics = (nic for key in keys for nic in pod_nics(field.model, key) if nic.switch == field.item.name)
+    results = filter(None, (read_or(None, mtu_in_pod, field, nic) for nic in nics))
+    found = min(results, key=lambda found: found.effect is FieldEffect.IN_EFFECT, default=None)
+    return found and found._replace(text=tr("{text} (a sample)", text=found.text))
+
+
+def _in_interface(field: SetField) -> Found | None:
+    link = _link(field.model, _nic(field))
+    if link is None:
+        return None
+    actual = (
+        [link.mac]
+        if field.name == "/mac_address"
+        else [ip for ip in link.addresses if not ip.startswith("fe80")]
+    )
+    text = tr("{name} has {value}", name=link.name, value=actual or tr("none"))
+    return Found.read(words_of(field.text) <= set(actual), text)
+
+
+def _in_pool(field: SetField) -> Found:
+    pool = field.model.object(IPPool, field.text) if re.fullmatch(OBJECT_NAME, field.text) else None
+    ranges = pool.spec.ips if pool else words_of(field.text)
+    ips = _nic(field).ips
+    return Found.read(any(in_ranges(ip, ranges) for ip in ips), tr("the pod has {value}", value=list(ips)))
+
+
+def _switch_of_port(field: SetField) -> Found | None:
+    """kube-ovn-controller overwrites this annotation with its choice, so only the manifest has the request."""
+    model = field.model
+    wanted = applied_manifest(field.item.raw).annotations.get(field.key)
+    if wanted and not words_of(field.text) <= words_of(wanted):
+        return Found(FieldEffect.DIFFERS, tr("its manifest specifies {value}", value=wanted))
+    port = _nic(field).lsp
+    for switch in model.lookup(SWITCH_OF_PORT, model.uuid_of(SWITCH_PORT, port)):
+        return Found.read(switch == field.text, tr("{name} has {value}", name=switch, value=port))
+    return None
+
+
+def _port_column(column: str, agrees: Callable[[str, set[str]], bool]) -> Reader:
+    def read(field: SetField) -> Found | None:
+        port = field.model.named(SWITCH_PORT, _nic(field).lsp, (column,))
+        if port is None:
+            return None
+        actual = " ".join(port[column])
+        return Found.read(agrees(field.text, words_of(actual)), f"{column}=[{actual}]")
+
+    return read
+
+
+def _in_groups(field: SetField) -> Found:
+    model = field.model
+    port = _nic(field).lsp
+    names = [security_group_port_group(name) for name in split_list(field.text)]
+    for name in names:
+        group = model.named(PORT_GROUP, name, ("ports",))
+        if not group or model.uuid_of(SWITCH_PORT, port) not in group["ports"]:
+            return Found(FieldEffect.DIFFERS, tr("port group {name} lacks {port}", name=name, port=port))
+    return Found(FieldEffect.IN_EFFECT, tr("{name} has {value}", name=names, value=port))
+
+
+def _row_for_pod(table: str, own: str, given: str) -> Reader:
+    """Return a reader for a row with the pod's address in the column ``own``, and the value in ``given``."""
+
+    def read(field: SetField) -> Found:
+        ips = _nic(field).ips
+        for row in field.model.items(table):
+            if words_of(row[own]) & set(ips) and words_of(field.text) & words_of(str(row[given])):
+                return Found(FieldEffect.IN_EFFECT, f"{table} {row[own]}: {field.text}")
+        return Found(FieldEffect.DIFFERS, tr("{row} is missing", row=f"{table} {field.text}"))
+
+    return read
+
+
+def _compare_route(stack: Stack, pod: str, network: str, hop: str) -> Found:
+    routes = [route for route in stack.routes() if parse_network(route.network) == parse_network(network)]
+    if not routes:
+        return Found(FieldEffect.DIFFERS, tr("{pod} lacks the route to {network}", pod=pod, network=network))
+    agrees = not is_plain_address(hop) or any(canonical_text(hop) in words_of(route.text) for route in routes)
+    return Found.read(agrees, tr("{name} has {value}", name=pod, value=routes[0].text))
+
+
+def _pod_routes(field: SetField) -> Found | None:
+    model = field.model
+    nic = nics_of_pod(Pod(field.item.raw))[0]
+    results = []
+    for route in json.loads(field.value):
+        hop = route.get("gw", "")
+        network = route.get("dst") or ("::/0" if ":" in hop else "0.0.0.0/0")
+        stack = Stack(model, nic.node, pod_netns(model, nic), 6 if ":" in network else 4)
+        results.append(_compare_route(stack, nic.pod_key, network, hop))
+    return _combined(results) if uses_host_kernel(model, nic) else None
+
+
+def _gateway_route(field: SetField) -> Found | None:
+    results = []
+    for pod in running_gateway_pods(field.model, field.item.name):
+        for route in field.value if field.index is None else [field.value]:
+            stack = GatewayStack.of(field.model.cluster, pod, 6 if ":" in route["cidr"] else 4)
+            results.append(_compare_route(stack, pod.key, route["cidr"], route.get("nextHopIP", "")))
+    return _combined(results)
+
+
+def _gateway_address(field: SetField) -> Found | None:
+    gateway = field.item.raw.spec.get("natGwDp", field.item.name)
+    for pod in running_gateway_pods(field.model, gateway):
+        is_there = words_of(field.text) <= read_addresses(field.model.cluster, pod)
+        text = N_("{row} has {value}") if is_there else N_("{row} lacks {value}")
+        return Found.read(is_there, tr(text, row=pod.key, value=field.text))
+    return None
+
+
+def _combined(results: Sequence[Found]) -> Found | None:
+    """Return the results that differ as one, or else all."""
+    shown = [found for found in results if found.effect is FieldEffect.DIFFERS] or results
+    return (
+        Found(shown[0].effect, abbreviate([found.text for found in shown], MAX_LISTED, "; "))
+        if shown
+        else None
+    )
+
+
+def _selected_pods(field: SetField) -> Found:
+    item = field.item
+    if isinstance(item, Service):
+        pods = field.model.objects(Pod, item.namespace)
+        keys = {pod.key for pod in pods if item.selector.items() <= pod.labels.items()}
+    else:
+        keys = {
+            nic.pod_key for nic in Workloads(field.model).nics(decode_policy(item.kind, item.raw).subject)
+        }
+    if not keys:
+        return Found(FieldEffect.NONE, tr("it selects no pod"))
+    return Found(FieldEffect.IN_EFFECT, abbreviate(sorted(keys), MAX_LISTED))
+
+
+def _bound_namespaces(field: SetField) -> Found | None:
+    """kube-ovn-controller writes the Subnets of a namespace into its annotation."""
+    results = []
+    for name in field.value:
+        if namespace := field.model.object(Namespace, name):
+            subnets = split_list(namespace.ovn_annotation("logical_switch"))
+            text = tr("{name} has {value}", name=f"Namespace {name}", value=subnets or tr("none"))
+            results.append(Found.read(field.item.name in subnets, text))
+    return _combined(results)
+
+
+KERNEL_READERS: Mapping[tuple[str, str], Reader] = {
+    ("Pod", "/routes"): _pod_routes,
+    ("VpcNatGateway", "routes"): _gateway_route,
+}
+"""The readers that need only what a trace has read, and whose result none of its hops shows."""
+
+READERS: Mapping[tuple[str, str], Reader] = {
+    **KERNEL_READERS,
+    ("Pod", "/eip"): _row_for_pod("NAT", "logical_ip", "external_ip"),
+    ("Pod", "/ip_address"): _in_interface,
+    ("Pod", "/ip_pool"): _in_pool,
+    ("Pod", "/layer2_forward"): _port_column(
+        "addresses", lambda text, words: (text == "true") == ("unknown" in words)
+    ),
+    ("Pod", "/logical_switch"): _switch_of_port,
+    ("Pod", "/mac_address"): _in_interface,
+    ("Pod", "/north_gateway"): _row_for_pod("Logical_Router_Policy", "match", "nexthops"),
+    ("Pod", "/port_security"): _port_column(
+        "port_security", lambda text, words: (text == "true") == bool(words)
+    ),
+    ("Pod", "/port_vips"): _port_column(
+        "port_security", lambda text, words: not words or words_of(text) <= words
+    ),
+    ("Pod", "/security_groups"): _in_groups,
+    ("Pod", "/snat"): _row_for_pod("NAT", "logical_ip", "external_ip"),
+    ("Subnet", "mtu"): _mtu_of_sample,
+    ("Subnet", "namespaces"): _bound_namespaces,
+    ("Service", "selector"): _selected_pods,
+    ("NetworkPolicy", "podSelector"): _selected_pods,
+    **{(kind, "subject"): _selected_pods for kind in CLUSTER_POLICY_KINDS},
+    ("VpcNatGateway", "lanIp"): _gateway_address,
+    ("IptablesEIP", "v4ip"): _gateway_address,
+}
