@@ -13,8 +13,8 @@ from ko_tui.backend.model.facts.pod_messages import LOG_LINES
 from ko_tui.backend.network.messages.collect import LOG_SECONDS, ObjectMessage, ReadSource
 from ko_tui.backend.network.object_view import ObjectView
 from ko_tui.backend.network.settings.fields import FieldEffect, Setting
-from ko_tui.i18n import N_, join, plural, tr
-from ko_tui.render.folding import fold, wrapped
+from ko_tui.i18n import N_, abbreviate, join, plural, tr
+from ko_tui.render.folding import WrappedRow, wrapped
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, text_lines
 from ko_tui.render.status.signs import sign, signed
@@ -24,6 +24,7 @@ SETTINGS_TITLE = N_("Set and found")
 MESSAGES_TITLE = N_("Events and logs")
 MAX_ERRORS = 6  # that are shown while the rest is folded
 MAX_OTHERS = 2
+MAX_UNCHECKED = 3  # fields that have a row each
 _STATES = {
     FieldEffect.DIFFERS: "warning",
     FieldEffect.NONE: "warning",
@@ -35,13 +36,14 @@ _STATES = {
 def setting_lines(view: ObjectView, width: int, *, is_unfolded: bool) -> list[Line]:
     """Return a row for each field. Those that are in effect are one row, unless the list ``is_unfolded``."""
     shown = [each for each in view.settings if is_unfolded or each.effect is not FieldEffect.IN_EFFECT]
-    labels = [_label(view, setting) for setting in shown]
-    column = min(max(map(cell_len, labels), default=0), (width - 5) * 11 // 20)
-    lines = [
-        line
-        for setting, label in zip(shown, labels, strict=True)
-        for line in _rows(setting, label, column, width)
+    unchecked = [
+        each for each in shown if each.effect is FieldEffect.NOT_CHECKED and not (each.found or is_unfolded)
     ]
+    joined = unchecked if len(unchecked) > MAX_UNCHECKED else []
+    lines = _table(view, [each for each in shown if each not in joined], width)
+    if joined:
+        text = join(": ", (tr("not checked"), ", ".join(_label(view, each, "=") for each in joined)))
+        lines.append([(" ", ""), sign("unknown"), (f" {text}", "")])
     if count := len(view.settings) - len(shown):
         lines.append(
             [
@@ -52,9 +54,19 @@ def setting_lines(view: ObjectView, width: int, *, is_unfolded: bool) -> list[Li
     return lines or text_lines(tr("No network settings."), tone="dim", indent=" ")
 
 
-def _label(view: ObjectView, setting: Setting) -> str:
+def _table(view: ObjectView, shown: Sequence[Setting], width: int) -> list[Line]:
+    labels = [_label(view, setting) for setting in shown]
+    column = min(max(map(cell_len, labels), default=0), (width - 5) * 11 // 20)
+    return [
+        line
+        for setting, label in zip(shown, labels, strict=True)
+        for line in _rows(setting, label, column, width)
+    ]
+
+
+def _label(view: ObjectView, setting: Setting, separator: str = "  ") -> str:
     owner = "" if setting.owner == view.object else f"{setting.owner.kind} {setting.owner.path}: "
-    return one_line(f"{owner}{setting.field.removeprefix('spec.')}  {quoted(setting.value)}")
+    return one_line(f"{owner}{setting.field.removeprefix('spec.')}{separator}{quoted(setting.value)}")
 
 
 def _rows(setting: Setting, label: str, column: int, width: int) -> Iterator[Line]:
@@ -63,24 +75,22 @@ def _rows(setting: Setting, label: str, column: int, width: int) -> Iterator[Lin
         wrapped(label, column), wrapped(one_line(setting.result), width - column - 5), fillvalue=""
     )
     for index, (left, right) in enumerate(cells):
+        cell = WrappedRow(left)
+        cell.whole = f"{label}  {setting.result}"
         gap = " " * (column - cell_len(left) + 2)
         yield [
             ("   " if index else f" {glyph} ", tone),
-            (left, ""),
+            (cell, ""),
             (gap, ""),
             (right, tone if setting.is_unmet else "dim"),
         ]
 
 
-def message_lines(view: ObjectView, width: int, *, is_unfolded: bool) -> list[Line]:
+def message_lines(view: ObjectView, *, is_unfolded: bool) -> list[Line]:
     """Return the latest errors and other messages, or all if the list ``is_unfolded``, and then what was read."""
     errors = [message for message in view.messages if message.is_error]
     shown = view.messages if is_unfolded else errors[:MAX_ERRORS] or view.messages[:MAX_OTHERS]
-    lines = [
-        line
-        for message in shown
-        for line in _message_rows(message, view.read_at, width, is_whole=is_unfolded)
-    ]
+    lines = [line for message in shown for line in _message_rows(message, view.read_at, is_whole=is_unfolded)]
     hidden = len(view.messages) - len(shown)
     notes = [plural(hidden, "{count} more message.", "{count} more messages.")] if hidden else []
     if not view.messages:
@@ -88,16 +98,16 @@ def message_lines(view: ObjectView, width: int, *, is_unfolded: bool) -> list[Li
     return [*lines, *text_lines(join(" ", (*notes, *_coverage(view.sources))), tone="dim", indent=" ")]
 
 
-def _message_rows(message: ObjectMessage, now: str, width: int, *, is_whole: bool) -> Iterator[Line]:
+def _message_rows(message: ObjectMessage, now: str, *, is_whole: bool) -> Iterator[Line]:
     glyph, tone = sign("warning" if message.is_error else "info")
     count = f" {message.count}x" if message.count > 1 else ""
     head: Line = [
         (f" {glyph} ", tone),
         (one_line(_clock(message.time, now) + count), "dim"),
-        (f" {one_line(message.source)}  ", "name"),
+        (f" {one_line(message.source)}: ", "name"),
     ]
     for text in message.lines:
-        yield from fold([*head, (one_line(text if is_whole else quoted(text)), "")], width, hanging=3)
+        yield [*head, (one_line(text if is_whole else quoted(text)), "")]
         head = [(f"   {glyphs().corner} ", "dim")]
 
 
@@ -116,5 +126,5 @@ def _coverage(sources: Sequence[ReadSource]) -> Iterator[str]:
             seconds=LOG_SECONDS,
         )
     for error in filter(None, dict.fromkeys(source.error for source in sources)):
-        names = join(", ", (source.name for source in sources if source.error == error))
+        names = abbreviate([source.name for source in sources if source.error == error], 1)
         yield tr("Not read: {names} ({why}).", names=names, why=error)

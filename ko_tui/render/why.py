@@ -36,9 +36,7 @@ def render_why(result: WhyResult, query: Why, page: Page) -> Iterator[Block]:
         yield from section(
             tr(SETTINGS_TITLE), setting_lines(result.view, page.text_width, is_unfolded=query.all)
         )
-        yield from section(
-            tr(MESSAGES_TITLE), message_lines(result.view, page.text_width, is_unfolded=query.all)
-        )
+        yield from section(tr(MESSAGES_TITLE), message_lines(result.view, is_unfolded=query.all))
     if isinstance(result, ReportResult):
         yield from _next_step(result, page)
 

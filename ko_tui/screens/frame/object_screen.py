@@ -81,7 +81,7 @@ class ObjectScreen(OutputScreen):
         texts = (
             [*self._output.notes, *filter(plain, block_lines(blocks, self.notices.warn))],
             setting_lines(self.report.view, width, is_unfolded=self._is_unfolded),
-            message_lines(self.report.view, width, is_unfolded=self._is_unfolded),
+            message_lines(self.report.view, is_unfolded=self._is_unfolded),
         )
         room = self.query_one("#body").size.height - _BORDERS * len(texts)
         heights = share_rows([len(folded(lines, width)) for lines in texts], room)

@@ -9,9 +9,9 @@ from ko_tui.backend.access.kinds.nat_gateways import VpcNatGateway
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.commands.snapshot.save import _Saver, _to_save
+from ko_tui.backend.model.facts.manifests import applied_manifest
 from ko_tui.backend.model.facts.pod_failures import POD_EVENT_REASONS
 from ko_tui.backend.model.names.kinds import LAST_APPLIED
-from ko_tui.backend.network.subnets.manifests import applied_subnets
 from tests.support.changed_model import changed_model
 
 MESSAGE = "failed hunter2"
@@ -77,5 +77,5 @@ def test_a_pod_keeps_only_the_subnets_of_its_manifest() -> None:
     manifest = {"metadata": {"annotations": {**subnets, "token": "hunter2"}}, "spec": {"hostname": "hunter2"}}
     pod = KubeObject(Metadata("web", annotations={LAST_APPLIED: msgspec.json.encode(manifest).decode()}))
     saved = saver._pod_to_save(pod)
-    assert applied_subnets(saved) == subnets
+    assert applied_manifest(saved).annotations == subnets
     assert b"hunter2" not in msgspec.json.encode(saved)

@@ -40,7 +40,7 @@ def readiness_findings(model: Model, pod: Pod, cancel: Cancel) -> list[Finding]:
         return []
     probes = list({probe.port: probe for probe in _probes(model, pod)}.values())[:MAX_PROBES]
     if pod.host_network or not (probes and pod.ip):
-        title = tr("{pod} is not ready", pod=pod.key)
+        title = tr("it has no probe that passes through OVN")
         return [Finding(Severity.INFO, NOT_READY, title, why_not_running(pod.raw), object=pod.key)]
     family = 6 if ":" in pod.ip else 4
     requests = [
@@ -90,9 +90,7 @@ def _finding(model: Model, pod: Pod, probe: _KubeletProbe, summary: ConnectionSu
         Outcome.NOT_CHECKED: (Severity.UNKNOWN, N_("was not checked")),
     }.get(outcome, (Severity.INFO, N_("passes the network")))
     facts = {"pod": pod.key, "probe": probe.field, "port": probe.port, "node": pod.node}
-    title = tr(
-        "{pod} is not ready: its {probe} from {node} to TCP {port} {result}", result=tr(result), **facts
-    )
+    title = tr("its {probe} from {node} to TCP {port} {result}", result=tr(result), **facts)
     advice = (
         loss_advice(summary.request.source, pod.key, "tcp", probe.port)
         if severity is Severity.CRITICAL

@@ -14,6 +14,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.releases import always_shares_balancers
 from ko_tui.backend.network.settings.fields import SetField
 from ko_tui.i18n import tr
+from ko_tui.ovn.language.match_parser import ExpressionError, parse
 
 _Condition = Callable[[SetField], str | None]
 """Returns why a field has no effect, or None if the condition is met."""
@@ -27,7 +28,12 @@ _OF_ONE_NIC = (
 
 def why_no_effect(field: SetField) -> str | None:
     """Return the reason of the first condition that a field does not meet, or None. Raises UnreadError."""
-    conditions = (_is_stored, _feature_is_on, *_CONDITIONS.get((field.item.kind, field.name), ()))
+    conditions = (
+        _is_stored,
+        _feature_is_on,
+        _has_valid_match,
+        *_CONDITIONS.get((field.item.kind, field.name), ()),
+    )
     return next(filter(None, (condition(field) for condition in conditions)), None)
 
 
@@ -47,6 +53,21 @@ def _feature_is_on(field: SetField) -> str | None:
         if is_needed and feature.kind != "NetworkPolicy" and feature.is_off(field.model.flags):
             return tr("kube-ovn-controller runs with --{flag}=false", flag=feature.flag)
     return None
+
+
+def _has_valid_match(field: SetField) -> str | None:
+    match = field.value.get("match") if isinstance(field.value, dict) else None
+    try:
+        parse(match if isinstance(match, str) else "1")
+    except ExpressionError as error:
+        return tr("OVN cannot parse its match: {problem}", problem=error)
+    return None
+
+
+def _in_policy_types(field: SetField) -> str | None:
+    direction = field.key.title()
+    is_listed = direction in (field.item.raw.spec.get("policyTypes") or [direction])
+    return None if is_listed else tr("it needs spec.{field}", field=f"policyTypes: {direction}")
 
 
 def _needs(other: str, value: str | None = None) -> _Condition:
@@ -131,6 +152,8 @@ _CONDITIONS: Mapping[tuple[str, str], Sequence[_Condition]] = {
     ("Subnet", "natOutgoingPolicyRules"): [_leaves_by_nodes, _needs("natOutgoing")],
     ("Subnet", "policyRoutingPriority"): [_leaves_by_nodes, _needs("externalEgressGateway")],
     ("Subnet", "policyRoutingTableID"): [_leaves_by_nodes, _needs("externalEgressGateway")],
+    ("NetworkPolicy", "egress"): [_in_policy_types],
+    ("NetworkPolicy", "ingress"): [_in_policy_types],
     ("Service", "internalTrafficPolicy"): [_chooses_by_node],
     ("Service", "trafficDistribution"): [_chooses_by_node],
     **{("Pod", name): [_has_nic] for name in _OF_ONE_NIC.split()},

@@ -87,6 +87,11 @@ def _missing_target(field: SetField) -> Found | None:
 def _other_status(field: SetField) -> Found | None:
     """The status repeats some fields once they are applied. An ignored edit leaves the old value."""
     applied = field.item.raw.status.get(field.key)
-    if applied and isinstance(applied, str) and not words_of(field.text) <= words_of(applied):
+    if (
+        applied
+        and isinstance(applied, str)
+        and isinstance(field.value, str)
+        and not words_of(field.text) <= words_of(applied)
+    ):
         return Found(FieldEffect.DIFFERS, tr("{name} has {value}", name=f"status.{field.key}", value=applied))
     return None

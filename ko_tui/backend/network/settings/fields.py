@@ -10,7 +10,8 @@ from typing import Any, NamedTuple
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.access.kinds.base import TypedObject
+from ko_tui.backend.access.kinds.base import DEFAULT_VPC, TypedObject
+from ko_tui.backend.access.objects import Spec
 from ko_tui.backend.model.facts.manifests import applied_manifest, without_passwords
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
@@ -30,7 +31,7 @@ _WRITTEN_BY_PROGRAMS = regex(
     r"|virtualmachine|vpc_\w+|last_\w+|generate-hash|networks?-status|exclude_ips"
 )
 _NETWORK_FIELDS = {  # of the kinds whose spec is mostly about other things
-    "Pod": ("hostNetwork", "dnsPolicy", "dnsConfig", "hostAliases", "runtimeClassName"),
+    "Pod": ("dnsPolicy", "dnsConfig", "hostAliases", "runtimeClassName"),
     "Node": (),
     "VirtualMachine": ("networks",),
     "VmDefinition": (),
@@ -46,6 +47,7 @@ _DEFAULTS: Mapping[str, Sequence[object]] = {  # that the API server or kube-ovn
     "podSelector": (),
     "provider": ("ovn", ""),
     "sessionAffinity": ("None", ""),
+    "vpc": (DEFAULT_VPC, ""),
     "type": ("ClusterIP", ""),
 }
 
@@ -140,7 +142,9 @@ def set_fields(model: Model, item: TypedObject) -> Iterator[SetField]:
     spec = {key: value for key, value in item.raw.spec.items() if value is not None}
     spec |= {key: value for key, value in applied.spec.items() if value and not spec.get(key)}
     for key, value in without_passwords(spec).items():
-        if key in _NETWORK_FIELDS.get(item.kind, spec) and not _is_default(key, value):
+        if key in _NETWORK_FIELDS.get(item.kind, spec) and not (
+            _is_default(key, value) or _is_derived(key, spec)
+        ):
             yield from _items(SetField(model, item, key, value))
     for key, value in item.annotations.items():
         if (
@@ -157,6 +161,13 @@ def _is_default(key: str, value: object) -> bool:
     return not value or (
         isinstance(value, dict) and all(each in (False, "", None) for each in value.values())
     )
+
+
+def _is_derived(key: str, spec: Spec) -> bool:
+    """Return whether a program has filled in a field from another one."""
+    if key == "excludeIps":
+        return words_of(value_text(spec[key])) == words_of(spec.get("gateway", ""))
+    return {"protocol": "cidrBlock", "clusterIP": "clusterIPs", "ipFamilies": "clusterIPs"}.get(key) in spec
 
 
 def _items(field: SetField) -> list[SetField]:

@@ -5,29 +5,43 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Callable, Mapping, Sequence
+from itertools import product
 
-from ko_tui.backend.access.cluster.endpoints import Endpoint, nics_of_pod
+from ko_tui.backend.access.cluster.endpoints import Endpoint, nics_of_pod, node_endpoint
 from ko_tui.backend.access.kinds.attachments import OBJECT_NAME
 from ko_tui.backend.access.kinds.ips import IPPool
+from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Namespace, Pod
 from ko_tui.backend.access.kinds.registry import CLUSTER_POLICY_KINDS
 from ko_tui.backend.access.kinds.services import Service
+from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.facts.manifests import applied_manifest
 from ko_tui.backend.model.facts.pods import pod_links, pod_netns, uses_host_kernel
 from ko_tui.backend.model.facts.routes import Link
 from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.unread import SkippedError, read_or
+from ko_tui.backend.model.unread import SkippedError, UnreadError, read_if_available, read_or
 from ko_tui.backend.network.gateways.pods import read_addresses, running_gateway_pods
+from ko_tui.backend.network.gateways.routes import DeadRoute, LogicalRouter
 from ko_tui.backend.network.gateways.stack import GatewayStack
-from ko_tui.backend.network.policies.decoding import decode_policy
+from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy
+from ko_tui.backend.network.policies.peers import Pods
+from ko_tui.backend.network.policies.policy import Policy
+from ko_tui.backend.network.policies.rows import why_ignored
 from ko_tui.backend.network.policies.workloads import Workloads, pod_nics
 from ko_tui.backend.network.ports.pod_rows import SWITCH_OF_PORT
 from ko_tui.backend.network.settings.fields import FieldEffect, Found, SetField, words_of
 from ko_tui.backend.network.subnets.rows.keys import PORT_GROUP, pods_in
 from ko_tui.backend.network.writers.topology_rows import SWITCH, SWITCH_PORT
-from ko_tui.i18n import N_, abbreviate, tr
-from ko_tui.ovn.addresses import canonical_text, in_ranges, is_plain_address, parse_network, split_list
+from ko_tui.i18n import abbreviate, join, tr
+from ko_tui.ovn.addresses import (
+    canonical_text,
+    in_ranges,
+    is_plain_address,
+    parse_network,
+    parse_networks,
+    split_list,
+)
 from ko_tui.ovn.row_names import security_group_port_group
 
 Reader = Callable[[SetField], Found | None]
@@ -50,6 +64,8 @@ def _link(model: Model, nic: Endpoint) -> Link | None:
 
 
 def _nic(field: SetField) -> Endpoint:
+    if field.item.kind == "Node":
+        return node_endpoint(field.item.raw)
     for nic in nics_of_pod(Pod(field.item.raw)):
         if nic.provider == field.provider and nic.lsp:
             return nic
@@ -66,9 +82,10 @@ def _mtu_of_sample(field: SetField) -> Found | None:
 
 
 def _in_interface(field: SetField) -> Found | None:
-    link = _link(field.model, _nic(field))
+    """Where the interface cannot be entered, as for a VM, the logical port is read."""
+    link = read_if_available(None, _link, field.model, _nic(field)) if field.item.kind == "Pod" else None
     if link is None:
-        return None
+        return _port_column("addresses", lambda text, words: words_of(text) <= words)(field)
     actual = (
         [link.mac]
         if field.name == "/mac_address"
@@ -82,7 +99,9 @@ def _in_pool(field: SetField) -> Found:
     pool = field.model.object(IPPool, field.text) if re.fullmatch(OBJECT_NAME, field.text) else None
     ranges = pool.spec.ips if pool else words_of(field.text)
     ips = _nic(field).ips
-    return Found.read(any(in_ranges(ip, ranges) for ip in ips), tr("the pod has {value}", value=list(ips)))
+    return Found.read(
+        any(in_ranges(ip, ranges) for ip in ips), tr("the pod has {value}", value=list(ips) or tr("none"))
+    )
 
 
 def _switch_of_port(field: SetField) -> Found | None:
@@ -103,7 +122,10 @@ def _port_column(column: str, agrees: Callable[[str, set[str]], bool]) -> Reader
         if port is None:
             return None
         actual = " ".join(port[column])
-        return Found.read(agrees(field.text, words_of(actual)), f"{column}=[{actual}]")
+        return Found.read(
+            agrees(field.text, words_of(actual)),
+            tr("the logical port has {value}", value=f"{column}=[{actual}]"),
+        )
 
     return read
 
@@ -165,8 +187,7 @@ def _gateway_address(field: SetField) -> Found | None:
     gateway = field.item.raw.spec.get("natGwDp", field.item.name)
     for pod in running_gateway_pods(field.model, gateway):
         is_there = words_of(field.text) <= read_addresses(field.model.cluster, pod)
-        text = N_("{row} has {value}") if is_there else N_("{row} lacks {value}")
-        return Found.read(is_there, tr(text, row=pod.key, value=field.text))
+        return _membership(pod.key, field.text, is_there=is_there)
     return None
 
 
@@ -180,18 +201,68 @@ def _combined(results: Sequence[Found]) -> Found | None:
     )
 
 
+def _enforced_policy(field: SetField) -> Policy:
+    kind = field.item.kind
+    if reason := why_ignored(field.model.flags, kind, field.model.release):
+        raise UnreadError(join(" ", (tr("kube-ovn-controller ignores {kind}.", kind=kind), reason)))
+    return decode_policy(kind, field.item.raw)
+
+
 def _selected_pods(field: SetField) -> Found:
     item = field.item
     if isinstance(item, Service):
         pods = field.model.objects(Pod, item.namespace)
         keys = {pod.key for pod in pods if item.selector.items() <= pod.labels.items()}
     else:
-        keys = {
-            nic.pod_key for nic in Workloads(field.model).nics(decode_policy(item.kind, item.raw).subject)
-        }
+        keys = {nic.pod_key for nic in Workloads(field.model).nics(_enforced_policy(field).subject)}
     if not keys:
-        return Found(FieldEffect.NONE, tr("it selects no pod"))
+        return Found(
+            FieldEffect.NONE,
+            tr("it selects no pod") if isinstance(item, Service) else tr("it selects no pod in OVN"),
+        )
     return Found(FieldEffect.IN_EFFECT, abbreviate(sorted(keys), MAX_LISTED))
+
+
+def _rule_without_peers(field: SetField) -> Found | None:
+    """A rule that has peers is left to its rows."""
+    rules = _enforced_policy(field).rules(field.key)
+    peers = () if field.index is None else rules[field.index].peers
+    if peers and all(isinstance(peer, Pods) and not Workloads(field.model).addresses(peer) for peer in peers):
+        return Found(FieldEffect.NONE, tr("it selects no pod in OVN"))
+    return None
+
+
+def _unused_route(field: SetField) -> Found | None:
+    """A route that the router uses is left to its rows."""
+    for problem in check_subjects(field.model, [LogicalRouter(field.item.name, "")]).problems:
+        if isinstance(problem, DeadRoute) and problem.hop in words_of(field.text):
+            return Found(
+                FieldEffect.DIFFERS, tr("the router has no port to the next hop {hop}", hop=problem.hop)
+            )
+    return None
+
+
+def _nat_on_node(field: SetField) -> Found | None:
+    """kube-ovn-cni masquerades the networks in one ipset for each IP family."""
+    results = []
+    for node in sorted(node.name for node in field.model.objects(Node) if node.is_ready)[:1]:
+        sets = Stack(field.model, node, "", 4).run("ipset", "save").stdout
+        for network in parse_networks(field.item.raw.spec["cidrBlock"]):
+            name = f"ovn{network.version}0subnets-nat"
+            if f"create {name} " in sets:
+                results.append(
+                    _membership(f"{name} ({node})", str(network), is_there=f"add {name} {network}" in sets)
+                )
+    return _combined(results)
+
+
+def _membership(holder: str, value: str, *, is_there: bool) -> Found:
+    text = (
+        tr("{name} has {value}", name=holder, value=value)
+        if is_there
+        else tr("{row} lacks {value}", row=holder, value=value)
+    )
+    return Found.read(is_there, text)
 
 
 def _bound_namespaces(field: SetField) -> Found | None:
@@ -230,11 +301,18 @@ READERS: Mapping[tuple[str, str], Reader] = {
     ),
     ("Pod", "/security_groups"): _in_groups,
     ("Pod", "/snat"): _row_for_pod("NAT", "logical_ip", "external_ip"),
+    ("Node", "/ip_address"): _in_interface,
+    ("Node", "/logical_switch"): _switch_of_port,
+    ("Node", "/mac_address"): _in_interface,
+    ("Vpc", "policyRoutes"): _unused_route,
+    ("Vpc", "staticRoutes"): _unused_route,
+    ("Subnet", "natOutgoing"): _nat_on_node,
     ("Subnet", "mtu"): _mtu_of_sample,
     ("Subnet", "namespaces"): _bound_namespaces,
     ("Service", "selector"): _selected_pods,
     ("NetworkPolicy", "podSelector"): _selected_pods,
     **{(kind, "subject"): _selected_pods for kind in CLUSTER_POLICY_KINDS},
+    **dict.fromkeys(product(POLICY_KINDS, ("ingress", "egress")), _rule_without_peers),
     ("VpcNatGateway", "lanIp"): _gateway_address,
     ("IptablesEIP", "v4ip"): _gateway_address,
 }

@@ -43,7 +43,6 @@ from ko_tui.backend.network.subnets.rows.keys import (
     find_rows,
 )
 from ko_tui.backend.network.writers.load_balancers import BALANCER
-from ko_tui.backend.network.writers.notes import invalid_match_notes
 from ko_tui.backend.network.writers.reconciliation import STAND_IN_PREFIX
 from ko_tui.backend.network.writers.service_backends import listed_backends
 from ko_tui.backend.network.writers.services import service_vips
@@ -94,15 +93,16 @@ def _given_rows(field: SetField) -> _Rows:
         others = _rows_with(field, whole[: field.index])
     if removed := [row for row in others if row not in rows and field.value is False]:
         return {tr("without {row}", row=row): not others[row] for row in removed}
-    return {row: exists for row, exists in rows.items() if row not in others} or _rows_naming(field, rows)
+    own = {row: exists for row, exists in rows.items() if row not in others}
+    return _rows_naming(field, rows) or ({} if field.key == "gateway" else own)
 
 
 def _rows_naming(field: SetField, rows: _Rows) -> _Rows:
     """Return the rows with the value of a field, or with the address of the object that it names.
 
-    The writers take some values from the status, or from a second field.
+    The writers take some values from the status, or from a second field. Without a gateway, they write no rows.
     """
-    if not isinstance(field.item, NatRuleObject) and not field.key.startswith("clusterIP"):
+    if not isinstance(field.item, NatRuleObject) and field.key not in ("clusterIP", "clusterIPs", "gateway"):
         return {}
     values = words_of(field.text)
     for link in links_of(field.item):
@@ -138,13 +138,20 @@ def _network_rows(model: Model, item: TypedObject) -> Iterator[tuple[str, bool]]
     if expected is None:
         return
     for key, wanted in expected.rows.items():
-        actual = [compared_values(key.table, row) for row in find_rows(model, key)]
-        yield row_title(key), bool(actual)
-        for column, value in (pair for row in wanted for pair in compared_values(key.table, row).items()):
-            if value and column != "enabled" and not value.startswith(STAND_IN_PREFIX):
-                yield f"{row_title(key)} {column}={value}", any(row.get(column) == value for row in actual)
+        yield from _values(model, key, wanted)
     if isinstance(item, Subnet):
         yield from _switch_rows(model, item, expected.balancers)
+
+
+def _values(model: Model, key: NetworkRowKey, wanted: Sequence[Row]) -> Iterator[tuple[str, bool]]:
+    """Yield the values of a row. A MAC address that the controller chooses at random is left out."""
+    rows = find_rows(model, key)
+    actual = [compared_values(key.table, row) for row in rows]
+    actual += [(model.row(BALANCER, row["_uuid"]) or {})["vips"] for row in rows if key.table == BALANCER]
+    for row in wanted:
+        for column, value in (compared_values(key.table, row) | row.get("vips", {})).items():
+            if value and column != "enabled" and not value.startswith(STAND_IN_PREFIX):
+                yield f"{row_title(key)} {column}={value}", any(each.get(column) == value for each in actual)
 
 
 def _switch_rows(model: Model, subnet: Subnet, balancers: Sequence[str]) -> Iterator[tuple[str, bool]]:
@@ -162,7 +169,7 @@ def _acls(model: Model, parent: Row | None, wanted: Iterable[AclSpec]) -> Iterat
     for acl in wanted:
         text = str(AclRule.of_spec(acl).canonical)
         if not acl.is_basic:
-            yield f"ACL {text}", text in actual and not invalid_match_notes("", acl.match)
+            yield f"ACL {text}", text in actual
 
 
 def _policy_rows(model: Model, item: TypedObject) -> Iterator[tuple[str, bool]]:
