@@ -95,7 +95,12 @@ def message_lines(view: ObjectView, *, is_unfolded: bool) -> list[Line]:
     notes = [plural(hidden, "{count} more message.", "{count} more messages.")] if hidden else []
     if not view.messages:
         notes.append(tr("No message names it."))
-    return [*lines, *text_lines(join(" ", (*notes, *_coverage(view.sources))), tone="dim", indent=" ")]
+    return [
+        *lines,
+        *text_lines(
+            join(" ", (*notes, *_limits(view.sources))), *_failed_reads(view.sources), tone="dim", indent=" "
+        ),
+    ]
 
 
 def _message_rows(message: ObjectMessage, now: str, *, is_whole: bool) -> Iterator[Line]:
@@ -116,7 +121,7 @@ def _clock(time: str, now: str) -> str:
     return time[11:19] if time[:10] == now[:10] else time[:16].replace("T", " ")
 
 
-def _coverage(sources: Sequence[ReadSource]) -> Iterator[str]:
+def _limits(sources: Sequence[ReadSource]) -> Iterator[str]:
     if logs := [source for source in sources if source.error is None]:
         yield tr(
             "Logs read: {count} (each up to {lines:,} lines, {size} MiB, {seconds:g} s).",
@@ -125,6 +130,9 @@ def _coverage(sources: Sequence[ReadSource]) -> Iterator[str]:
             size=MAX_LOG_BYTES >> 20,
             seconds=LOG_SECONDS,
         )
+
+
+def _failed_reads(sources: Sequence[ReadSource]) -> Iterator[str]:
     for error in filter(None, dict.fromkeys(source.error for source in sources)):
         names = abbreviate([source.name for source in sources if source.error == error], 1)
         yield tr("Not read: {names} ({why}).", names=names, why=error)

@@ -49,7 +49,11 @@ def test_the_first_missing_step_is_named(
         assert failed.pop(0)["title"] == f"{component} is not ready"
     assert failed[0]["key"] == key and title in failed[0]["title"]
     if pod.logged:
-        assert steps[-1]["key"] == "pod.log" and pod.logged in steps[-1]["evidence"]
+        assert any(
+            pod.logged.partition("] ")[2] in line
+            for each in json.loads(done.out)["view"]["messages"]
+            for line in each["lines"]
+        )
 
 
 @pytest.mark.slow

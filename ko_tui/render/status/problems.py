@@ -10,7 +10,10 @@ from msgspec.structs import replace
 from ko_tui.backend.commands.status.consequences import UNREACHABLE, connection_findings
 from ko_tui.backend.model.finding import Finding, Severity, is_consequence
 from ko_tui.backend.model.findings import cluster_findings
+from ko_tui.backend.network.messages.repeated import ObjectError
 from ko_tui.backend.network.nodes.foreign_flows import ForeignDrop
+from ko_tui.backend.network.objects.events import RepeatedWarning
+from ko_tui.backend.network.objects.readiness import NatUnready, Unready
 from ko_tui.i18n import tr
 from ko_tui.render.status.banner import Headline
 from ko_tui.render.status.observations import StatusObservations
@@ -112,7 +115,7 @@ def _listed(finding: Finding) -> ListedProblem:
         )
     if finding.key.startswith("service."):
         return ListedProblem(finding, command=f"why svc/{finding.object}")
-    if finding.key in ("log.object", "object.event", "object.not_ready", "nat.not_ready"):
+    if finding.key in (ObjectError.key, RepeatedWarning.key, Unready.key, NatUnready.key):
         return ListedProblem(finding, command=f"why {finding.facts['kind']}/{finding.object}")
     is_about_pod = finding.object and (
         finding.key.startswith(("port.", "pod.")) or finding.facts.get("kind") == "Pod"

@@ -95,3 +95,23 @@ async def test_the_logs_of_the_right_node_are_followed(
         await driven.sees("1 problem")
         await driven.press("L")
         await driven.sees("› WARNING The port of vpc2/tenant-b", "log of kube-ovn-cni-")
+
+
+@drives("object.unfold", "object.object", "object.pods", "object.trace")
+async def test_the_view_of_an_object_leads_to_its_yaml_its_pods_and_other_objects(running: Running) -> None:
+    async with running((80, 24), open_session=open_model) as driven:
+        driven.app.screen.run_line("why prod/np1")
+        await driven.sees("Set and found", "Events and logs", "in effect")
+        await driven.press("z")
+        await driven.sees("podSelector")
+        await driven.press("o")
+        await driven.sees("kind: NetworkPolicy")
+        await driven.press("escape", "tab")
+        view = driven.app.screen.focused
+        view.move_to(next(at for at, text in enumerate(view.texts) if "podSelector" in text))
+        await driven.press("enter")
+        await driven.sees(":why Pod/prod/api", "Setup")
+        await driven.press("d")
+        await driven.until(lambda: "api" in driven.app.screen.filter_text(), "its row")
+        await driven.press("escape", "t")
+        await driven.until(lambda: driven.app.current_mode == "trace", "the form")

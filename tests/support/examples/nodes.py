@@ -11,6 +11,7 @@ from typing import Any
 
 from ko_tui.backend.access.source import ExecResult, NotInSnapshotError
 from ko_tui.backend.model.facts.clock import cluster_now
+from ko_tui.backend.network.messages import repeated
 from ko_tui.backend.network.nodes import (
     conditions,
     daemons,
@@ -157,7 +158,7 @@ def repeat_error(
     ready = [{"type": "Ready", "status": "True"}]
     cluster.edit_object("Pod", f"kube-system/{pod}", lambda item: item["status"].update(conditions=ready))
     times = (utc_time(cluster_now(cluster.session) - 60 * ago) for ago in minutes)
-    cluster.set_log(pod, "".join(f"{time} E0112 07:00:30.000000 7 a.go:1] {text}\n" for time in times))
+    cluster.set_log(pod, "".join(f"{time} E0112 {time[11:19]}.000000 7 a.go:1] {text}\n" for time in times))
 
 
 def deny_request(cluster: ChangedCluster, pod: str = "", minutes: Sequence[int] = (3, 2, 0)) -> None:
@@ -193,9 +194,15 @@ EXAMPLES = [
     Example(foreign_flows.ForeignDrop, NODE, _add_drop_flow("0x0"), pod="default/web-1"),
     Example(foreign_flows.DropWithoutRow, NODE, _add_drop_flow("0x1234")),
     Example(logs.KeepsLogging, NODE, partial(log_errors, minutes=(3, 2, 1))),
-    Example(logs.RepeatsError, NODE, lambda cluster: repeat_error(cluster, cluster.session.cni(NODE).name)),
-    Example(logs.RequestDenied, NODE, deny_request),
-    Example(logs.LoggedEarlier, NODE, partial(log_errors, minutes=(50, 40, 30))),
+    Example(
+        repeated.RepeatsError, NODE, lambda cluster: repeat_error(cluster, cluster.session.cni(NODE).name)
+    ),
+    Example(repeated.RequestDenied, NODE, deny_request),
+    Example(
+        repeated.ObjectError,
+        NODE,
+        lambda cluster: repeat_error(cluster, cluster.session.cni(NODE).name, "no route for subnet dhcp-net"),
+    ),
     Example(conditions.NotReady, NODE, _condition("Ready", "Unknown"), *_TO_POD),
     Example(conditions.UnderPressure, NODE, _condition("MemoryPressure", "True")),
     Example(conditions.NetworkUnavailable, NODE, _condition("NetworkUnavailable", "True")),

@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable
 
-from ko_tui.backend.model.names.kinds import LAST_APPLIED
-from ko_tui.backend.network.subnets import addresses, counters, held_back, ip_objects, manifests, vpcs
+from ko_tui.backend.network.subnets import addresses, counters, held_back, ip_objects, vpcs
 from tests.support.changed_rows import ChangedCluster
 from tests.support.problem_examples import ESTABLISHED, Example, patched
 
 POD = "default/web-1"
 IP_NAME = "web-1.default"
-_MANIFEST = json.dumps({"metadata": {"annotations": {"ovn.kubernetes.io/logical_switch": "dhcp-net"}}})
 
 
 def _assign(address: str) -> Callable[[ChangedCluster], None]:
@@ -81,9 +78,6 @@ EXAMPLES = [
     ),
     Example(counters.Miscounted, "external", _count(v4usingIPs=50)),
     Example(counters.LeakedAddresses, "external", _count(v4usingIPrange="203.0.113.2-203.0.113.99")),
-    Example(
-        manifests.OtherSubnet, POD, patched("Pod", POD, metadata={"annotations": {LAST_APPLIED: _MANIFEST}})
-    ),
     Example(
         held_back.NodeInSubnet,
         "kube-ovn-worker",

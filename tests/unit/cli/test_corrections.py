@@ -20,7 +20,7 @@ from ko_tui.cli.entry import main
         ("describe pod web -n shop", "ko-tui why pod/web -n shop?"),
         ("trcae a b:80", "ko-tui trace a b:80?"),
         ("--demo get netpol -n prod", "ko-tui --demo whois netpol -n prod?"),
-        ("describe sg/web", "ko-tui whois sg/web?"),
+        ("describe sg/web", "ko-tui why sg/web?"),
         ("describe subnet join", "ko-tui why subnet join?"),
         ("get secrets --context=prod --no-cache", "kubectl get secrets --context=prod?"),
         ("--lang en logs -f deploy/api -n prod", "kubectl logs deploy/api -n prod | ko-tui explain"),

@@ -124,10 +124,10 @@ def test_an_empty_selection_is_not_healthy(demo: Cluster, query: Pods) -> None:
         ("server prod/api tcp 80", "TraceReport", False),
         ("client prod/api:80", "TraceReport", True),
         ("client 10.96.9.9:80", "TraceReport", None),
-        ("empty.default", "ReachResult", False),
+        ("empty.default", "ServiceReport", False),
         ("prod/api tcp 80", "ReachResult", False),
-        ("10.16.0.13", "ReportResult", True),
-        ("sts/web", "ReportResult", False),
+        ("10.16.0.13", "ObjectReport", True),
+        ("sts/web", "ObjectReport", False),
         ("203.0.113.10", "WhoisResult", None),
     ],
 )

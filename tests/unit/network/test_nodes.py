@@ -244,11 +244,9 @@ def test_follow_takes_no_doubt_for_the_cause(
 
 
 @pytest.mark.parametrize("minutes", [(1, 1, 1), (40, 40, 5, 5)])
-def test_burst_of_log_lines_is_only_a_note(cluster: ChangedCluster, minutes: Sequence[int]) -> None:
+def test_burst_of_log_lines_is_not_a_problem(cluster: ChangedCluster, minutes: Sequence[int]) -> None:
     log_errors(cluster, minutes)
-    assert [problem.key for problem in check_logs(Model(cluster.session), NodeLogs(NODE, NODE))] == [
-        "log.earlier"
-    ]
+    assert not check_logs(Model(cluster.session), NodeLogs(NODE, NODE))
 
 
 @pytest.mark.parametrize(("state", "settings"), [("on", []), ("off", ["net.ipv6.conf.all.forwarding=0"])])

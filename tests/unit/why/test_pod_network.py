@@ -140,7 +140,7 @@ def test_an_assumed_path_is_only_allowed(capsys: pytest.CaptureFixture[str]) -> 
     assert main(["--demo", "why", "default/client"]) == 0
     lines = capsys.readouterr().out.splitlines()
     assert lines[0].startswith("▷ Allowed: ")
-    assert max(map(len, lines)) < 78
+    assert max(map(len, lines[: lines.index("Events and logs")])) < 78
 
 
 @pytest.mark.parametrize(("nat_outgoing", "key"), [(True, "pod.traced"), (False, "pod.unverified")])

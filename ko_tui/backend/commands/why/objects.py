@@ -88,6 +88,11 @@ def check_object(model: Model, item: TypedObject) -> Report:
     )
     for error in result.errors:
         add_unread(checks, error)
+    if result.passing or result.expected:
+        title = tr("{kind} {name} has just changed", kind=item.kind, name=item.key)
+        checks.append(
+            Finding(Severity.UNKNOWN, "object.changing", title, next_step=tr("Check again in a few seconds."))
+        )
     worst = next((check for check in checks if check.severity is not Severity.INFO), None)
     title = (
         worst.title if worst else tr("No check of {kind} {name} has failed.", kind=item.kind, name=item.key)

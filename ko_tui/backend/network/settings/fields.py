@@ -27,7 +27,7 @@ _NETWORK_ANNOTATION = regex(
 )
 # Kube-OVN 1.16, pkg/util/const.go, and Multus.
 _WRITTEN_BY_PROGRAMS = regex(
-    r"allocated|routed|cidr|gateway|pod_nic_type|logical_router|vlan_id|provider_network|chassis|port_name|vpc"
+    r"allocated|routed|cidr|gateway|logical_router|vlan_id|provider_network|chassis|port_name|vpc"
     r"|virtualmachine|vpc_\w+|last_\w+|generate-hash|networks?-status|exclude_ips"
 )
 _NETWORK_FIELDS = {  # of the kinds whose spec is mostly about other things
@@ -150,7 +150,7 @@ def set_fields(model: Model, item: TypedObject) -> Iterator[SetField]:
         if (
             _NETWORK_ANNOTATION.match(key)
             and not _WRITTEN_BY_PROGRAMS.fullmatch(key.partition("/")[2])
-            and value
+            and value not in ("", "veth-pair")
         ):
             yield SetField(model, item, key, value)
 
@@ -167,7 +167,7 @@ def _is_derived(key: str, spec: Spec) -> bool:
     """Return whether a program has filled in a field from another one."""
     if key == "excludeIps":
         return words_of(value_text(spec[key])) == words_of(spec.get("gateway", ""))
-    return {"protocol": "cidrBlock", "clusterIP": "clusterIPs", "ipFamilies": "clusterIPs"}.get(key) in spec
+    return {"clusterIP": "clusterIPs", "ipFamilies": "clusterIPs"}.get(key) in spec
 
 
 def _items(field: SetField) -> list[SetField]:

@@ -14,6 +14,7 @@ from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Namespace, Pod
 from ko_tui.backend.access.kinds.registry import CLUSTER_POLICY_KINDS
 from ko_tui.backend.access.kinds.services import Service
+from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.facts.manifests import applied_manifest
 from ko_tui.backend.model.facts.pods import pod_links, pod_netns, uses_host_kernel
@@ -32,7 +33,7 @@ from ko_tui.backend.network.policies.workloads import Workloads, pod_nics
 from ko_tui.backend.network.ports.pod_rows import SWITCH_OF_PORT
 from ko_tui.backend.network.settings.fields import FieldEffect, Found, SetField, words_of
 from ko_tui.backend.network.subnets.rows.keys import PORT_GROUP, pods_in
-from ko_tui.backend.network.writers.topology_rows import SWITCH, SWITCH_PORT
+from ko_tui.backend.network.writers.topology_rows import SWITCH, SWITCH_PORT, family_of
 from ko_tui.i18n import abbreviate, join, tr
 from ko_tui.ovn.addresses import (
     canonical_text,
@@ -242,6 +243,12 @@ def _unused_route(field: SetField) -> Found | None:
     return None
 
 
+def _families(field: SetField) -> Found:
+    cidrs = Subnet(field.item.raw).cidrs
+    actual = "Dual" if len(cidrs) > 1 else family_of("".join(cidrs))
+    return Found.read(field.text == actual, tr("{name} has {value}", name="spec.cidrBlock", value=cidrs))
+
+
 def _nat_on_node(field: SetField) -> Found | None:
     """kube-ovn-cni masquerades the networks in one ipset for each IP family."""
     results = []
@@ -307,6 +314,7 @@ READERS: Mapping[tuple[str, str], Reader] = {
     ("Vpc", "policyRoutes"): _unused_route,
     ("Vpc", "staticRoutes"): _unused_route,
     ("Subnet", "natOutgoing"): _nat_on_node,
+    ("Subnet", "protocol"): _families,
     ("Subnet", "mtu"): _mtu_of_sample,
     ("Subnet", "namespaces"): _bound_namespaces,
     ("Service", "selector"): _selected_pods,

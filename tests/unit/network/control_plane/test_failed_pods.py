@@ -15,7 +15,6 @@ from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.access.source import (
     ApiUnavailableError,
 )
-from ko_tui.backend.commands.ko.diagnose.installation import check_controller_log
 from ko_tui.backend.commands.snapshot.redaction.text import TextRedactor
 from ko_tui.backend.commands.status.model import ChassisHealth, Health
 from ko_tui.backend.model.checks import CheckResult, check_all
@@ -246,17 +245,6 @@ def test_a_node_without_its_plugin_follows_from_the_cni(broken: Broken) -> None:
     (node,) = {pod.node for pod in all_failed_pods(Model(broken.session))}
     root, effect = broken.findings(NoNetworkPlugin(NodeSubject.named(node), "network not ready"))
     assert (root.facts["message"], effect.facts["caused_by"]) == ("cni_install", root.key)
-
-
-def test_diagnose_reports_an_error_that_lasts(broken: Broken) -> None:
-    for pod in component_pods(broken.session, CONTROLLER):
-        broken.logs[pod.name, CONTROLLER, False] = RECORDS["pasted-missing-attachment"]
-    finding, *_ = check_controller_log(broken.session)
-    assert (finding.severity, finding.facts["message"], finding.facts["minutes"]) == (
-        Severity.WARNING,
-        "no_attachment",
-        20,
-    )
 
 
 def test_only_some_pods_of_a_component_are_read(broken: Broken, monkeypatch: pytest.MonkeyPatch) -> None:

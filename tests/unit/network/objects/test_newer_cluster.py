@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.model.facts.manifests import _masked
+from ko_tui.backend.model.facts.manifests import without_passwords
 from ko_tui.backend.model.facts.pod_messages import is_failed_attempt
 from ko_tui.cli.entry import main
 
@@ -33,7 +33,7 @@ def test_a_write_conflict_does_not_explain_a_missing_row(error: str, lasts: bool
 
 def test_the_bgp_password_of_a_pod_is_hidden() -> None:
     assert "example" not in str(
-        _masked({"containers": [{"env": [{"name": "BGP_PASSWORD", "value": "example"}]}]})
+        without_passwords({"containers": [{"env": [{"name": "BGP_PASSWORD", "value": "example"}]}]})
     )
 
 

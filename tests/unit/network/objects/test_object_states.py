@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterable
 from copy import deepcopy
 from datetime import datetime
@@ -17,7 +16,6 @@ from ko_tui.backend.access.source import Cancel, ForbiddenError, Listing, Resour
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.finding import is_consequence
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.names.kinds import LAST_APPLIED
 from ko_tui.backend.network.objects.events import WebhookDenial, WebhookDown
 from ko_tui.backend.network.subnets.claims import SHARDS, odd_addresses
 from ko_tui.backend.network.subnets.ip_objects import _unmatched
@@ -330,13 +328,6 @@ def test_a_duplicate_names_the_excluded_addresses_in_use() -> None:
     assert ("address.overlap", "new-net") in summary(edited(PINNED_POD, {}, twin))
     without = edited(PINNED_POD, {"Subnet//new-net": {"spec|excludeIps": []}}, twin)
     assert "address.overlap" not in dict(summary(without))
-
-
-@pytest.mark.parametrize(("wanted", "count"), [("other", 1), ("new-net", 0), ("other, new-net", 0), ("", 0)])
-def test_a_pod_in_another_subnet_than_its_manifest_names(wanted: str, count: int) -> None:
-    manifest = json.dumps({"metadata": {"annotations": {"ovn.kubernetes.io/logical_switch": wanted}}})
-    objects = edited(PINNED_POD, {"Pod/shop/p1": {f"metadata|annotations|{LAST_APPLIED}": manifest}})
-    assert summary(objects) == [("address.other_subnet", "shop/p1")] * count
 
 
 @pytest.mark.parametrize(
