@@ -6,7 +6,6 @@ from collections.abc import Mapping
 from typing import Any
 
 import msgspec
-import yaml
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -88,6 +87,8 @@ def _northbound_row(cluster: Cluster, reference: ObjectRef) -> Any:
 
 def as_yaml(content: Mapping[str, Any]) -> str:
     """Return an object as YAML, without sorting its fields."""
+    import yaml  # slow to import
+
     return str(
         yaml.safe_dump(content, sort_keys=False, allow_unicode=True, default_flow_style=False, width=100)
     )

@@ -12,8 +12,16 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.objects.links import broken_link
 from ko_tui.backend.network.settings.conditions import why_no_effect
-from ko_tui.backend.network.settings.fields import FieldEffect, Found, SetField, Setting, set_fields, words_of
-from ko_tui.backend.network.settings.readers import KERNEL_READERS, READERS, Reader, mtu_in_pod
+from ko_tui.backend.network.settings.fields import (
+    FieldEffect,
+    Found,
+    Reader,
+    SetField,
+    Setting,
+    set_fields,
+    words_of,
+)
+from ko_tui.backend.network.settings.kernel_readers import KERNEL_READERS, mtu_in_pod
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 
@@ -22,9 +30,9 @@ _UNKNOWN = Found(FieldEffect.NOT_CHECKED, "")
 
 def object_settings(model: Model, item: TypedObject) -> list[Setting]:
     """Return all that is set in an object."""
-    from ko_tui.backend.network.settings.rows import (
-        effect_in_rows,  # loads all writers, which a trace does without
-    )
+    # These load all writers, which a trace does without.
+    from ko_tui.backend.network.settings.readers import READERS
+    from ko_tui.backend.network.settings.rows import effect_in_rows
 
     readers = (_unmet_condition, _missing_target, _other_status, partial(_look_up, READERS), effect_in_rows)
     return [_setting(field, *readers) for field in set_fields(model, item)]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from enum import StrEnum
 from typing import Any, NamedTuple
 
@@ -15,12 +15,13 @@ from ko_tui.backend.access.objects import Spec
 from ko_tui.backend.model.facts.manifests import applied_manifest, without_passwords
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
-from ko_tui.i18n import join, tr
+from ko_tui.i18n import abbreviate, join, tr
 from ko_tui.ovn.addresses import canonical_text
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.util.regex import regex
 
 MAX_ITEMS = 20  # of a list that are fields of their own
+MAX_LISTED = 3  # values in what was found
 _PROVIDER_SUFFIX = ".kubernetes.io"
 _NETWORK_ANNOTATION = regex(
     r"[^/]*(?:ovn|cni)[^/]*/|[^/]+\.kubernetes\.io/(?:\w+_|routes$)|.*gress-bandwidth$"
@@ -134,6 +135,20 @@ class SetField(Struct, frozen=True):
         path = self.key if "/" in self.key else f"spec.{self.key}"
         path += "" if self.index is None else f"[{self.index}]"
         return Setting(ObjectSubject.of(self.item).owner, path, self.text, *found)
+
+
+Reader = Callable[[SetField], Found | None]
+"""Returns the effect of a field, or None if it has no answer. Raises KoError."""
+
+
+def combined(results: Sequence[Found]) -> Found | None:
+    """Return the results that differ as one, or else all."""
+    shown = [found for found in results if found.effect is FieldEffect.DIFFERS] or results
+    return (
+        Found(shown[0].effect, abbreviate([found.text for found in shown], MAX_LISTED, "; "))
+        if shown
+        else None
+    )
 
 
 def set_fields(model: Model, item: TypedObject) -> Iterator[SetField]:

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import json
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from itertools import product
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint, nics_of_pod, node_endpoint
@@ -17,51 +16,35 @@ from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.facts.manifests import applied_manifest
-from ko_tui.backend.model.facts.pods import pod_links, pod_netns, uses_host_kernel
-from ko_tui.backend.model.facts.routes import Link
 from ko_tui.backend.model.facts.stack import Stack
-from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import SkippedError, UnreadError, read_if_available, read_or
 from ko_tui.backend.network.gateways.pods import read_addresses, running_gateway_pods
 from ko_tui.backend.network.gateways.routes import DeadRoute, LogicalRouter
-from ko_tui.backend.network.gateways.stack import GatewayStack
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy
 from ko_tui.backend.network.policies.peers import Pods
 from ko_tui.backend.network.policies.policy import Policy
 from ko_tui.backend.network.policies.rows import why_ignored
 from ko_tui.backend.network.policies.workloads import Workloads, pod_nics
 from ko_tui.backend.network.ports.pod_rows import SWITCH_OF_PORT
-from ko_tui.backend.network.settings.fields import FieldEffect, Found, SetField, words_of
+from ko_tui.backend.network.settings.fields import (
+    MAX_LISTED,
+    FieldEffect,
+    Found,
+    Reader,
+    SetField,
+    combined,
+    words_of,
+)
+from ko_tui.backend.network.settings.kernel_readers import KERNEL_READERS, link_of_nic, mtu_in_pod
 from ko_tui.backend.network.subnets.rows.keys import PORT_GROUP, pods_in
 from ko_tui.backend.network.writers.topology_rows import SWITCH, SWITCH_PORT, family_of
 from ko_tui.i18n import abbreviate, join, tr
 from ko_tui.ovn.addresses import (
-    canonical_text,
     in_ranges,
-    is_plain_address,
-    parse_network,
     parse_networks,
     split_list,
 )
 from ko_tui.ovn.row_names import security_group_port_group
-
-Reader = Callable[[SetField], Found | None]
-MAX_LISTED = 3
-
-
-def mtu_in_pod(field: SetField, nic: Endpoint) -> Found | None:
-    """Compare the MTU of a Subnet with the interface of one of its pods."""
-    link = _link(field.model, nic)
-    if link is None:
-        return None
-    text = tr("{name} has {value}", name=f"{nic.pod_key} {link.name}", value=link.mtu)
-    return Found.read(link.mtu == field.value, text)
-
-
-def _link(model: Model, nic: Endpoint) -> Link | None:
-    links = pod_links(model, nic)
-    own = (link for link in links if link.mac == nic.mac or set(nic.ips) & set(link.addresses))
-    return next(own, None) if uses_host_kernel(model, nic) else None
 
 
 def _nic(field: SetField) -> Endpoint:
@@ -84,7 +67,9 @@ def _mtu_of_sample(field: SetField) -> Found | None:
 
 def _in_interface(field: SetField) -> Found | None:
     """Where the interface cannot be entered, as for a VM, the logical port is read."""
-    link = read_if_available(None, _link, field.model, _nic(field)) if field.item.kind == "Pod" else None
+    link = (
+        read_if_available(None, link_of_nic, field.model, _nic(field)) if field.item.kind == "Pod" else None
+    )
     if link is None:
         return _port_column("addresses", lambda text, words: words_of(text) <= words)(field)
     actual = (
@@ -155,51 +140,12 @@ def _row_for_pod(table: str, own: str, given: str) -> Reader:
     return read
 
 
-def _compare_route(stack: Stack, pod: str, network: str, hop: str) -> Found:
-    routes = [route for route in stack.routes() if parse_network(route.network) == parse_network(network)]
-    if not routes:
-        return Found(FieldEffect.DIFFERS, tr("{pod} lacks the route to {network}", pod=pod, network=network))
-    agrees = not is_plain_address(hop) or any(canonical_text(hop) in words_of(route.text) for route in routes)
-    return Found.read(agrees, tr("{name} has {value}", name=pod, value=routes[0].text))
-
-
-def _pod_routes(field: SetField) -> Found | None:
-    model = field.model
-    nic = nics_of_pod(Pod(field.item.raw))[0]
-    results = []
-    for route in json.loads(field.value):
-        hop = route.get("gw", "")
-        network = route.get("dst") or ("::/0" if ":" in hop else "0.0.0.0/0")
-        stack = Stack(model, nic.node, pod_netns(model, nic), 6 if ":" in network else 4)
-        results.append(_compare_route(stack, nic.pod_key, network, hop))
-    return _combined(results) if uses_host_kernel(model, nic) else None
-
-
-def _gateway_route(field: SetField) -> Found | None:
-    results = []
-    for pod in running_gateway_pods(field.model, field.item.name):
-        for route in field.value if field.index is None else [field.value]:
-            stack = GatewayStack.of(field.model.cluster, pod, 6 if ":" in route["cidr"] else 4)
-            results.append(_compare_route(stack, pod.key, route["cidr"], route.get("nextHopIP", "")))
-    return _combined(results)
-
-
 def _gateway_address(field: SetField) -> Found | None:
     gateway = field.item.raw.spec.get("natGwDp", field.item.name)
     for pod in running_gateway_pods(field.model, gateway):
         is_there = words_of(field.text) <= read_addresses(field.model.cluster, pod)
         return _membership(pod.key, field.text, is_there=is_there)
     return None
-
-
-def _combined(results: Sequence[Found]) -> Found | None:
-    """Return the results that differ as one, or else all."""
-    shown = [found for found in results if found.effect is FieldEffect.DIFFERS] or results
-    return (
-        Found(shown[0].effect, abbreviate([found.text for found in shown], MAX_LISTED, "; "))
-        if shown
-        else None
-    )
 
 
 def _enforced_policy(field: SetField) -> Policy:
@@ -260,7 +206,7 @@ def _nat_on_node(field: SetField) -> Found | None:
                 results.append(
                     _membership(f"{name} ({node})", str(network), is_there=f"add {name} {network}" in sets)
                 )
-    return _combined(results)
+    return combined(results)
 
 
 def _membership(holder: str, value: str, *, is_there: bool) -> Found:
@@ -280,14 +226,8 @@ def _bound_namespaces(field: SetField) -> Found | None:
             subnets = split_list(namespace.ovn_annotation("logical_switch"))
             text = tr("{name} has {value}", name=f"Namespace {name}", value=subnets or tr("none"))
             results.append(Found.read(field.item.name in subnets, text))
-    return _combined(results)
+    return combined(results)
 
-
-KERNEL_READERS: Mapping[tuple[str, str], Reader] = {
-    ("Pod", "/routes"): _pod_routes,
-    ("VpcNatGateway", "routes"): _gateway_route,
-}
-"""The readers that need only what a trace has read, and whose result none of its hops shows."""
 
 READERS: Mapping[tuple[str, str], Reader] = {
     **KERNEL_READERS,
