@@ -56,8 +56,9 @@ def _pod_routes(field: SetField) -> Found | None:
 
 def _gateway_route(field: SetField) -> Found | None:
     results = []
+    routes = field.value if field.index is None else [field.value]
     for pod in running_gateway_pods(field.model, field.item.name):
-        for route in field.value if field.index is None else [field.value]:
+        for route in routes:
             stack = GatewayStack.of(field.model.cluster, pod, 6 if ":" in route["cidr"] else 4)
             results.append(_compare_route(stack, pod.key, route["cidr"], route.get("nextHopIP", "")))
     return combined(results)
