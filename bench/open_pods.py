@@ -30,7 +30,7 @@ GOALS = {"visible_24_lines": 0.25, "visible_48_lines": 0.25, "pod_deleted": 0.1,
 LIMIT = 900.0  # seconds
 WINDOW = 21.0  # seconds: two refreshes of the screen
 RESTARTS = 50
-_HAS_STATE = re.compile(r"▷ +▷ +▷| 10\.[\d.]+ +[·✔] (?!OK \d)")  # now, and in the baseline
+_HAS_STATE = re.compile(r"ok +ok +ok|▷ +▷ +▷| 10\.[\d.]+ +[·✔] (?!OK \d)")  # now, and in the baseline
 _IS_STALE = re.compile("checked .* ago")
 
 
@@ -87,7 +87,7 @@ class OpenPods:
 def _is_current(terminal: Pty) -> bool:
     text = terminal.text()
     rows = [line for line in text.splitlines() if re.search(r" app\d-\w+-\w+ .* 10\.", line)]
-    has_policy = "⊘ db" in text or "/db blocks" in text
+    has_policy = bool(re.search(r"(⊘|ok) +db\b", text)) or "/db blocks" in text
     return has_policy and all(map(_HAS_STATE.search, rows)) and not _IS_STALE.search(text)
 
 

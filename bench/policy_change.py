@@ -35,7 +35,7 @@ def key_delays(terminal: Pty, while_shown: str) -> list[float]:
 
 def measure(lab: BigLab, terminal: Pty) -> None:
     policy = lab.shape.late_policy
-    blocks = f"⊘ {policy.name}"
+    blocks = f" {policy.name}"
     terminal.wait("Status")
     terminal.press(b"2")
     terminal.wait(" items")

@@ -82,6 +82,7 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
     COMMANDS = App.COMMANDS | {object_search}
     COMMAND_PALETTE_BINDING = "ctrl+p"
     BINDINGS = [Binding("ctrl+c", "screen.stop", "Stop the running task", show=False, priority=True)]
+    status_mark = ""  # the number of problems, for the tab of Status
     start_at = ""  # an earlier time to show first, as for :at
     start_command = ""  # a line to run first, as if typed after :
 
@@ -234,6 +235,7 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
         """Drop everything that was read from the previous session."""
         self.completion_names.clear()
         self.requested_names.clear()
+        self.status_mark = ""
         self.run_worker(self.key_order.holding(self._recreate_screens()), exit_on_error=False)
 
     async def _recreate_screens(self) -> None:

@@ -13,6 +13,8 @@ from ko_tui.render.lines import Line, Piece, short_count
 from ko_tui.render.outcome import outcome_piece, outcome_sign
 
 _WORST_FIRST = (Outcome.FAILS, Outcome.NOT_CHECKED, Outcome.BLOCKED, Outcome.ALLOWED, Outcome.DELIVERED)
+_WORKS = (Outcome.ALLOWED, Outcome.DELIVERED)
+_QUIET: Piece = ("ok", "dim")
 
 
 def cell_piece(row: PodCells, name: str) -> Piece:
@@ -21,6 +23,8 @@ def cell_piece(row: PodCells, name: str) -> Piece:
     sign, tone = outcome_sign(cell.outcome) if cell.outcome else (glyphs().dot, "dim")
     if cell.is_pending:
         return glyphs().ellipsis, "dim"
+    if cell.outcome in _WORKS:
+        return _QUIET
     if cell.outcome is Outcome.NOT_CHECKED and row.state.severity != "unknown":
         tone = "dim"  # no read has failed
     if name != "policy" or not cell.policies:
@@ -28,7 +32,9 @@ def cell_piece(row: PodCells, name: str) -> Piece:
     more = f" +{len(cell.policies) - 1}" if cell.policies[1:] else ""
     first = cell.policies[0]
     label = first.kind if first.kind == "ACL" else first.name
-    return f"{sign} {label}{more}", tone
+    return (
+        (f"{label}{more}", "") if cell.outcome in (None, Outcome.BLOCKED) else (f"{sign} {label}{more}", tone)
+    )
 
 
 def cell_rank(row: PodCells | None, name: str) -> int:
@@ -47,7 +53,7 @@ def cell_sentence(cell: Cell) -> Line:
 
 def legend(rows: Iterable[PodCells]) -> str:
     """Return the meaning of the signs that the rows have."""
-    used = {cell.outcome for row in rows for cell in row.cells.values()}
+    used = {cell.outcome for row in rows for cell in row.cells.values()}.difference(_WORKS)
     return "  ".join(_named(outcome)[0] for outcome in reversed(_WORST_FIRST) if outcome in used)
 
 
@@ -57,6 +63,8 @@ def sum_piece(cells: Sequence[Cell]) -> Piece:
     if any(cell.is_pending for cell in cells) and Outcome.FAILS not in counts:
         return glyphs().ellipsis, "dim"
     for outcome, count in counts.items():
+        if outcome in _WORKS:
+            return _QUIET
         sign, tone = outcome_sign(outcome)
         return f"{sign}{short_count(count)}" if count > 99 else f"{sign} {count}", tone
     return "", ""

@@ -132,13 +132,15 @@ def _check_lines(check: Finding, width: int, location: str) -> list[Line]:
 
 def _passed_lines(check: Finding, title: str) -> list[Line]:
     outcome = (
-        Outcome(check.facts["outcome"]) if check.key in ("pod.traced", "vm.settings") else Outcome.DELIVERED
+        check.facts["outcome"]
+        if check.key in ("pod.traced", "pod.step", "vm.settings")
+        else Outcome.DELIVERED
     )
     evidence = check.evidence
-    if check.severity is Severity.SKIPPED:
+    if check.severity is Severity.SKIPPED and check.key != "pod.step":
         outcome = Outcome.NOT_CHECKED
         evidence = outcome.headline(evidence) if evidence else outcome.label
-    sign, tone = outcome_sign(outcome)
+    sign, tone = outcome_sign(Outcome(outcome)) if outcome else (glyphs().dot, "dim")
     lines: list[Line] = [[(f" {sign} ", tone), (visible(f"{title}  "), ""), (visible(evidence), "dim")]]
     if check.next_step and check.severity is Severity.SKIPPED:
         lines.append([(f"   {tr('next')}  ", "head"), (visible(check.next_step), "")])

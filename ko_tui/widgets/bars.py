@@ -100,6 +100,13 @@ class ModeBar(Tabs, can_focus=False):
         title = BY_MODE[mode].tab or BY_MODE[mode].title if mode in BY_MODE else None
         self._own_tab = next((f"tab-{tab.mode}" for tab in tabs if tab.title == title), "")
 
+    def mark_status(self, mark: str) -> None:
+        """Show the number of problems in the tab of Status."""
+        label = f"{BY_MODE['status'].key} {tr(BY_MODE['status'].title)} {mark}".rstrip()
+        for tab in self.query("#tab-status").results(Tab):
+            if tab.label_text != label:
+                tab.label = label
+
     def validate_active(self, active: str) -> str:
         return self._own_tab
 

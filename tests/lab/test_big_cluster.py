@@ -140,7 +140,7 @@ def test_cluster_is_healthy_and_its_policies_apply() -> None:
         # A source route of the lab misroutes this pod.
         assert [(f["key"], f["object"]) for f in findings] == [("unreachable.dns", "default/web-0")]
         for words, exit_code in (
-            (("why", "default/client"), 3),  # no pinger confirms the tunnels
+            (("why", "default/client"), 3),  # no pinger shows its name server
             (("trace", policy.peer.pods[0].key, *destination, "--ovn-only"), 0),
             (("trace", "default/client", *destination), 1),
         ):

@@ -66,7 +66,7 @@ def test_status_asks_both_clusters(contexts: Path, capsys: pytest.CaptureFixture
     cluster = ["--kubeconfig", str(contexts), "--context", "tenant"]
     assert main([*cluster, "nbctl", "show"]) != 0
     assert "--central-context" in capsys.readouterr().err
-    assert main([*cluster, "status", "--json", "--central-context", "management"]) == 1
+    assert main([*cluster, "status", "--json", "--central-context", "management"]) == 2
     health = json.loads(capsys.readouterr().out)
     assert [finding["object"] for finding in health["findings"]] == ["default/web-0"]  # misrouted in the lab
     assert len(health["members"]["nb"]) == 3 and len(health["chassis"]) == 3 and not health["partial"]

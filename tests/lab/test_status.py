@@ -132,11 +132,11 @@ def test_the_commands_that_were_run_can_be_run_by_hand(running_lab: RunningLab) 
 @pytest.mark.slow
 def test_the_command_line(running_lab: RunningLab, capsys: pytest.CaptureFixture[str]) -> None:
     base = ["status", "--kubeconfig", str(running_lab.kubeconfig), "--context", "admin"]
-    assert main([*base, "--json"]) == 1
+    assert main([*base, "--json"]) == 2
     said = json.loads(capsys.readouterr().out)
     # A source route of the lab misroutes this pod.
     assert [(f["key"], f["object"]) for f in said["findings"]] == [("unreachable.dns", "default/web-0")]
-    assert said["severity"] == "warning" and len(said["members"]["sb"]) == 3 and len(said["chassis"]) == 3
+    assert said["severity"] == "critical" and len(said["members"]["sb"]) == 3 and len(said["chassis"]) == 3
     with running_lab.faults.active("http_status", code=500):
         assert main(base) == 3
 
@@ -578,17 +578,6 @@ def test_a_chassis_without_a_node(broken: RunningLab) -> None:
     assert health.exit_code == 1
     broken.cluster.sbctl("chassis-del", "11111111-2222-3333-4444-555555555555")
     health_when(broken, lambda h: not keys(h))
-
-
-@pytest.mark.slow
-def test_what_was_counted_is_kept(running_lab: RunningLab) -> None:
-    session = opened(running_lab)
-    first, second = collect_health(session), collect_health(session)
-    session.close()
-    assert len(first.series["logical_flows"]) == 1 and len(second.series["logical_flows"]) == 2
-    assert {name for name in second.series if name.startswith("openflow/")} == {
-        f"openflow/{c.node}" for c in second.chassis
-    }
 
 
 @pytest.mark.slow

@@ -10,14 +10,19 @@ from unittest import mock
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.question import fresh_facts
 from ko_tui.backend.access.session import open_session
+from ko_tui.backend.access.source import ApiUnavailableError
 from ko_tui.backend.commands.status import node_connections
+from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.query import Status
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.network.nodes import foreign_flows
 from ko_tui.backend.paths.trace import ofproto, outdated
-from ko_tui.errors import ClusterError
 from tests.support.faults.making import at
+from tests.support.generated_faults.grades import Answer
 from tests.support.generated_faults.network import ConnectedLab
 from tests.support.generated_faults.states import run_json
 from tests.support.lab.pingers import Pingers
@@ -60,11 +65,82 @@ def test_a_healthy_cluster_delivers_them(lab: RunningLab) -> None:
     assert [node["outcome"] for node in nodes] == ["delivered"] * 3
 
 
-def test_a_tunnel_counts_only_if_real_packets_have_passed(lab: RunningLab, pingers: Pingers) -> None:
+def test_a_tunnel_without_real_packets_is_only_allowed(lab: RunningLab, pingers: Pingers) -> None:
     pingers.clear_logs()
-    assert alarms(lab, "why", CLIENT) == [("pod.unverified", None)]
-    assert run_json(lab, "why", CLIENT).status == 3
-    assert {"pod.unverified", "connection.dns"}.isdisjoint(dict(alarms(lab, "why", CLIENT, "--probe")))
+    answer = run_json(lab, "why", CLIENT)
+    assert (answer.status, dns_outcomes(answer)) == (0, ["allowed"])
+
+
+def dns_outcomes(answer: Answer) -> list[str]:
+    steps = (step["facts"] for step in answer.document["checks"])
+    return [step.get("outcome") for step in steps if step.get("target") == "dns"]
+
+
+def pods_without_dns(lab: RunningLab, *words: str) -> set[str]:
+    rows = run_json(lab, "pods", *words).document["pods"]
+    return {row["key"] for row in rows if row["outcomes"].get("dns") == "fails"}
+
+
+def test_a_loss_in_a_dns_pod_shows_for_all_its_clients(lab: RunningLab) -> None:
+    server = "kube-system/coredns-7d9c4-fghij"
+    with changed(lab, f"{server}: iptables -A INPUT -p udp --dport 53 -j DROP", f"{server}: iptables -F"):
+        (loss,) = (
+            item for item in run_json(lab, "status").document["findings"] if item["key"] == "unreachable.dns"
+        )
+        assert "sample" in loss["evidence"]
+        assert set(loss["facts"]["objects"]) == pods_without_dns(lab) > {CLIENT, SERVER, "default/web-0"}
+        assert pods_without_dns(lab, SERVER) == {SERVER}
+
+
+def test_a_loss_of_the_sample_alone_is_not_spread(lab: RunningLab, pingers: Pingers) -> None:
+    pinger = next(pod for pod in pingers.pods() if pod["spec"]["nodeName"] == NODE)
+    rule = f"{FLOW},nw_src={pinger['status']['podIP']}"
+    with changed(lab, MISDIRECT.replace(FLOW, rule), REDIRECT.replace(FLOW, rule)):
+        assert pods_without_dns(lab) == {f"kube-system/{pinger['metadata']['name']}"}
+
+
+def test_no_command_passes_if_no_connection_can_be_followed(lab: RunningLab) -> None:
+    with lab.faults.active("http_status", command="ofproto/trace", code=403):
+        lines = ("status", "pods", f"pods {CLIENT}", f"why {CLIENT}")
+        assert [run_json(lab, *line.split()).status for line in lines] == [3] * 4
+
+
+def test_an_outage_of_the_api_server_is_not_blamed_on_nodes(lab: RunningLab) -> None:
+    def fail(*_: object) -> None:
+        stack.enter_context(lab.faults.active("http_status", code=503))
+
+    with closing(open_session(SessionOptions(kubeconfig=str(lab.kubeconfig)))) as session:
+        cluster = Cluster(session.source, SessionOptions(), audit=fail)
+        with ExitStack() as stack, pytest.raises(ApiUnavailableError):
+            collect_health(cluster)
+
+
+def test_a_flow_that_has_gone_with_its_row_is_not_foreign(lab: RunningLab) -> None:
+    look_up = foreign_flows.flow_rows
+
+    def remove_and_look_up(*arguments: Any) -> Any:
+        at(lab, REDIRECT)
+        return look_up(*arguments)
+
+    add = f"{NODE}: ovs-ofctl add-flow {FLOW},cookie=0x1234,actions=drop"
+    with (
+        changed(lab, add, REDIRECT),
+        closing(open_session(SessionOptions(kubeconfig=str(lab.kubeconfig)))) as session,
+    ):
+
+        def problems() -> list[object]:
+            session.forget()
+            with fresh_facts(), session.question():
+                return [
+                    *foreign_flows.check_cookies(
+                        Model(session, is_fresh=True), foreign_flows.NodeDrops(NODE, NODE)
+                    )
+                ]
+
+        assert not connects(lab, DNS)
+        until(problems, "the counter of the flow")
+        with mock.patch.object(foreign_flows, "flow_rows", remove_and_look_up):
+            assert not problems()
 
 
 def test_a_loss_between_the_nodes(lab: RunningLab, pingers: Pingers) -> None:
@@ -102,17 +178,19 @@ def test_equal_priorities_are_no_fault_of_a_node(lab: RunningLab, engine: str, h
 
 
 @pytest.mark.parametrize(
-    ("server", "key"),
+    ("server", "outcomes"),
     [
-        ("169.254.20.10", "pod.unverified"),
-        ("198.51.100.53", "pod.unverified"),
-        ("2001:db8::53", "connection.dns"),
+        ("169.254.20.10", ["allowed"]),
+        ("198.51.100.53", ["allowed"]),
+        ("2001:db8::53", []),
     ],
 )
-def test_a_name_server_outside_the_cluster_does_not_pass(lab: RunningLab, server: str, key: str) -> None:
+def test_a_name_server_outside_the_cluster_is_not_delivered(
+    lab: RunningLab, server: str, outcomes: list[str]
+) -> None:
     settings = {"dnsPolicy": "None", "dnsConfig": {"nameservers": [server]}}
-    lab.patch("Pod", "dhcp-pod", "default", lambda pod: pod["spec"].update(settings))
-    assert key in dict(alarms(lab, "why", "default/dhcp-pod"))
+    lab.patch("Pod", "multi-peer", "default", lambda pod: pod["spec"].update(settings))
+    assert dns_outcomes(run_json(lab, "why", "default/multi-peer")) == outcomes
 
 
 def test_a_physical_gateway_is_only_allowed_without_a_probe(lab: RunningLab) -> None:
@@ -238,7 +316,7 @@ def test_a_repeated_status_keeps_a_loss_until_it_ends(
 
         with changed(lab, f"{server}: iptables -A INPUT -p udp -j DROP", f"{server}: iptables -F"):
             assert [has_loss(), has_loss(), has_loss()] == [True] * 3
-            with mock.patch.object(node_connections, "_choose_samples", side_effect=ClusterError("refused")):
+            with lab.faults.active("http_status", command="ofproto/trace", code=403):
                 assert has_loss()
         assert not has_loss()
 

@@ -79,7 +79,7 @@ def run_on_demo(
     def run(command: DocCommand) -> None:
         status = main(command.args if "--snapshot" in command.args else ("--demo", *command.args))
         out, err = capsys.readouterr()
-        assert status in (0, 1), out + err
+        assert status in (0, 1) or (status == 2 and "critical" in out), out + err
         printed = map(str.split, out.splitlines())
         for line in command.quoted:
             assert line.split() in printed, f"{line!r} is not in:\n{out}"

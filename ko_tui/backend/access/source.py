@@ -294,6 +294,12 @@ def check_login(source: object) -> None:
         check()
 
 
+def check_server(source: object, since: float) -> None:
+    """Raise KoError if the API server of a source fails now, or has refused a connection after a time."""
+    if check := getattr(source, "check_server", None):
+        check(since)
+
+
 def is_inconclusive(error: KoError) -> bool:
     """Return whether a failed exec proves nothing about the programs in its pod.
 

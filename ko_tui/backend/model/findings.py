@@ -124,11 +124,9 @@ class PodFinding(Finding, frozen=True):
 
 
 def pod_finding(problem: Problem, namespace: str) -> Finding:
-    """Return the finding for a pod that a problem concerns. If it loses packets, it is critical for that pod."""
+    """Return the finding for a pod that a problem concerns."""
     brief = _fill(problem.brief, problem.facts(), namespace)
-    finding = PodFinding(**asdict(finding_of(problem, namespace)), brief=brief)
-    loses_packets = problem.verdict is Verdict.DROPPED and problem.severity is Severity.WARNING
-    return replace(finding, severity=Severity.CRITICAL) if loses_packets else finding
+    return PodFinding(**asdict(finding_of(problem, namespace)), brief=brief)
 
 
 def in_brief(finding: Finding) -> Finding:

@@ -19,6 +19,7 @@ STATE_LABELS = {
     "warning": N_("WARNING"),
     "critical": N_("CRITICAL"),
     "unknown": N_("UNKNOWN"),
+    "checking": N_("CHECKING"),
 }
 MARGIN = "  "
 LARGE_HEIGHT = 5

@@ -14,9 +14,7 @@ from ko_tui.backend.commands.status.connections import (
 )
 from ko_tui.backend.commands.status.pingers import PingCount
 from ko_tui.backend.model.facts.pinger_output import ProbeKind
-from ko_tui.backend.model.outcome import Outcome
 from ko_tui.i18n import N_, join, tr
-from ko_tui.render.finding import note_lines
 from ko_tui.render.folding import wrapped
 from ko_tui.render.lines import Line, Piece, padded, section, with_unknown
 from ko_tui.render.status.signs import is_problem, sign
@@ -26,10 +24,10 @@ _PINGED = {"pod": N_("Pods"), "node": N_("Nodes"), "dns": "DNS", "api": N_("API 
 
 
 def check_state(check: TargetCheck) -> str:
-    """Return "critical", "warning", "ok", or "info" if no connection is known to work."""
+    """Return "critical", "warning", "ok", or "info" if some pods were not checked."""
     if check.failed or check.partly:
-        return "critical" if check.is_outage else "warning"
-    return "ok" if check.reached else "info"
+        return "critical" if check.failed else "warning"
+    return "ok" if check.reached and not check.unknown else "info"
 
 
 def connection_summary(connections: PodConnections | None) -> list[Line]:
@@ -43,7 +41,7 @@ def connection_summary(connections: PodConnections | None) -> list[Line]:
         if check.partly:
             counts = tr("{text}, {count:,} partly", text=counts, count=check.partly)
         if check.blocked_by_policy:
-            counts = join(", ", (counts, tr("{count:,} blocked by policy", count=check.blocked_by_policy)))
+            counts = join(", ", (counts, tr("{count:,} blocked on purpose", count=check.blocked_by_policy)))
         name = "API" if check.target == "api" else tr(TARGET_NAMES[check.target])
         pieces.append((f"{'  ' if pieces else ' '}{name} ", "dim"))
         pieces.append((counts, sign(state)[1] if is_problem(state) else ""))
@@ -68,13 +66,13 @@ def connection_lines(
     lines: list[Line] = [
         [
             (" ", ""),
-            sign(_line_state(check)),
+            sign(check_state(check)),
             (f" {padded(tr(TARGET_NAMES[check.target]), 12)}", ""),
             (describe_counts(check), "dim"),
         ]
         for check in connections.checks
     ]
-    lines += _node_lines(connections.nodes, width)
+    lines += _node_lines(connections.nodes)
     if connections.not_checked:
         text = one_line(
             tr("Gateways, DNS and the API server were not checked: {why}", why=connections.not_checked)
@@ -86,25 +84,16 @@ def connection_lines(
     return section(tr(" CONNECTIONS FROM PODS"), lines)
 
 
-def _node_lines(connections: Sequence[NodeConnection], width: int) -> Iterator[Line]:
-    """Yield how many of the whole connections work, and why others were not checked."""
+def _node_lines(connections: Sequence[NodeConnection]) -> Iterator[Line]:
+    """Yield how many of the whole connections work."""
     if not connections:
         return
-    count = sum(item.outcome in (Outcome.DELIVERED, Outcome.ALLOWED) for item in connections)
+    count = sum(item.works for item in connections)
     state = "warning" if any(item.failure for item in connections) else "info"
-    text = tr("{count:,} of {total:,} nodes pass a whole connection", count=count, total=len(connections))
+    text = tr("{count:,} of {total:,} nodes pass a sample connection", count=count, total=len(connections))
     yield [
         (" ", ""),
         sign("ok" if count == len(connections) else state),
         (f" {padded('OpenFlow', 12)}", ""),
         (text, "dim"),
     ]
-    for item in connections:
-        if item.outcome is Outcome.NOT_CHECKED:
-            yield from note_lines(tr("{name}: {text}", name=item.node, text=item.why), width)
-
-
-def _line_state(check: TargetCheck) -> str:
-    """Return the state of a line that counts all pods. It is not "ok" if one of them is unknown."""
-    state = check_state(check)
-    return "info" if state == "ok" and check.unknown else state

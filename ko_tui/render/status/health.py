@@ -4,20 +4,18 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
 from ko_tui.backend.commands.status.model import TUNNELS
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import MAX_NAMES
-from ko_tui.backend.model.outcome import Outcome
-from ko_tui.i18n import N_, abbreviate, join, plural, tr
+from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.render.finding import finding_lines, not_checked_lines, note_lines
 from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, named, padded, section, spaced, text_lines
-from ko_tui.render.sparkline import sparkline
 from ko_tui.render.status.connections import connection_lines, connection_summary, ping_summary
 from ko_tui.render.status.databases import database_table, leader_table
 from ko_tui.render.status.summary import age_lines, headline_line, summary_line, with_version
@@ -39,15 +37,6 @@ _LEGEND = (
     (N_("CONTROLLER"), N_("ovn-controller's connection to the southbound database")),
     (N_("FLOWS"), N_("OpenFlow flows in the node's br-int")),
 )
-
-
-class StatusCount(NamedTuple):
-    """A count of the status. ``series`` has its values at the last queries."""
-
-    name: str
-    label: str
-    value: str
-    series: Sequence[float]
 
 
 def render_status(result: StatusResult, query: Status, page: Page) -> list[Line]:
@@ -84,9 +73,6 @@ def _brief_lines(health: Health, width: int, *, cluster: str) -> list[Line]:
 
 
 def _not_checked(health: Health) -> Iterator[str]:
-    followed = health.connections.nodes if health.connections else ()
-    if nodes := [item.node for item in followed if item.outcome is Outcome.NOT_CHECKED]:
-        yield tr("a whole connection on {nodes}", nodes=abbreviate(nodes, 2))
     if health.not_checked:
         yield tr("OVN rows of {kinds}", kinds=join(", ", (kinds for kinds, _ in health.not_checked)))
     if any(node.flows and node.node not in health.drop_counters for node in health.chassis):
@@ -203,10 +189,9 @@ def _node_table(health: Health, width: int) -> list[Line]:
     working = health.working_nodes()
     for chassis in health.chassis:
         flows = "" if chassis.flows is None else f"{chassis.flows:>9,}"
-        trend = sparkline(health.series.get(f"openflow/{chassis.node}", ()), width - name_width - 52)
         cells = row_cells(columns, *_node_cells(chassis, name_width))
         sign = _node_sign(chassis, health, works=chassis.node in working)
-        lines.append([sign, *cells, (flows, "dim"), (f"  {trend}", "accent")])
+        lines.append([sign, *cells, (flows, "dim")])
         if chassis.problem:
             lines += problem_lines(chassis.problem, 5, width)
     flows_heading = " " * (9 - cell_len(tr("FLOWS"))) + tr("FLOWS")
@@ -243,29 +228,15 @@ def _leader_lines(health: Health) -> list[Line]:
     return section(tr(" LEADERS"), lines)
 
 
-def status_counts(health: Health) -> Iterator[StatusCount]:
-    """Yield the counts that are known. Those without a field in ``health`` appear from the second query on."""
-    for name, label, value in (
-        ("logical_flows", tr("logical flows"), health.plane.logical_flows),
-        ("mac_bindings", tr("MAC bindings"), health.plane.mac_bindings),
-        ("disconnections", tr("disconnections"), None),
-        ("findings", tr("findings"), None),
-    ):
-        series = health.series.get(name, ())
-        if value is None and len(series) > 1:
-            value = int(series[-1])
-        if value is not None:
-            bound = "<" if name == "logical_flows" and health.plane.flows_estimated else ""
-            yield StatusCount(name, label, f"{bound}{value:,}", series)
-
-
 def _count_lines(health: Health) -> list[Line]:
+    plane = health.plane
+    counts = (
+        (tr("logical flows"), "<" if plane.flows_estimated else "", plane.logical_flows),
+        (tr("MAC bindings"), "", plane.mac_bindings),
+    )
     lines: list[Line] = [
-        [
-            (f" {padded(count.label, 15)}", ""),
-            (f"{count.value:>9}  ", "strong"),
-            (sparkline(count.series), "accent"),
-        ]
-        for count in status_counts(health)
+        [(f" {padded(label, 15)}", ""), (f"{bound}{count:,}".rjust(9), "strong")]
+        for label, bound, count in counts
+        if count is not None
     ]
     return section(tr(" COUNTS"), lines)

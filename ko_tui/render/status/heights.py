@@ -6,7 +6,6 @@ from typing import NamedTuple
 
 BORDER = 2  # rows around a panel
 ROOMY = 28  # rows, from which the banner has large letters
-TALL = 40  # rows, from which the tiles have details
 
 
 class Heights(NamedTuple):
@@ -26,11 +25,9 @@ class Heights(NamedTuple):
 # Each step limits one part. Only the selected problem can need the last steps.
 _SHRINK = (
     ("changes", 3),
-    ("tiles", 7),
     ("drops", 3),
     ("timeline", 1),
     ("banner", 3),
-    ("tiles", 3),
     ("changes", 2),
     ("drops", 2),
     ("changes", 1),
@@ -47,9 +44,7 @@ def share_heights(height: int, full: Heights, wanted: int, required: int) -> Hei
 
     A part is hidden only to leave the ``required`` rows.
     """
-    heights = full if height >= TALL else full._replace(tiles=min(3, full.tiles))
-    if height < ROOMY:
-        heights = heights._replace(banner=min(3, full.banner))
+    heights = full if height >= ROOMY else full._replace(banner=min(3, full.banner))
     for steps, rows in ((_SHRINK, max(wanted, required)), (_HIDE, required)):
         for part, limit in steps:
             if heights.total + rows + BORDER > height:

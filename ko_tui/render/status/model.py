@@ -12,7 +12,7 @@ from ko_tui.render.status.banner import LARGE_HEIGHT, Headline
 from ko_tui.render.status.drops import drop_rows, drops_note, no_drops_line
 from ko_tui.render.status.heights import Heights, share_heights
 from ko_tui.render.status.observations import StatusObservations
-from ko_tui.render.status.signs import is_problem, signed
+from ko_tui.render.status.signs import is_problem, sign, signed
 from ko_tui.render.status.times import clock_time
 
 if TYPE_CHECKING:
@@ -22,7 +22,6 @@ if TYPE_CHECKING:
 
 MAX_ROWS = 6  # of drops, and of changes
 MAX_CHANGES = 20
-TILE_ROWS = 11
 MIN_OBSERVED = 300.0  # seconds, from which the timeline has a lane for each kind of event
 
 
@@ -67,7 +66,7 @@ class StatusModel:
         min_drops = 1 if self.assessment.overview.drops.age is None else 2  # live ones come and go
         return Heights(
             banner=LARGE_HEIGHT if is_present else 0,
-            tiles=TILE_ROWS if is_present else 1,
+            tiles=tiles.SUMMARY_ROWS if is_present else 1,
             drops=min(MAX_ROWS, max(min_drops, len(self.drops))) if is_present else 0,
             changes=min(MAX_ROWS, max(1, len(self.listed_changes))),
             timeline=last_hour.LANES if observed >= MIN_OBSERVED else 1,
@@ -112,6 +111,12 @@ class StatusModel:
         """Return what the banner shows."""
         return problems.headline_of(self.assessment, old=self.is_old)
 
+    def tab_mark(self) -> str:
+        """Return the sign of the state and the number of problems, for the tab; "" if there are none."""
+        state = self.headline().state
+        count = "" if self.is_old else self.assessment.problems or ""
+        return f"{sign(state)[0]}{count}" if is_problem(state) else ""
+
     def tile(self, name: str, width: int, height: int) -> tiles.Tile:
         """Return the tile "databases", "control", "nodes" or "pods"."""
         return tiles.tile(name, self.assessment, width, height, old=self.is_old)
@@ -124,13 +129,8 @@ class StatusModel:
         """Return the line that is shown in place of an empty list."""
         if self.assessment.overview.health is None:
             return signed("info", tr("Not recorded for this time."))
-        is_certain = self.assessment.state == "ok" and not self.is_old
+        is_certain = self.headline().state == "ok"
         return signed("ok" if is_certain else "info", tr("No problems found"))
-
-    def trend_lines(self, width: int) -> list[Line]:
-        """Return the counts with their sparklines."""
-        health = self.assessment.overview.health
-        return tiles.trend_lines(health, width) if health is not None else []
 
     def hour_lines(self, width: int, height: int) -> list[Line]:
         """Return the timeline."""

@@ -27,7 +27,7 @@ class PreviewModel(StatusModel):
         return super()._full_heights()._replace(drops=0, changes=0, timeline=0)
 
     def headline(self) -> Headline:
-        return Headline("unknown", tr("Partial result: only the control plane is checked so far"))
+        return Headline("checking", tr("Partial result: only the control plane is checked so far"))
 
     def tile(self, name: str, width: int, height: int) -> Tile:
         tile = super().tile(name, width, height)
@@ -49,6 +49,3 @@ class PreviewModel(StatusModel):
 
     def no_problems(self) -> Line:
         return signed("info", tr("No result yet."))
-
-    def trend_lines(self, width: int) -> list[Line]:
-        return []

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from msgspec.structs import replace
 
 from ko_tui.backend.commands.status.consequences import UNREACHABLE, connection_findings
-from ko_tui.backend.model.finding import Finding, Severity, is_consequence
+from ko_tui.backend.model.finding import Finding, Severity, causes_first, is_consequence
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.network.messages.repeated import ObjectError
 from ko_tui.backend.network.nodes.foreign_flows import ForeignDrop
@@ -17,11 +17,10 @@ from ko_tui.backend.network.objects.readiness import NatUnready, Unready
 from ko_tui.i18n import tr
 from ko_tui.render.status.banner import Headline
 from ko_tui.render.status.observations import StatusObservations
-from ko_tui.render.status.signs import RANKS, is_problem, worst
+from ko_tui.render.status.signs import is_problem, worst
 from ko_tui.render.status.times import age_text, clock_time
 
 if TYPE_CHECKING:
-    from ko_tui.backend.commands.status.model import Health
     from ko_tui.backend.commands.status.overview import Overview
 
 
@@ -47,12 +46,14 @@ class Assessment(NamedTuple):
 
     @property
     def state(self) -> str:
-        """The overall state: "critical", "warning", "unknown" or "ok"."""
+        """The overall state: "critical", "warning", "unknown", "checking" or "ok"."""
         state = worst(entry.check.severity for entry in self.entries)
         health = self.overview.health
         if state != "critical" and (health is None or health.is_unknown):
             return "unknown"
-        return "ok" if state == "info" else str(state)
+        if is_problem(state):
+            return str(state)
+        return "checking" if self.overview.is_checking or self.dns_age else "ok"
 
     @property
     def problems(self) -> int:
@@ -65,13 +66,10 @@ class Assessment(NamedTuple):
 def assess(overview: Overview, observations: StatusObservations, dns_age: str = "") -> Assessment:
     """Return the problems of an overview, and add them to ``observations``."""
     health = overview.health
-    entries: list[ListedProblem] = []
-    if health is not None:
-        entries += _status_problems(health)
-    if health is None and overview.connections is not None:
-        entries += map(_listed, connection_findings(overview.connections.value))
-    entries = _worst_first([_with_age(entry, dns_age) for entry in entries])
-    entries = [_with_onset(entry, observations, overview.time) for entry in entries]
+    findings = causes_first([_with_age(finding, dns_age) for finding in _findings(overview)])
+    entries = [
+        ListedProblem(item, _onset(item, observations, overview.time), _command(item)) for item in findings
+    ]
     assessment = Assessment(overview, entries, dns_age)
     if health is not None:
         subjects: list[Hashable] = [entry.subject for entry in entries]
@@ -79,64 +77,47 @@ def assess(overview: Overview, observations: StatusObservations, dns_age: str = 
     return assessment
 
 
-def _with_onset(entry: ListedProblem, observations: StatusObservations, now: float) -> ListedProblem:
-    if entry.check.key.startswith(UNREACHABLE):  # a trace finds these some time after they appear
-        return entry
-    return entry._replace(since=observations.onset(entry.subject, now))
+def _onset(finding: Finding, observations: StatusObservations, now: float) -> float:
+    is_found_late = finding.key.startswith(UNREACHABLE)  # by a trace
+    return 0.0 if is_found_late else observations.onset((finding.key, finding.object), now)
 
 
-def _worst_first(entries: Sequence[ListedProblem]) -> list[ListedProblem]:
-    """Return the entries by their severity. Consequences stay below their root."""
-    families: list[list[ListedProblem]] = []
-    for entry in entries:
-        if families and is_consequence(entry.check):
-            families[-1].append(entry)
-        else:
-            families.append([entry])
-    families.sort(key=lambda family: RANKS[family[0].check.severity])
-    return [entry for family in families for entry in family]
-
-
-def _with_age(entry: ListedProblem, age: str) -> ListedProblem:
+def _with_age(finding: Finding, age: str) -> Finding:
     """Return a failed connection as unknown if its trace is old."""
-    if not age or not entry.check.key.startswith(UNREACHABLE):
-        return entry
-    title = tr("{problem} (checked {age})", problem=entry.check.title, age=age)
-    return entry._replace(check=replace(entry.check, title=title, severity=Severity.UNKNOWN))
+    if not age or not finding.key.startswith(UNREACHABLE):
+        return finding
+    title = tr("{problem} (checked {age})", problem=finding.title, age=age)
+    return replace(finding, title=title, severity=Severity.UNKNOWN)
 
 
-def _listed(finding: Finding) -> ListedProblem:
+def _command(finding: Finding) -> str:
     if finding.key.startswith(UNREACHABLE) and finding.facts["destination"]:
         words = (finding.facts[fact] for fact in ("pod", "destination", "protocol", "port"))
-        return ListedProblem(finding, command=" ".join(["trace", *map(str, filter(None, words))]))
+        return " ".join(["trace", *map(str, filter(None, words))])
     if finding.key == ForeignDrop.key:
-        return ListedProblem(
-            finding, command=f"openflow {finding.facts['node']} table={finding.facts['table']}"
-        )
+        return f"openflow {finding.facts['node']} table={finding.facts['table']}"
     if finding.key.startswith("service."):
-        return ListedProblem(finding, command=f"why svc/{finding.object}")
+        return f"why svc/{finding.object}"
     if finding.key in (ObjectError.key, RepeatedWarning.key, Unready.key, NatUnready.key):
-        return ListedProblem(finding, command=f"why {finding.facts['kind']}/{finding.object}")
-    is_about_pod = finding.object and (
-        finding.key.startswith(("port.", "pod.")) or finding.facts.get("kind") == "Pod"
-    )
-    return ListedProblem(finding, command=f"why {finding.object}" if is_about_pod else "")
+        return f"why {finding.facts['kind']}/{finding.object}"
+    is_about_pod = finding.key.startswith(("port.", "pod.")) or finding.facts.get("kind") == "Pod"
+    return f"why {finding.object}" if finding.object and is_about_pod else ""
 
 
-def _status_problems(health: Health) -> Iterator[ListedProblem]:
-    yield from map(_listed, health.findings)
+def _findings(overview: Overview) -> Iterator[Finding]:
+    health = overview.health
+    if health is None:
+        yield from connection_findings(overview.connections.value) if overview.connections else ()
+        return
+    yield from health.findings
     for names, why in health.not_read:
-        yield ListedProblem(
-            Finding(Severity.UNKNOWN, "unread", tr("Could not read: {names}", names=names), why)
-        )
+        yield Finding(Severity.UNKNOWN, "unread", tr("Could not read: {names}", names=names), why)
     if health.doubt and health.severity is None:
-        yield ListedProblem(Finding(Severity.INFO, "database.stale", health.doubt))
-    for note in health.comparison_notes:
-        yield ListedProblem(replace(note, severity=Severity.INFO))
-    yield from map(_listed, cluster_findings(health.empty_services, {}, health.namespace))
+        yield Finding(Severity.INFO, "database.stale", health.doubt)
+    yield from (replace(note, severity=Severity.INFO) for note in health.comparison_notes)
+    yield from cluster_findings(health.empty_services, {}, health.namespace)
     if health.skipped:
-        title = tr("Some nodes were not queried")
-        yield ListedProblem(Finding(Severity.INFO, "node.not_asked", title, health.skipped))
+        yield Finding(Severity.INFO, "node.not_asked", tr("Some nodes were not queried"), health.skipped)
 
 
 def headline_of(assessment: Assessment, *, old: bool = False) -> Headline:
@@ -155,12 +136,12 @@ def headline_of(assessment: Assessment, *, old: bool = False) -> Headline:
 
 def _headline_without_problem(assessment: Assessment) -> Headline:
     health = assessment.overview.health
+    if assessment.state == "checking":
+        return Headline("checking", tr("No problems so far"), tr("checking DNS"))
     if assessment.state != "ok":
         return Headline("unknown", health.headline if health is not None else tr("not recorded"))
     connections = assessment.overview.connections
-    is_dns_checked = (
-        connections is not None and connections.value.check("dns").reached and not assessment.dns_age
-    )
+    is_dns_checked = connections is not None and connections.value.check("dns").reached
     return Headline("ok", tr("No problems found"), "" if is_dns_checked else tr("DNS not checked"))
 
 

@@ -13,6 +13,7 @@ _STYLES: dict[str, tuple[str, Tone]] = {  # the name of the glyph and the tone, 
     "warning": ("warn", "warn"),
     "unknown": ("unknown", "warn"),
     "info": ("dot", "dim"),
+    "checking": ("ellipsis", "dim"),
     "ok": ("ok", "good"),
 }
 RANKS = {state: rank for rank, state in enumerate(_STYLES)}

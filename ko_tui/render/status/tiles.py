@@ -1,4 +1,4 @@
-"""Render the four tiles of Status. Each has three rows of summary, followed by details for a tall terminal.
+"""Render the four tiles of Status. Each has three rows.
 
 Only what was checked gets a tick.
 """
@@ -6,11 +6,9 @@ Only what was checked gets a tick.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from itertools import groupby
 from typing import TYPE_CHECKING, NamedTuple
-
-from rich.cells import cell_len
 
 from ko_tui.backend.commands.status.connections import TargetCheck
 from ko_tui.backend.commands.status.consequences import UNREACHABLE
@@ -18,6 +16,7 @@ from ko_tui.backend.commands.status.model import LOAD_BALANCERS, NODE_CONDITIONS
 from ko_tui.backend.commands.status.timeline import extend_timeline
 from ko_tui.backend.model.finding import Severity, is_consequence
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.control_plane.central import NorthdHealth
 from ko_tui.backend.network.control_plane.controller import PodWaits
 from ko_tui.backend.network.control_plane.kube_proxy import NoKubeProxy
@@ -26,26 +25,20 @@ from ko_tui.backend.network.nodes.daemons import MAX_NB_CFG_LAG
 from ko_tui.backend.network.nodes.pinger import DnsFails
 from ko_tui.backend.network.ports.row_differences import PortDifference
 from ko_tui.backend.network.ports.subject import PortProblem
-from ko_tui.backend.network.services.endpoints import NoEndpoints
-from ko_tui.backend.network.services.lost_endpoints import LostEndpoints
 from ko_tui.backend.network.services.rows import ServiceRows
-from ko_tui.i18n import plural, tr
+from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import BLANK, Line, Piece, cut, cut_line, padded
+from ko_tui.render.lines import BLANK, Line, Piece, cut_line
 from ko_tui.render.outcome import outcome_sign
-from ko_tui.render.sparkline import sparkline
 from ko_tui.render.status.connections import check_state
-from ko_tui.render.status.health import status_counts
 from ko_tui.render.status.problems import Assessment
 from ko_tui.render.status.signs import RANKS, is_problem, sign, signed, worst
 from ko_tui.render.status.timeline import pod_suffix
 from ko_tui.render.status.times import DAY, age_text, clock_time
-from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.replicas.databases import DatabaseName
     from ko_tui.backend.commands.status.model import ChassisHealth, Health
-    from ko_tui.backend.model.facts.members import RaftMember
 
 SUMMARY_ROWS = 3
 DATABASES: tuple[DatabaseName, ...] = ("nb", "sb")
@@ -76,12 +69,6 @@ class Tile(NamedTuple):
     footer: str
 
 
-class _NodeRow(NamedTuple):
-    name: str
-    state: str
-    label: str
-
-
 def tile(name: str, assessment: Assessment, width: int, height: int, *, old: bool = False) -> Tile:
     """Return the tile "databases", "control", "nodes" or "pods". An ``old`` one has no ticks and no colours."""
     problems = [
@@ -90,10 +77,10 @@ def tile(name: str, assessment: Assessment, width: int, height: int, *, old: boo
         if entry.check.key.startswith(_KEY_PREFIXES[name]) and is_problem(entry.check.severity)
     ]
     count = sum(not is_consequence(problem) for problem in problems) or len(problems)
-    lines = _tile_lines(name, assessment, width, height)
+    lines = _tile_lines(name, assessment, width)
     is_unchecked = any(line[0] == sign("unknown") for line in lines)
     if height < SUMMARY_ROWS:
-        lines = [_single_row(name, lines[:SUMMARY_ROWS])]
+        lines = [_single_row(name, lines)]
     lines = [cut_line(line, width) for line in lines[:height]]
     if old:
         return Tile([_faded(line) for line in lines], "unknown", "")
@@ -118,32 +105,25 @@ def _urgency(line: Line) -> int:
     return next((RANKS[state] for state in RANKS if is_problem(state) and line[0] == sign(state)), len(RANKS))
 
 
-def _tile_lines(name: str, assessment: Assessment, width: int, height: int) -> list[Line]:
+def _tile_lines(name: str, assessment: Assessment, width: int) -> list[Line]:
     health = assessment.overview.health
     if name == "pods":
         return _pods_tile(assessment)
     if health is None:
         return [signed("info", tr("not recorded"))]
     if name == "nodes":
-        return _nodes_tile(health, width, height)
+        return _nodes_tile(health, width)
     if name == "databases":
-        return _databases_tile(health, assessment.overview.time, width)
-    return _control_tile(health, width)
+        return [
+            *(_database_line(health, database) for database in DATABASES),
+            _last_election(health, assessment.overview.time),
+        ]
+    return _control_tile(health)
 
 
 def _faded(line: Line) -> Line:
     tick = sign("ok")
     return [(glyphs().dot if piece == tick else piece[0], "dim") for piece in line]
-
-
-def _databases_tile(health: Health, now: float, width: int) -> list[Line]:
-    lines = [*(_database_line(health, database) for database in DATABASES), _last_election(health, now)]
-    for database in DATABASES:
-        lines += [
-            BLANK,
-            *(_member_row(database, member, width) for member in health.plane.members.get(database, ())),
-        ]
-    return lines
 
 
 def _last_election(health: Health, now: float) -> Line:
@@ -173,26 +153,7 @@ def _database_line(health: Health, database: DatabaseName) -> Line:
     )
 
 
-def _member_row(database: DatabaseName, member: RaftMember, width: int) -> Line:
-    name = f"{database.upper()} {pod_suffix(member.pod)}"
-    if member.unreached:
-        return _row("unknown", name, tr("not checked"), width)
-    if member.problem:
-        return _row("critical", name, tr("no reply"), width)
-    role = member.status.role or member.status.kind
-    return _row("ok" if member.is_healthy and role != "candidate" else "warning", name, role, width)
-
-
-def _row(state: str, name: str, value: str, width: int) -> Line:
-    """Return a sign and a name, with a value at the right edge."""
-    text = one_line(value)
-    room = max(4, width - cell_len(text) - 3)
-    glyph, tone = sign(state)
-    label = padded(cut(one_line(name), room - 1, middle=True), room)
-    return [(glyph, tone), (f" {label}", ""), (text, "dim" if state == "ok" else tone)]
-
-
-def _control_tile(health: Health, width: int) -> list[Line]:
+def _control_tile(health: Health) -> list[Line]:
     components = health.plane.components
     if not components:
         return [
@@ -202,21 +163,10 @@ def _control_tile(health: Health, width: int) -> list[Line]:
     ready = sum(not component.lacks_pods for component in components)
     restarts = sum(component.restarts for component in components)
     summary = tr("{ready}/{count} components", ready=ready, count=len(components))
-    rows = [
-        _row(
-            "warning" if component.lacks_pods else "ok",
-            component.name,
-            f"{component.available}/{component.wanted}",
-            width,
-        )
-        for component in components
-    ]
     return [
         _northd_line(health.plane.northd),
         signed("ok" if ready == len(components) else "warning", summary),
         [(plural(restarts, "{count:,} restart", "{count:,} restarts"), "dim")],
-        BLANK,
-        *rows,
     ]
 
 
@@ -231,66 +181,40 @@ def _northd_line(daemons: Sequence[NorthdHealth]) -> Line:
     return signed("critical", tr("northd paused" if states["paused"] else "northd inactive"))
 
 
-def _nodes_tile(health: Health, width: int, height: int) -> list[Line]:
-    if not health.chassis:
-        return [signed("unknown", tr("not checked"))]
-    faulty = _faulty_nodes(health)
-    nodes = [
-        _NodeRow(node.node, *_node_state(node, health, faulty=node.node in faulty)) for node in health.chassis
-    ]
-    states = [node.state for node in nodes]
-    lines = [_node_count(health, states), *node_map(states, width, 1), _age_line(health)]
-    if height <= SUMMARY_ROWS:
-        return lines
-    ordered = sorted(nodes, key=lambda node: RANKS[node.state])
-    room = height - SUMMARY_ROWS - 1
-    if len(nodes) > room:  # the healthy ones are only in the map
-        ordered = [node for node in ordered if is_problem(node.state)][: room // 2]
-        lines[1:] = [_age_line(health), *node_map(states, width, room + 1 - len(ordered))]
-    return [*lines, BLANK, *(_row(node.state, _host(node.name), node.label, width) for node in ordered)]
+def _nodes_tile(health: Health, width: int) -> list[Line]:
+    faults = _node_faults(health)
+    states = [worst((_node_state(node, health), faults.get(node.node, "ok"))) for node in health.chassis]
+    return [_node_count(health, states), node_map(states, width) or BLANK, _age_line(health)]
 
 
-def _host(name: str) -> str:
-    """Return the name of a node without its domain; an address stays whole."""
-    host = name.partition(".")[0]
-    return name if host.isdecimal() else host
+def _node_faults(health: Health) -> dict[str, str]:
+    """Return the severity of the worst problem of each node that has one."""
+    faults = [(item.node, item.severity) for item in health.checked.problems if isinstance(item, NoKubeProxy)]
+    faults += ((item.subject.name, item.severity) for item in health.node_problems)
+    return dict(sorted(faults, key=lambda fault: -RANKS[fault[1]]))
 
 
-def _faulty_nodes(health: Health) -> set[str]:
-    """Return the nodes with a fault of their own, or under pressure."""
-    without_proxy = (problem.node for problem in health.checked.problems if isinstance(problem, NoKubeProxy))
-    return {*without_proxy, *(problem.subject.name for problem in health.node_problems)}
-
-
-def _node_state(node: ChassisHealth, health: Health, *, faulty: bool) -> tuple[str, str]:
-    """Return the state of a node, and its label."""
-    if node.node in health.not_ready:
-        return "critical", tr("not ready")
-    if node.unreached:
-        return "unknown", tr("not checked")
-    if not node.registered:
-        return "critical", tr("no chassis")
-    if not node.is_healthy or node.flows == 0:
-        return "critical", tr("down")
-    if (node.lag or 0) > MAX_NB_CFG_LAG:
-        return "warning", tr("lag {count:,}", count=node.lag)
-    if faulty:
-        return "warning", tr("fault")
-    if TUNNELS in health.unread:
-        return "unknown", tr("not checked")
-    return ("ok", tr("connected")) if node.was_queried else ("info", tr("not queried"))
+def _node_state(node: ChassisHealth, health: Health) -> str:
+    if not (node.is_healthy or node.unreached):
+        return "critical"
+    if node.unreached or TUNNELS in health.unread:
+        return "unknown"
+    return "ok" if node.was_queried else "info"
 
 
 def _node_count(health: Health, states: Sequence[str]) -> Line:
-    """Return how many nodes are connected; if some were not queried, how many are ready and have a chassis."""
+    """Return how many nodes have a fault, or else are connected; if some were not queried, how many are ready."""
     tally = Counter(states)
     if tally["unknown"] == len(states) or NODE_CONDITIONS in health.unread:
         return signed("unknown", tr("not checked"))
-    up = tally["ok"] + tally["warning"] + tally["info"]
+    if faulty := tally["critical"] + tally["warning"]:
+        without_tunnel = {item.subject.name for item in health.node_problems if "tunnel" in item.brief}
+        text = N_("{count} no tunnel") if len(without_tunnel) == faulty else N_("{count} faulty")
+        return signed(worst(states), tr(text, count=f"{faulty:,}/{len(states):,}"))
+    up = tally["ok"] + tally["info"]
     count = f"{up:,}" if up == len(states) > 9 else f"{up:,}/{len(states):,}"
     is_queried = all(node.was_queried for node in health.chassis)
-    state = "warning" if tally["critical"] else worst(states)
-    return signed(state, tr("{count} connected" if is_queried else "{count} ready", count=count))
+    return signed(worst(states), tr("{count} connected" if is_queried else "{count} ready", count=count))
 
 
 def _age_line(health: Health) -> Line:
@@ -303,22 +227,16 @@ def _age_line(health: Health) -> Line:
     return BLANK if lag is None else [(tr("lag {count:,}", count=lag), "dim")]
 
 
-def node_map(states: Sequence[str], width: int, height: int) -> list[Line]:
+def node_map(states: Sequence[str], width: int) -> Line:
     """Return a cell for each node. With more nodes than cells, each cell has the worst state of a group."""
     width = max(1, width - 1)
-    cells = min(len(states), width * height)
+    cells = min(len(states), width)
     groups = [
         states[cell * len(states) // cells : (cell + 1) * len(states) // cells] for cell in range(cells)
     ]
     gap = " " if 2 * cells <= width else ""
     marks = [_mark(worst(group)) for group in groups]
-    return [
-        [
-            (f"{glyph}{gap}" * len(list(run)), tone)
-            for (glyph, tone), run in groupby(marks[start : start + width])
-        ]
-        for start in range(0, cells, width)
-    ]
+    return [(f"{glyph}{gap}" * len(list(run)), tone) for (glyph, tone), run in groupby(marks)]
 
 
 def _mark(state: str) -> Piece:
@@ -333,15 +251,13 @@ def _pods_tile(assessment: Assessment) -> list[Line]:
         _dns_line(assessment),
         _ports_line(health),
         _services_line(health),
-        BLANK,
-        *_pod_details(assessment),
     ]
 
 
 def _dns_line(assessment: Assessment) -> Line:
     connections = assessment.overview.connections
-    if connections is None or not connections.value.checks:
-        return signed("info", tr("DNS not checked"))
+    if connections is None:
+        return signed("info", tr("checking DNS"))
     if assessment.dns_age:
         return signed("info", f"DNS {assessment.dns_age}")
     dns = connections.value.check("dns")
@@ -352,98 +268,65 @@ def _dns_line(assessment: Assessment) -> Line:
         return signed(check_state(api), tr("{count:,} without API", count=api.failed))
     if dns.partly:
         return signed("warning", tr("DNS partly down"))
-    return _confirmed_dns_line(assessment.overview.health, dns)
+    return _dns_without_loss(assessment, dns)
 
 
-def _confirmed_dns_line(health: Health | None, dns: TargetCheck) -> Line:
-    """Return what the pingers show, or else that the result is from the databases alone."""
-    lookups = health.pings.get("dns") if health else None
-    if health and any(isinstance(problem, DnsFails) for problem in health.checked.problems):
-        return signed("warning", tr("DNS errors"))
-    if lookups and lookups.reached == lookups.tested:
-        return signed("ok", tr("DNS reachable"))
-    if dns.reached:
-        return [outcome_sign(Outcome.ALLOWED), (f" {tr('DNS allowed')}", "")]
-    return signed("info", tr("DNS not checked"))
+def _dns_without_loss(assessment: Assessment, dns: TargetCheck) -> Line:
+    """Return how far DNS was checked. It gets no tick, since most pods are traced only in the logical flows."""
+    if errors := [entry.check for entry in assessment.entries if entry.check.key == DnsFails.key]:
+        return signed(errors[0].severity, tr("DNS errors"))
+    if assessment.overview.is_checking:
+        return signed("info", tr("checking DNS"))
+    if dns.unknown or not dns.reached:
+        return signed("info", f"DNS {dns.reached:,}/{dns.traced:,}" if dns.reached else tr("DNS not checked"))
+    return [outcome_sign(Outcome.ALLOWED), (f" {tr('DNS allowed')}", "")]
 
 
-def _faulty_objects(health: Health, test: Callable[[str], bool]) -> list[str]:
-    """Return the names of the objects with a fault whose key passes ``test``."""
-    return list(dict.fromkeys(problem.label for problem in health.checked.problems if test(problem.key)))
-
-
-def _faulty_ports(health: Health) -> list[str]:
-    """Return the pods whose ports have a fault; for a port without a pod, its own name."""
-    faults = (
-        problem.label
-        for problem in health.checked.problems
-        if isinstance(problem, PortProblem) and problem.severity is not Severity.INFO
-    )
-    differences = (item for item in health.differences if item.owner.kind == "Pod" and item.is_fault)
-    return list(
-        dict.fromkeys(
-            [*faults, *(item.owner.path for item in differences if isinstance(item, PortDifference))]
-        )
-    )
-
-
-def _stale_services(health: Health) -> list[str]:
-    differences = health.differences
-    return list(dict.fromkeys(item.owner.path for item in differences if item.key == ServiceRows.key))
-
-
-def _lacking_balancers(health: Health) -> list[str]:
-    """Return the Subnets and Vpcs that lack a load balancer."""
-    differences = health.differences
-    return list(dict.fromkeys(item.owner.path for item in differences if item.case == "balancer"))
+def _count_line(problems: Sequence[Problem], text: Callable[[int], str]) -> Line:
+    """Return the number of objects that have some problems, with the sign of the worst."""
+    objects = {problem.owner.path if problem.owner else problem.label for problem in problems}
+    return signed(worst(problem.severity for problem in problems), text(len(objects)))
 
 
 def _ports_line(health: Health) -> Line:
-    if count := len(_faulty_ports(health)):
-        return signed("warning", plural(count, "{count:,} port fault", "{count:,} port faults"))
+    faults: list[Problem] = [
+        item
+        for item in health.checked.problems
+        if isinstance(item, PortProblem) and item.severity is not Severity.INFO
+    ]
+    faults += (
+        item
+        for item in health.differences
+        if isinstance(item, PortDifference) and item.owner.kind == "Pod" and item.is_fault
+    )
+    if faults:
+        return _count_line(
+            faults, lambda count: plural(count, "{count:,} port fault", "{count:,} port faults")
+        )
     if PORTS in health.unread:
         return signed("unknown", tr("ports"))
     if any(finding.key == PodWaits.key for finding in health.findings):
-        return signed("warning", tr("{count:,} without IP", count=len(health.plane.waiting)))
+        return signed("critical", tr("{count:,} without IP", count=len(health.plane.waiting)))
     return signed("ok", tr("all ports bound"))
 
 
 def _services_line(health: Health) -> Line:
-    if count := len(_stale_services(health)):
-        return signed("warning", plural(count, "{count:,} stale Service", "{count:,} stale Svcs"))
-    if count := len(_faulty_objects(health, LostEndpoints.key.__eq__)):
-        return signed("warning", plural(count, "{count:,} Service down", "{count:,} Svcs down"))
-    if _lacking_balancers(health):
+    if stale := [item for item in health.differences if item.key == ServiceRows.key]:
+        return _count_line(
+            stale, lambda count: plural(count, "{count:,} stale Service", "{count:,} stale Svcs")
+        )
+    if down := [
+        item
+        for item in health.checked.problems
+        if item.key.startswith("service.") and is_problem(item.severity)
+    ]:
+        return _count_line(
+            down, lambda count: plural(count, "{count:,} Service fault", "{count:,} Svc faults")
+        )
+    if any(item.case == "balancer" for item in health.differences):
         return signed("warning", tr("LB missing"))
     if LOAD_BALANCERS in health.unread:
         return signed("unknown", tr("Services"))
-    if count := len(_faulty_objects(health, NoEndpoints.key.__eq__)):
+    if count := len(health.empty_services):
         return signed("info", plural(count, "{count:,} empty Service", "{count:,} empty Svcs"))
     return signed("ok", tr("Services OK"))
-
-
-def _pod_details(assessment: Assessment) -> Iterator[Line]:
-    """Yield the first few pods and Services that the rows of the tile count."""
-    overview = assessment.overview
-    if overview.health is None:
-        return
-    without_dns = overview.connections.value.check("dns").cut_off if overview.connections else []
-    for state, note, names in (
-        ("warning", "DNS", [] if assessment.dns_age else without_dns),
-        ("warning", tr("port"), _faulty_ports(overview.health)),
-        ("warning", tr("stale"), _stale_services(overview.health)),
-        ("warning", tr("no LB"), _lacking_balancers(overview.health)),
-        ("info", tr("empty"), _faulty_objects(overview.health, NoEndpoints.key.__eq__)),
-    ):
-        yield from ([sign(state), (f" {padded(note, 6)}", "dim"), (one_line(name), "")] for name in names[:3])
-
-
-def trend_lines(health: Health, width: int) -> list[Line]:
-    """Return each count, with a sparkline of the last queries below it."""
-    lines: list[Line] = []
-    for count in status_counts(health):
-        if count.name == "findings":  # the timeline shows them
-            continue
-        lines.append([(padded(count.label, width - len(count.value) - 1), "dim"), (count.value, "strong")])
-        lines += [[(sparkline(count.series, width - 1), "accent")], BLANK]
-    return lines

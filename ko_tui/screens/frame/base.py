@@ -126,6 +126,8 @@ class BaseScreen(ContentScreen):
         if self.is_attached and self.is_current and self.children:
             self.title_line.draw(paused=self.loader.paused)
             self.error_banner.draw()
+            for bar in self.query_children(ModeBar):
+                bar.mark_status(self.ko.status_mark)
 
     def tasks_changed(self) -> None:
         self.release_keys()

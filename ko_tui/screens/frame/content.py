@@ -74,6 +74,10 @@ class ContentScreen(WorkerScreen):
         """Return the seconds between automatic refreshes; 0 for none."""
         return 0
 
+    def hidden_interval(self) -> float:
+        """Return the seconds between refreshes behind another screen; 0 for none."""
+        return 0
+
     def idle_interval(self) -> float:
         """Return the minimum seconds between automatic refreshes while no key is pressed; see ``pacing.py``."""
         return 0

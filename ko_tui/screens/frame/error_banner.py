@@ -26,12 +26,14 @@ class ErrorBanner:
         self._details_shown = False  # in place of the content, so the banner needs only the title
         self._countdown: Timer | None = None
         self._seconds_left = 0
+        self._disproved: KoError | None = None
         self._attempts = 0
         self._caller_retries = False
 
     def show(self, error: KoError, *, retry_in: int = 0) -> None:
         """Show an error. ``retry_in`` is the number of seconds after which the caller retries by itself."""
         self.error = error
+        self._disproved = None
         paragraphs = [tr("{title}.", title=error.title), error.what, error.next_step]
         if not self._screen.ko.session_holder.earlier:
             paragraphs.append(tr("Press r to retry."))
@@ -42,6 +44,11 @@ class ErrorBanner:
             self._seconds_left = retry_in or RETRY_SECONDS[min(self._attempts, len(RETRY_SECONDS) - 1)]
             self._attempts += 1
             self._countdown = self._screen.set_interval(1.0, self._count_down)
+        self._screen.update_title()
+
+    def disprove(self, error: KoError) -> None:
+        """Hide an error because a request has succeeded. The content counts as old until it is loaded."""
+        self._disproved = error
         self._screen.update_title()
 
     def clear(self) -> None:
@@ -56,7 +63,11 @@ class ErrorBanner:
 
     def draw(self) -> None:
         """Draw the error; without one, a warning while the API server is slow, or else the caveats."""
-        line = self._error_line(self.error) if self.error is not None else self._slow_api_line()
+        line = (
+            self._error_line(self.error)
+            if self.error and self.error is not self._disproved
+            else self._slow_api_line()
+        )
         self._screen.query_one(Banner).show_message(line or self._caveat_line())
 
     def _caveat_line(self) -> Line:

@@ -58,7 +58,16 @@ class Loader:
         )
 
     def _fetch_in_thread(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> Any:
+        from ko_tui.backend.access.source import (  # loads the backend
+            ApiUnavailableError,
+            UnauthorizedError,
+            check_server,
+        )
+
         with session.requiring_login():
+            if isinstance(error := self._error_banner.error, ApiUnavailableError | UnauthorizedError):
+                check_server(session.source, now())
+                self._screen.call_later(self._error_banner.disprove, error)
             return self._screen.fetch(session, cancel, fresh=fresh)
 
     def _fetched(self, result: Any) -> None:
@@ -82,7 +91,7 @@ class Loader:
             self.refresh()
 
     def refresh(self) -> None:
-        """Load again, unless the screen is paused or behind another one."""
+        """Load again, unless the screen is paused, or rests behind another one."""
         if self.keeps_interval:
             remaining = self._screen.taken_at + self._screen.refresh_interval() - now()
             self._schedule(max(remaining, 0.01), self._load_if_shown)
@@ -91,7 +100,7 @@ class Loader:
 
     def _load_if_shown(self) -> None:
         screen = self._screen
-        if not is_shown(screen) or self.paused:
+        if self.paused or not (is_shown(screen) or screen.hidden_interval()):
             return
         if seconds := seconds_until_due(screen, self._fetched_at):
             # A key may end the wait, so check again after the usual interval.

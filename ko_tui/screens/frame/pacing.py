@@ -25,7 +25,10 @@ def busy_seconds(screen: WorkerScreen) -> float:
 def seconds_until_due(screen: ContentScreen, loaded_at: float) -> float:
     """Return how much longer an automatic refresh must wait, if the last one began at ``loaded_at``."""
     is_idle = now() - screen.ko.last_key_at >= IDLE_AFTER_SECONDS
-    return max(busy_seconds(screen), loaded_at + screen.idle_interval() - now() if is_idle else 0.0)
+    interval = max(
+        screen.idle_interval() if is_idle else 0.0, 0.0 if is_shown(screen) else screen.hidden_interval()
+    )
+    return max(busy_seconds(screen), loaded_at + interval - now())
 
 
 def is_shown(screen: WorkerScreen) -> bool:

@@ -199,7 +199,7 @@ class Outline:
 
 
 def problem_count(count: int, common: tuple[str, str] | None) -> str:
-    """Return a number of problems with the group that has them all, or else with the key that lists them first."""
+    """Return a number of problems with the group that has them all, if there is one."""
     if common:
         return tr(_COMMON[common[0]], count=count, name=common[1])
-    return plural(count, "{count:,} problem: ! lists it first", "{count:,} problems: ! lists them first")
+    return plural(count, "{count} problem", "{count} problems")

@@ -86,8 +86,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
     topic = "inventory"
     activity = N_("listing pods")
     legend = {
-        "✔": N_("OK"),
-        "▷": N_("Allowed"),
+        "ok": N_("Allowed"),
         "⊘": N_("Blocked"),
         "✖": N_("Fails"),
         "?": N_("Not checked"),
@@ -118,7 +117,9 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         Command(
             "pods.problems", Shortcut.PROBLEMS, N_("Sort by network state, problems first"), N_("problems")
         ),
-        Command("pods.unfold", Shortcut.UNFOLD, N_("Unfold or fold all groups")),
+        Command(
+            "pods.unfold", Shortcut.UNFOLD, N_("Unfold or fold all groups, or the pods on the host network")
+        ),
         Command("pods.logical", Shortcut.LOGICAL_FLOWS, N_("Show its logical flows"), N_("flows")),
         Command("pods.openflow", Shortcut.OPENFLOW, N_("Show its OpenFlow flows on its node")),
         Command("pods.capture", Shortcut.CAPTURE, N_("Capture its packets"), N_("capture")),
@@ -302,7 +303,8 @@ class PodsScreen(DetailsScreen["Endpoint"]):
             common = common_group(broken, rows) if is_shared else None
             title += f" · {problem_count(len(keys), common)}"
         distinct = {id(state): state for state in self.states.values()}
-        self.query_one(ListPanel).set_titles(title, legend(distinct.values()))
+        folded = tr("[z] {count:,} on the host network", count=table.folded) if table.folded else ""
+        self.query_one(ListPanel).set_titles(title, f"{folded}  {legend(distinct.values())}".strip())
 
     def unavailable_actions(self) -> Sequence[str]:
         """Return the actions that the key bar leaves out."""
@@ -381,9 +383,10 @@ class PodsScreen(DetailsScreen["Endpoint"]):
     def action_unfold(self) -> None:
         if self.table.by:
             self.table.toggle_all()
-            self.show_details()
         else:
-            self.notices.explain_key(tr("Press B to group the pods first."))
+            self.table.folds_hosts = not self.table.folds_hosts
+            self.table.read_again()
+        self._describe_rows()
 
     def show_details(self) -> None:
         """Show the sentence of the selected cell, and the current row in the pane."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace  # noqa: TID251  # msgspec is loaded after the first paint
 from typing import TYPE_CHECKING
 
@@ -12,9 +12,11 @@ from ko_tui.backend.commands.pod_states.row_state import CELL_TITLES
 from ko_tui.i18n import N_, tr
 from ko_tui.render.cells import CellWriter
 from ko_tui.render.lines import Line
+from ko_tui.render.status.signs import RANKS
 from ko_tui.screens.pods.columns import default_columns, optional_columns, sized_columns
 from ko_tui.screens.pods.groups import GroupKey, Outline, PodGroup, make_groups
 from ko_tui.screens.pods.rows import MARGIN, RowWriter
+from ko_tui.util.filters import Filter
 from ko_tui.widgets.line_table import SAMPLE_ROWS
 from ko_tui.widgets.live_table import LiveTable
 
@@ -36,12 +38,15 @@ class PodTable(LiveTable["Endpoint"]):
             default_columns(states),
             identity=lambda row: (row.kind, row.key),
             group=_object_id,
-            default_sort_key=_api_server_order,
+            default_sort_key=lambda row: (self._ranks.get(row.key, len(RANKS)), _api_server_order(row)),
             optional_columns=optional_columns(),
             empty=N_("Waiting for the cluster's pods."),
             id="endpoints",
         )
         self.states = states
+        self.folds_hosts = True
+        self.folded = 0  # pods on the host network that are not listed
+        self._ranks: dict[str, int] = {}  # of the rows with a problem
         self.by = ""  # a key of GROUP_FIELDS, or "" for a plain list
         self.subnets: Mapping[str, Subnet] = {}
         self.entries: Sequence[PodGroup | Endpoint] = ()
@@ -74,11 +79,35 @@ class PodTable(LiveTable["Endpoint"]):
         self._layout_key = None
         super().show(rows, haystack, follow=follow)
 
+    def read_again(self, has_changed: Callable[[Endpoint], bool] = lambda _row: True) -> None:
+        ranks = {key: RANKS[row.state.severity] for key, row in self.states.items() if row.has_problem}
+        if ranks != self._ranks:
+            self._ranks = ranks
+            self._sort()
+        super().read_again(has_changed)
+
+    def _sort(self) -> None:
+        super()._sort()
+        if self.sorted_by < 0 and self._ranks:
+            self.order = sorted(self.order, key=self._key())
+
+    def _narrow(self, previous: Filter | None) -> None:
+        """Apply the filter. The plain list of all rows leaves out the healthy pods on the host network."""
+        super()._narrow(None if self.folded else previous)
+        count = len(self.matching)
+        if self.folds_hosts and not (self.by or self.narrowed):
+            self.matching = [index for index in self.matching if not self._is_foldable(self.rows[index])]
+        self.folded = count - len(self.matching)
+
+    def _is_foldable(self, row: Endpoint) -> bool:
+        return row.host_network and row.kind == "pod" and row.key not in self._ranks
+
     def group_by(self, by: str) -> None:
         """Group the rows, or with "" list them, and go to the first line."""
         self.by = by
         self.entries = ()
         self._choices = {}
+        self._narrow_again()
         self.lines_changed(cursor=0)
         self.move_to(0)
 

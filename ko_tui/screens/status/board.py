@@ -41,9 +41,8 @@ class Board(Vertical):
         self.problems: BlockList[ListedProblem] = BlockList(self._draw_problems, id="problems")
         self.drops: BlockList[RuleDrops] = BlockList(self._draw_drops, id="dropping")
         self.changes: BlockList[ObjectChange] = BlockList(self._draw_changes, id="changed")
-        self.trends = Summary(self._draw_trends, id="trends")
         self.hour = Summary(self._draw_hour, id="hour")
-        self.trends.can_focus = self.hour.can_focus = False
+        self.hour.can_focus = False
         self._last_tile = self.tiles[0]
 
     def compose(self) -> ComposeResult:
@@ -52,9 +51,7 @@ class Board(Vertical):
         with Horizontal(id="tiles"):
             for tile, title in zip(self.tiles, TILES.values(), strict=True):
                 yield Panel(tile, title=title)
-        with Horizontal():
-            yield Panel(self.problems, title=tr("Problems"))
-            yield Panel(self.trends, title=tr("Trends"), id="trends-panel")
+        yield Panel(self.problems, title=tr("Problems"), id="problems-panel")
         yield Panel(self.drops, title=tr("Dropping now"), id="drops-panel")
         yield Panel(self.changes, self.hour, title=tr("Changed"), id="changes-panel")
 
@@ -62,17 +59,16 @@ class Board(Vertical):
         """Draw all parts."""
         self.model = model
         self.remove_class("-empty")
-        self.set_class(model.assessment.overview.health is None, "-past")
         self.banner.show(model.headline())
         self.problems.set_items(model.entries, lambda entry: entry.subject)
         self.drops.set_items(model.drops, lambda drops: drops.key)
         self.changes.set_items(model.listed_changes, lambda change: (change.time, change.object.path))
-        for part in (*self.tiles, self.problems, self.trends, self.drops, self.changes, self.hour):
+        for part in (*self.tiles, self.problems, self.drops, self.changes, self.hour):
             part.draw(part)
 
     def show_waiting(self, reason: str = CHECKING) -> None:
         """Show why the first result is missing."""
-        self.banner.show(Headline("unknown", tr(reason)))
+        self.banner.show(Headline("checking" if reason == CHECKING else "unknown", tr(reason)))
 
     @property
     def selected(self) -> ListedProblem | None:
@@ -137,10 +133,6 @@ class Board(Vertical):
             self.changes.show_blocks([[row] for row in rows], self.model.no_changes())
             panel = part.query_ancestor(Panel)
             panel.set_titles(self.model.changes_title(), panel.titles[1])
-
-    def _draw_trends(self, part: StatusPart) -> None:
-        if self.model is not None and part.size:
-            part.show_changed(self.model.trend_lines(part.size.width))
 
     def _draw_hour(self, part: StatusPart) -> None:
         if self.model is not None and part.size and part.display:

@@ -189,7 +189,7 @@ class Starts:
             os.close(writer)
             start.read(moment)
             os.close(reader)
-            return f"reader of {' '.join(words)} gone after {moment:.3f} s", start.finish(0, 1, 141)
+            return f"reader of {' '.join(words)} gone after {moment:.3f} s", start.finish(0, 1, 2, 141)
         start = Start(["--demo"], self.folder)
         if moment:
             start.read(moment)

@@ -76,8 +76,7 @@ def health(findings: int = 0, active: int = 2) -> Health:
         )
         for n in range(findings)
     ]
-    series = {"logical_flows": (10.0, 20.0, 15.0)}
-    return Health(time.time(), plane=plane, chassis=chassis, findings=warnings, series=series)
+    return Health(time.time(), plane=plane, chassis=chassis, findings=warnings)
 
 
 def lines(found: Health, width: int) -> list[str]:
@@ -226,7 +225,7 @@ async def test_the_control_plane_comes_first_and_a_hidden_check_loses_its_priori
     monkeypatch.setattr("ko_tui.backend.commands.status.overview.collect_health", check_slowly)
     async with running((80, 24), open_session=Looked().open) as driven:
         driven.app.screen.navigator.begin_visit("status", "")
-        shown = await driven.sees("UNKNOWN", "Partial result", "NB 3/3", "2/3 ready", "number 0")
+        shown = await driven.sees("CHECKING", "Partial result", "NB 3/3", "2/3 ready", "number 0")
         assert "✔" not in shown and "No problems" not in shown
         await driven.until(lambda: has_priority and has_priority[0]())
         driven.app.screen.show_text("other", "text")
@@ -319,7 +318,7 @@ async def test_another_look_sends_the_cells_that_changed_alone(running: Running)
     async with running((120, 60), open_session=looked.open) as driven:
         screen = await at_status(driven)
         await driven.settled()  # the last change arrives by itself
-        await driven.sees("last hour", "logical flows")
+        await driven.sees("last hour")
         cells, rows = ShownCells(), range(screen.board.region.y + 1, screen.board.drops.region.y)
 
         def sent() -> list[int]:
@@ -342,18 +341,6 @@ async def test_a_small_terminal_shows_every_member_whole(running: Running) -> No
         shown = await driven.sees("NORTHD", "ovn-centr")
         rows = [line.split() for line in shown.splitlines() if line.startswith(" ovn-centr")]
         assert len(rows) == 3 and {row[-1] for row in rows} == {"active", "standby"}
-
-
-@drives("status.tables")
-async def test_counts_have_their_history(running: Running) -> None:
-    looked = Looked()
-    async with running((100, 60), open_session=looked.open) as driven:
-        await at_status(driven)
-        await driven.press("d")
-        shown = await driven.sees("COUNTS", "logical flows")
-        assert looked.looks == 1
-        line = next(text for text in shown.splitlines() if "logical flows" in text)
-        assert sparkline((10.0, 20.0, 15.0)) in line
 
 
 async def test_what_is_old_has_no_tick(running: Running) -> None:

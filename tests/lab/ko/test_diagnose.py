@@ -234,8 +234,8 @@ def test_a_dead_controller_of_a_node(running_lab: RunningLab, line: CommandLine)
     running_lab.cluster.stop_controller(WORKER)
     try:
         status, bad = checks(line, running_lab, "diagnose", "all", "--no-probes")
-        warnings = [(c["object"], c["key"]) for c in bad if c["severity"] == "warning"]
-        assert status == 1 and warnings == [(WORKER, "chassis.disconnected"), MISROUTED]
+        warnings = [(c["object"], c["key"]) for c in bad if c["severity"] in ("critical", "warning")]
+        assert status == 1 and set(warnings) == {(WORKER, "chassis.disconnected"), MISROUTED}
     finally:
         running_lab.cluster.start_controller(WORKER)
 

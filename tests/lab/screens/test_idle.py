@@ -102,7 +102,7 @@ async def test_an_idle_screen_keeps_to_its_budget(
         *map(unquote_plus, sorted(execs + requests)),
         sep="\n",
     )
-    checks_nodes = mode in ("status", "pods") and not line
+    checks_nodes = mode in ("status", "pods")
     max_execs, max_requests = CHECKING_NODES if checks_nodes else (EXECS_PER_MINUTE, REQUESTS_PER_MINUTE)
     assert len(execs) <= 2 * max_execs
     assert len(requests) <= 2 * max_requests
@@ -190,3 +190,22 @@ async def test_an_idle_pods_screen_shows_a_difference_soon_after_its_delay(
         finally:
             for group in groups:
                 nbctl("add", "Port_Group", group, "ports", port)
+
+
+@pytest.mark.slow
+async def test_status_watches_behind_another_tab(
+    screen_on_lab: Opener, running_lab: RunningLab, clock: ScreenClock
+) -> None:
+    async with screen_on_lab("status") as driven:
+        await clock.pass_time(driven, 15)
+        status = driven.app.screen
+        mark = f"Status ✖{status.board.model.assessment.problems + 1}"
+        await driven.press("4")
+        running_lab.cluster.nbctl("lsp-set-enabled", "server.default", "disabled")
+        try:
+            for _ in range(8):
+                await clock.pass_time(driven, 10, lambda: mark in driven.text())
+                await driven.until(lambda: not status.tasks, "the hidden refresh")
+            await driven.sees(mark)
+        finally:
+            running_lab.cluster.nbctl("clear", "Logical_Switch_Port", "server.default", "enabled")

@@ -51,7 +51,9 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument("--only", nargs="+", type=int, metavar="NUMBER", help="replay these states")
     parser.add_argument("--scenario", choices=SCENARIOS, help="draw only states of this kind")
     parser.add_argument("--no-probe", action="store_true", help="skip the trace with --probe")
-    parser.add_argument("--ask", choices=("trace", "why"), help="only trace, or only why and status")
+    parser.add_argument(
+        "--ask", choices=("trace", "why"), help="only trace, or only why, status, pods and the screens"
+    )
     parser.add_argument("--labs", type=int, default=2, help="the number of labs that run in parallel")
     parser.add_argument("--verbose", action="store_true", help="also print the answers that are right")
     parser.add_argument("--json", action="store_true", help="also print the JSON of each trace")
@@ -99,7 +101,7 @@ def _judge(lab: LargeServicesLab, state: State, options: argparse.Namespace) -> 
 
 def _summarize_health(results: Sequence[HealthResult]) -> bool:
     """Print the count of each grade of why and status, and return whether no answer is wrong."""
-    for command in ("why", "status"):
+    for command in ("why", "status", "agreement"):
         own = [result for result in results if result.command == command]
         print(
             f"\n{command}: {len(own)} states, in {sum(each.is_cut_off for each in own)} the pod was cut off"

@@ -8,7 +8,9 @@ from dataclasses import dataclass
 from ipaddress import ip_network
 from typing import Any, Literal
 
+from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.model.crashes import CRASHED
+from tests.support.generated_faults.agreement import disagreements
 from tests.support.generated_faults.change import Change
 from tests.support.generated_faults.connections import PLAIN_PODS, POOL, Connection, to_dns, works
 from tests.support.generated_faults.grades import Answer
@@ -18,7 +20,7 @@ from tests.support.lab.running import RunningLab
 from tests.support.lab.sockets import inside
 from tests.support.lab.topology import Pod
 
-HealthGrade = Literal["right", "not checked", "false pass", "false alarm", "error"]
+HealthGrade = Literal["right", "not checked", "false pass", "false alarm", "disagreement", "error"]
 _TIMEOUTS = (0.15, 0.5, 1.5)
 _PODS = {pod.key: pod for pod in (*topology.PODS, *POOL)}
 _LOGGED_LAYERS = ("northbound", "southbound", "tunnels")  # whose changes a daemon can notice
@@ -37,7 +39,7 @@ class HealthResult:
 
     @property
     def is_miss(self) -> bool:
-        return self.grade in ("false pass", "false alarm", "error")
+        return self.grade in ("false pass", "false alarm", "disagreement", "error")
 
     def __str__(self) -> str:
         truth = "the pod is cut off" if self.is_cut_off else "the pod reaches its gateway and DNS"
@@ -51,8 +53,13 @@ def judge_health(
     pod = next((end.pod for end in connection.ends if end.pod), PLAIN_PODS[0])
     is_cut_off = not (_reaches_dns(lab, pod) and all(_pings(lab, pod, address) for address in _gateways(pod)))
     layers = {change.layer for change in changes} - {"refusal"}
-    for words in (("why", pod.key), ("status",)):
-        answer = run(*words)
+    answers = {words: run(*words) for words in (("why", pod.key), ("status",))}
+    why, status = answers.values()
+    options = SessionOptions(kubeconfig=str(lab.kubeconfig), is_long_lived=True)
+    text = "\n    ".join(disagreements(options, pod.key, why, status, run))
+    yield HealthResult("agreement", "disagreement" if text else "right", is_cut_off, text)
+    # The real connections below teach routers new MAC addresses, so they come last.
+    for words, answer in answers.items():
         findings = [item for item in answer.document.get("findings", ()) if item["severity"] != "info"]
         alarms = [item for item in findings if item["severity"] in ("critical", "warning")]
         grade: HealthGrade = "not checked" if answer.status == 3 else "right"
@@ -60,11 +67,16 @@ def judge_health(
             grade = "error"
         elif any(_is_false(lab, alarm, layers) for alarm in alarms):
             grade = "false alarm"
-        elif words[0] == "why" and is_cut_off and answer.status == 0:
+        elif words[0] == "why" and is_cut_off and answer.status == 0 and not _names_intended_loss(answer):
             grade = "false pass"
         lines = (f"{item['key']}: {item['title']} {item.get('evidence', '')}" for item in findings)
         text = "\n    ".join((f"{' '.join(words)}: exit {answer.status}", *lines))
         yield HealthResult(words[0], grade, is_cut_off, text)
+
+
+def _names_intended_loss(answer: Answer) -> bool:
+    """Return whether ``why`` has a note that a policy blocks DNS or the gateway."""
+    return any(item["key"] in ("connection.dns", "connection.gateway") for item in answer.document["checks"])
 
 
 def _is_false(lab: RunningLab, alarm: _Finding, layers: set[str]) -> bool:

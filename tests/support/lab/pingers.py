@@ -15,10 +15,7 @@ from tests.support.lab.topology import NODES
 from tests.support.pinger_log import log_line, ping
 
 PINGER = "kube-ovn-pinger"
-UNKNOWN_WITHOUT_PINGERS = {
-    "pod.unverified",
-    "pod.resolver",
-}  # in why POD: the tunnels to DNS, and the name server
+UNKNOWN_WITHOUT_PINGERS = {"pod.resolver"}  # in why POD: the name server
 
 
 class Pingers:

@@ -88,7 +88,7 @@ def test_the_cause_of_an_empty_service_comes_first(capsys: pytest.CaptureFixture
 def test_diagnose_counts_the_blocks_that_it_shows(capsys: pytest.CaptureFixture[str]) -> None:
     main(["--demo", "diagnose"])
     text = capsys.readouterr().out
-    assert f"{text.count(' WARNING ')} warnings, " in text
+    assert f"{text.count(' CRITICAL ')} critical, " in text
     assert f" {text.count(' · ') - text.count('Not checked')} info" in text
     assert "…" not in text
 

@@ -14,7 +14,11 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Resource
 from ko_tui.backend.commands.map.query import NetworkMap
 from ko_tui.backend.commands.pod_states.pod_checks import FewEndpoints
-from ko_tui.backend.commands.pod_states.port_states import EndpointChecks, endpoint_findings, port_states
+from ko_tui.backend.commands.pod_states.port_states import (
+    EndpointChecks,
+    endpoint_findings,
+    endpoint_state,
+)
 from ko_tui.backend.commands.pods.query import Pods
 from ko_tui.backend.commands.reach.query import ReachQuery
 from ko_tui.backend.commands.status.query import Status
@@ -72,7 +76,7 @@ def test_a_policy_does_not_hide_a_failed_read(healthy: Cluster) -> None:
     pod = find_endpoint(healthy, "prod/db-0", "")
     checks = EndpointChecks(CheckResult(unread={None: [UnreadError("timed out", is_error=True)]}))
     traces = FewEndpoints(healthy, [pod], healthy.inventory()).trace(checks, None)
-    assert port_states([pod], checks, traces)[pod.key].severity is Severity.UNKNOWN
+    assert endpoint_state(pod, checks, traces, {pod.key}).severity is Severity.UNKNOWN
     assert [state.key for state in endpoint_findings(pod, checks, traces)] == [
         "connection.blocked",
         "network.unread",

@@ -56,7 +56,7 @@ def test_real_cluster_has_no_problem() -> None:
 @pytest.mark.parametrize(
     ("problem", "severity"),
     [
-        (registration.NoChassis, Severity.WARNING),
+        (registration.NoChassis, Severity.CRITICAL),
         (daemons.NotSaved, Severity.UNKNOWN),
         (daemons.SwitchSilent, Severity.WARNING),
         (daemons.Disconnected, Severity.WARNING),

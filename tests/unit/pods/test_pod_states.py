@@ -10,7 +10,7 @@ from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
 from ko_tui.backend.commands.pod_states.port_states import (
     EndpointChecks,
     EndpointTraces,
-    port_states,
+    endpoint_state,
 )
 from ko_tui.backend.commands.status.connection_cache import current_traces
 from ko_tui.backend.commands.status.overview import read_overview, trace_overview, with_last_connections
@@ -33,7 +33,8 @@ __all__ = ["model"]
 
 
 def state_of_client(model: Cluster, checks: EndpointChecks) -> Finding | None:
-    return port_states(model.inventory().endpoints, checks, EndpointTraces()).get("default/client")
+    pod = next(end for end in model.inventory().endpoints if end.key == "default/client")
+    return endpoint_state(pod, checks, EndpointTraces(), checks.problems.names)
 
 
 @pytest.mark.parametrize(
@@ -77,7 +78,7 @@ def test_status_and_pods_share_their_results_and_their_count() -> None:
     )
     shared = survey.traces.connections
     survey.read_all(session)
-    assert survey.traces.connections is shared
+    assert survey.traces.connections.checks is shared.checks
 
 
 def test_an_old_state_has_its_age_in_place_of_the_tick(model: Cluster) -> None:
@@ -102,7 +103,7 @@ def test_of_an_earlier_time_only_the_databases_are_judged(model: Cluster) -> Non
     assert states["default/client"].key == "network.unrecorded"
     assert states["default/pending"].key == "network.port.absent"
     assert states["vpc2/tenant-b"].key == "port.unbound"
-    assert current_traces(earlier, None).connections.check("dns").cut_off == ["default/web-0"]
+    assert current_traces(earlier, None).connections.check("dns").failed == 1
 
 
 @pytest.mark.sample(every=2)

@@ -14,8 +14,11 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import NODES, Cancel, ExecResult, NotInSnapshotError
+from ko_tui.backend.commands.pods.query import Pods
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.snapshot.query import SnapshotQuery
+from ko_tui.backend.commands.status.query import Status
+from ko_tui.backend.commands.why.query import Why
 from ko_tui.cli.entry import main
 from tests.support.changed_rows import ChangedCluster
 from tests.support.cluster_results import read_results, trace
@@ -52,8 +55,19 @@ def test_a_connection_without_a_path_does_not_prevent_a_snapshot(saved: Callable
 
 @pytest.mark.slow
 @pytest.mark.parametrize("path", SNAPSHOTS, ids=lambda path: path.stem)
-def test_the_status_is_healthy(path: Path) -> None:
-    assert main([f"--snapshot={path}", "status"]) == 0
+def test_status_pods_and_why_exit_with_0(saved: Callable[[Path], Cluster], path: Path) -> None:
+    assert [main([f"--snapshot={path}", command]) for command in ("status", "pods")] == [0, 0]
+    pods = [end.key for end in saved(path).inventory().endpoints if end.kind == "pod"]
+    results = {pod: Why(pod).run(saved(path)) for pod in pods}
+    assert {pod: result.title for pod, result in results.items() if result.exit_status} == {}
+
+
+@pytest.mark.slow
+def test_a_pod_without_dns_has_one_severity(saved: Callable[[Path], Cluster]) -> None:
+    cluster, pod = saved(FIXTURES / "features" / "features.kosnap"), "tenant/tapi-1"
+    for query in (Status(), Pods(pod), Why(pod)):
+        losses = [item for item in query.run(cluster).findings if item.key.endswith(".dns")]
+        assert [(item.severity, item.facts["pod"]) for item in losses] == [("critical", pod)]
 
 
 def test_ipvs_forwards_a_local_service_to_another_node(saved: Callable[[Path], Cluster]) -> None:

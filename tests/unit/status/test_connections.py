@@ -50,9 +50,9 @@ def test_dns_pods_without_a_node_are_the_root_cause(unbound: int, severity: str,
     root = next(finding for finding in result.findings if finding.key == "port.unbound")
     lost = [finding for finding in result.findings if "default/client" in finding.facts.get("objects", ())]
     assert [(finding.key, finding.facts["caused_by"]) for finding in lost] == [("unreachable.dns", root.key)]
-    assert (result.findings[0], root.severity, lost[0].severity) == (root, severity, severity)
+    assert (result.findings[0], root.severity, lost[0].severity) == (root, "critical", severity)
     assert result.connections is not None
-    assert ("default/client" in result.connections.check("dns").cut_off) == (unbound == 2)
+    assert bool(result.connections.check("dns").partly) == (unbound == 1)
     pod = read_states(session, only={"default/client"})["default/client"]
     assert (pod.key, pod.severity) == ("connection.dns", state)
 
@@ -84,7 +84,7 @@ def test_a_policy_with_missing_rows_intends_nothing_for_its_pods() -> None:
     problem = AnyDifference(
         subject=row_subject(POLICY.kind, POLICY.path), type="missing", table="ACL", affected=["a/1"]
     )
-    check = TargetCheck("dns", 9, failures=[failure_of(name, "acl", POLICY) for name in "12"])
+    check = TargetCheck("dns", failures=[failure_of(name, "acl", POLICY) for name in "12"])
     connections = with_problems(PodConnections([check]), CheckResult([problem]))
     (finding,) = connection_findings(connections, cluster_findings([problem], {}, ""))
     assert (finding.facts["objects"], finding.facts["caused_by"]) == (["a/1"], "drift.x")
@@ -93,7 +93,7 @@ def test_a_policy_with_missing_rows_intends_nothing_for_its_pods() -> None:
 @pytest.mark.parametrize("kind", ["ACL", "Subnet"])
 def test_an_acl_does_not_explain_another_loss_of_its_pods(kind: str) -> None:
     problem = AnyDifference(subject=row_subject(kind, "1"), type="unowned", table="ACL", affected=["a/1"])
-    check = TargetCheck("dns", 9, failures=[failure_of("1", "no_route")])
+    check = TargetCheck("dns", failures=[failure_of("1", "no_route")])
     (failure,) = with_problems(PodConnections([check]), CheckResult([problem])).failures()
     assert (failure.problem is None) == (kind == "ACL")
 
@@ -103,7 +103,7 @@ def test_only_a_row_that_the_connection_uses_is_blamed(case: str, is_blamed: boo
     problem = AnyDifference(
         subject=row_subject("Subnet", "1"), type="missing", table="", case=case, affected=["a/1"]
     )
-    check = TargetCheck("dns", 9, failures=[failure_of("1", "no_route")])
+    check = TargetCheck("dns", failures=[failure_of("1", "no_route")])
     (failure,) = with_problems(PodConnections([check]), CheckResult([problem])).failures()
     assert (failure.problem is problem) is is_blamed
 
@@ -136,9 +136,9 @@ def test_a_service_with_none_of_its_endpoints_is_critical() -> None:
     assert [finding.severity for finding in cluster_findings(of_dns, {}, "")] == [Severity.CRITICAL]
 
 
-def test_a_pod_with_an_unknown_connection_is_named() -> None:
-    checks = traced.current_traces(ChangedCluster().session, None).connections.checks
-    assert {check.target: check.first_unknown for check in checks}["dns"] == "under/edge"
+def test_a_path_to_the_physical_network_is_allowed_with_a_remark() -> None:
+    path = traced.current_traces(ChangedCluster().session, None).connections.check("dns").paths["under/edge"]
+    assert path.outcome == "allowed" and "physical network" in path.why
 
 
 def test_an_egress_policy_does_not_mark_the_destinations() -> None:
@@ -151,7 +151,7 @@ def test_an_unchanged_cluster_is_traced_once_whatever_its_size() -> None:
     session = changed_model()
     large = Health(0.0, plane=ControlPlane(logical_flows=10**6))
     first = traced.current_traces(session, large).connections
-    assert first.check("dns").cut_off == ["default/web-0"]
+    assert first.check("dns").failed == 1
     traces = session_state(session, traced._Traces)
     traces.last = replace(traces.last, pause_until=0)
     assert traced.current_traces(session, large).connections is first

@@ -12,7 +12,12 @@ from rich.cells import cell_len
 from ko_tui.backend.access.cluster.cache import Cached
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.services import Service
-from ko_tui.backend.commands.status.connections import FailedPodConnection, PodConnections, TargetCheck
+from ko_tui.backend.commands.status.connections import (
+    FailedPodConnection,
+    PodConnections,
+    PodPath,
+    TargetCheck,
+)
 from ko_tui.backend.commands.status.consequences import connection_findings
 from ko_tui.backend.commands.status.model import ChassisHealth, Health
 from ko_tui.backend.commands.status.overview import Overview, RecentChanges
@@ -92,7 +97,9 @@ def lanes(model: StatusModel) -> list[str]:
 
 def failing(count: int) -> PodConnections:
     failures = [FailedPodConnection(f"a/p{number}", "dns", "acl", "denied") for number in range(count)]
-    return PodConnections([TargetCheck("dns", 10, failures=failures)])
+    return PodConnections(
+        [TargetCheck("dns", {f"a/p{number}": PodPath(None) for number in range(10)}, failures=failures)]
+    )
 
 
 @pytest.mark.parametrize(
@@ -104,7 +111,8 @@ def failing(count: int) -> PodConnections:
         (overview(findings=[CRITICAL], databases_unknown=True), "critical"),
         (overview(findings=[WARNING], databases_unknown=True), "unknown"),
         (overview(unread={"ports": "timeout"}), "unknown"),
-        (overview(dns=failing(1)), "warning"),
+        (overview(dns=failing(1)), "critical"),
+        (replace(overview(), is_checking=True), "checking"),
         (overview(dns=failing(10)), "critical"),
         (Overview(NOW, None), "unknown"),
     ],
@@ -149,7 +157,7 @@ def test_a_tile_has_the_state_of_its_worst_problem() -> None:
 def test_one_node_of_a_thousand_is_in_the_map(place: int) -> None:
     states = ["ok"] * 1000
     states[place] = "critical"
-    (line,) = node_map(states, 17, 1)
+    line = node_map(states, 17)
     assert plain(line).count("✖") == 1
 
 

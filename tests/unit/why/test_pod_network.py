@@ -122,7 +122,7 @@ def test_the_kubelets_event_is_explained(error: str, text: str) -> None:
 def test_the_same_as_json(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([ON_MODEL, "why", "default/pending", "--json"]) == 1
     report = json.loads(capsys.readouterr().out)
-    assert [step["key"] for step in report["checks"]] == ["pod.node"]
+    assert [step["key"] for step in report["findings"]] == ["pod.node"]
 
 
 def test_a_node_that_does_not_exist_is_the_cause() -> None:
@@ -143,12 +143,20 @@ def test_an_assumed_path_is_only_allowed(capsys: pytest.CaptureFixture[str]) -> 
     assert max(map(len, lines[: lines.index("Events and logs")])) < 78
 
 
-@pytest.mark.parametrize(("nat_outgoing", "key"), [(True, "pod.traced"), (False, "pod.unverified")])
-def test_the_way_out_is_not_checked_without_nat(nat_outgoing: bool, key: str) -> None:
+@pytest.mark.parametrize("nat_outgoing", [True, False])
+def test_the_way_out_has_a_remark_without_nat(nat_outgoing: bool) -> None:
     cluster = ChangedCluster()
     cluster.patch_object("Subnet", "ovn-default", spec={"natOutgoing": nat_outgoing})
     checks = Why("default/client").run(cluster.session).checks
-    assert {check.key for check in checks if check.facts.get("target") == "outside"} == {key}
+    step = next(check for check in checks if check.facts.get("target") == "outside")
+    assert (step.facts["outcome"], "physical network" in step.evidence) == ("allowed", not nat_outgoing)
+
+
+def test_the_steps_continue_with_the_failed_one(capsys: pytest.CaptureFixture[str]) -> None:
+    main(["--demo", "why", "vpc2/tenant-b", "--json"])
+    steps = json.loads(capsys.readouterr().out)["checks"]
+    rows = [(step["title"], step["facts"]["outcome"]) for step in steps if step["key"] == "pod.step"]
+    assert rows == [("Interface", "fails"), ("Port binding", None), ("Pod IP", None)]
 
 
 def test_a_crashing_controller_is_named_beside_another_cause() -> None:

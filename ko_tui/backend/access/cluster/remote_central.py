@@ -26,6 +26,7 @@ from ko_tui.backend.access.source import (
     Resource,
     Source,
     check_login,
+    check_server,
 )
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.i18n import tr
@@ -52,6 +53,9 @@ class RemoteCentralSource:
     @property
     def busy_for(self) -> float:
         return max(getattr(source, "busy_for", 0.0) for source in (self._tenant, self._management))
+
+    def check_server(self, since: float) -> None:
+        check_server(self._tenant, since)
 
     def check_login(self) -> None:
         for source in (self._tenant, self._management):

@@ -1,4 +1,4 @@
-"""The counts of the last status queries in this process, for sparklines and for rules on growth."""
+"""The counts of the last status queries in this process, for rules on growth."""
 
 from __future__ import annotations
 
@@ -25,8 +25,7 @@ class Trend(Struct, frozen=True):
 class Trends:
     """The last samples, oldest first.
 
-    The counts are ``mac_bindings``, ``logical_flows``, ``findings``, ``nb_term``, ``sb_term``, ``disconnections`` and
-    ``openflow/NODE``. Readers copy the samples first, because another thread may add one.
+    Readers copy the samples first, because another thread may add one.
     """
 
     def __init__(self, samples: int = SAMPLES) -> None:
@@ -36,15 +35,6 @@ class Trends:
         """Add a sample that was taken at the Unix time ``at``, or now. None stands for an unknown count."""
         known = {name: count for name, count in counts.items() if count is not None}
         self._samples.append((now() if at is None else at, known))
-
-    def series(self, name: str) -> tuple[float, ...]:
-        """Return the values of a count, oldest first."""
-        return tuple(counts[name] for _, counts in list(self._samples) if name in counts)
-
-    def all_series(self) -> dict[str, tuple[float, ...]]:
-        """Return the values of every count by its name."""
-        names = dict.fromkeys(name for _, counts in list(self._samples) for name in counts)
-        return {name: self.series(name) for name in names}
 
     def trend(self, name: str, current: float | None) -> Trend | None:
         """Return how a count changed from its first sample until now; None if either is unknown."""

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Mapping
-from functools import cache, partial
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -13,10 +12,17 @@ from ko_tui.backend.commands.pod_states.port_states import (
     EndpointChecks,
     EndpointTraces,
     NetworkStates,
+    endpoint_state,
     port_coverage,
 )
 from ko_tui.backend.commands.pod_states.row_state import CELL_TITLES, RowState
-from ko_tui.backend.commands.status.connections import TARGET_NAMES, Target, TargetCheck, TargetPacket
+from ko_tui.backend.commands.status.connections import (
+    OTHER_VPC_DNS,
+    TARGET_NAMES,
+    Target,
+    TargetCheck,
+    TargetPacket,
+)
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import in_brief, pod_finding
 from ko_tui.backend.model.outcome import Outcome
@@ -28,7 +34,6 @@ from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.packet import Protocol
 
 _SERIOUS = (Severity.CRITICAL, Severity.WARNING)
 _WITHOUT_PORT = (RowState.STARTING.key, RowState.OTHER_CNI.key, RowState.PORT_ABSENT.key)
@@ -53,10 +58,7 @@ class Cell(Struct, frozen=True):
 
     def request(self, source: Endpoint) -> TraceRequest | None:
         """Return the trace behind it, if there is one."""
-        if self.packet is None:
-            return None
-        destination, protocol, port = self.packet
-        return TraceRequest(source.key, destination, Protocol(protocol), dst_port=port, engine="local")
+        return self.packet.request(source) if self.packet else None
 
 
 PENDING = Cell(Outcome.NOT_CHECKED, is_pending=True)
@@ -74,11 +76,19 @@ class PodCells(Struct, frozen=True):
 
 
 def pod_cells(
-    endpoints: Iterable[Endpoint], states: NetworkStates, checks: EndpointChecks, traces: EndpointTraces
+    endpoints: Iterable[Endpoint], checks: EndpointChecks, traces: EndpointTraces, steps: NetworkStates
 ) -> dict[str, PodCells]:
-    """Return the cells of the endpoints that have a state, by their keys. Those that are alike share one object."""
+    """Return the state and the cells of each endpoint whose state is known. Those that are alike share one object.
+
+    ``steps`` has what those without a network wait for.
+    """
     maker = _CellMaker(checks, traces)
-    return {key: maker.shared(end, key, states[key]) for end in endpoints if (key := end.key) in states}
+    marked = checks.problems.names | traces.names
+    return {
+        end.key: maker.shared(end, end.key, state)
+        for end in endpoints
+        if (state := steps.get(end.key) or endpoint_state(end, checks, traces, marked))
+    }
 
 
 def with_age(rows: Mapping[str, PodCells], age: str) -> dict[str, PodCells]:
@@ -140,9 +150,10 @@ class _CellMaker:
         if is_starting or state.key in _WITHOUT_PORT or not has_own_port(end):
             return {}
         paths = [self._path(end, target) for target in TARGET_NAMES]
-        return dict(
-            zip(CELL_TITLES, (self._port(end, paths[0]), *paths, self._policy(end, paths)), strict=True)
-        )
+        port = self._port(end, paths[0])
+        if end.vlan and paths[0].outcome is Outcome.ALLOWED and state.severity is Severity.CRITICAL:
+            paths[0] = replace(paths[0], outcome=Outcome.NOT_CHECKED)  # it may not reach the physical network
+        return dict(zip(CELL_TITLES, (port, *paths, self._policy(end, paths)), strict=True))
 
     def _port(self, end: Endpoint, gateway: Cell) -> Cell:
         """Return the cell of a port. On a faulty node its rows may be stale, unless it reaches its gateway."""
@@ -152,7 +163,7 @@ class _CellMaker:
         if checks.is_preliminary:
             return PENDING
         of_node = next(filter(_is_of_node, checks.problems.inherited(end)), None)
-        if of_node and gateway.outcome is not Outcome.ALLOWED:
+        if of_node and (end.vlan or gateway.outcome is not Outcome.ALLOWED):
             return replace(self._failed(of_node), outcome=Outcome.NOT_CHECKED)
         coverage = checks.failure or checks.unread_nodes.get(end.node) or port_coverage(end, checks)
         if coverage.severity is Severity.UNKNOWN:
@@ -198,9 +209,9 @@ class _CellMaker:
             if isinstance(problem, PolicyDifference):
                 return replace(self._failed(problem), policies=(problem.owner,))
         if note := self._traces.policies_of(end).note:
-            outcome = Outcome.NOT_CHECKED if note.severity is Severity.UNKNOWN else Outcome.BLOCKED
+            outcome = Outcome.NOT_CHECKED if note.severity is Severity.UNKNOWN else None
             return Cell(outcome, note.title, policies=(note.cause,) if note.cause else ())
-        blocked = next((cell for cell in paths if cell.outcome is Outcome.BLOCKED), None)
+        blocked = next((cell for cell in paths if cell.policies), None)
         return blocked or self._undecided(end) or self._selected(end)
 
     def _selected(self, end: Endpoint) -> Cell:
@@ -226,25 +237,25 @@ def _not_checked(reason: Finding) -> Cell:
 def _untraced(end: Endpoint, target: Target) -> Cell:
     if target != "gateway" or not end.gateway:
         return Cell(text=tr(_NO_TARGET[target]))
-    why = tr("The gateway is on the physical network.") if end.vlan else ""
-    if end.vm and not why:
-        why = tr("Only the NICs that the guest has are traced.")
-    return Cell(Outcome.NOT_CHECKED, why, TargetPacket(end.gateway.partition(",")[0], "icmp", 0))
+    packet = TargetPacket(end.gateway.partition(",")[0], "icmp", 0)
+    if end.vlan:
+        return Cell(Outcome.ALLOWED, tr("The gateway is on the physical network."), packet)
+    return Cell(
+        Outcome.NOT_CHECKED, tr("Only the NICs that the guest has are traced.") if end.vm else "", packet
+    )
 
 
 def _traced_cells(check: TargetCheck) -> dict[str, Cell]:
     """Return the cell of each pod that a check covers."""
-    allowed = cache(
-        partial(Cell, Outcome.ALLOWED, tr("by the logical flows. A trace also checks the nodes."))
-    )
-    undecided = cache(partial(Cell, Outcome.NOT_CHECKED))
-    outside = tr("It depends on the physical network or on a proxy outside OVN.")
-    cells = {pod: allowed(packet) for pod, packet in check.packets.items()}
-    for pod in check.unknown_pods:
-        why = (check.reasons[pod] or outside) if pod in check.reasons else ""
-        cells[pod] = undecided(why, check.packets.get(pod))
+    usual = {Outcome.ALLOWED: tr("by the logical flows. A trace also checks the nodes.")}
+    shared = {
+        path: Cell(path.outcome, path.why or usual.get(path.outcome, ""), path.packet)
+        for path in set(check.paths.values())
+    }
+    cells = {pod: shared[path] for pod, path in check.paths.items()}
     for failure in check.failures:
-        outcome = Outcome.of(False, is_by_policy=failure.is_intended)
+        is_separate = failure.is_intended and failure.reason == OTHER_VPC_DNS
+        outcome = None if is_separate else Outcome.of(False, is_by_policy=failure.is_intended)
         policies = (failure.cause,) if failure.cause and failure.is_intended else ()
-        cells[failure.pod] = Cell(outcome, failure.why, check.packets.get(failure.pod), policies)
+        cells[failure.pod] = Cell(outcome, failure.why, check.paths[failure.pod].packet, policies)
     return cells

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Collection, Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 
 from msgspec.structs import replace
 
@@ -22,7 +22,6 @@ from ko_tui.backend.commands.pod_states.port_states import (
     EndpointChecks,
     EndpointTraces,
     NetworkStates,
-    port_states,
 )
 from ko_tui.backend.commands.pod_states.prefetch import prefetch_for_pods
 from ko_tui.backend.commands.status.collect import collect_health
@@ -34,6 +33,7 @@ from ko_tui.backend.commands.status.connection_cache import (
 )
 from ko_tui.backend.commands.status.connections import PodConnections
 from ko_tui.backend.commands.status.model import PORTS, Health
+from ko_tui.backend.commands.status.node_connections import NodeSamples, session_samples, sound_nodes
 from ko_tui.backend.commands.status.overview import recent_health
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.commands.status.trace_inputs import TraceInputs, changed_endpoints
@@ -44,6 +44,7 @@ from ko_tui.backend.model.crashes import Crash, run_check
 from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.facts.ports import BINDINGS
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.rows import Missing
 from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.paths.reach.reachability import EndpointFilter, any_endpoint
@@ -86,14 +87,11 @@ class PodSurvey:
 
     def states(self) -> NetworkStates:
         """Return the states as far as they are known."""
-        return port_states(filter(self._is_needed, self._endpoints), self.checks, self.traces) | self._steps
+        return {key: row.state for key, row in self.cells().items()}
 
     def cells(self) -> dict[str, PodCells]:
         """Return the states with their cells."""
-        checks = self.checks  # another stage may replace them meanwhile
-        traces = self.traces
-        endpoints = list(filter(self._is_needed, self._endpoints))
-        return pod_cells(endpoints, port_states(endpoints, checks, traces) | self._steps, checks, traces)
+        return pod_cells(filter(self._is_needed, self._endpoints), self.checks, self.traces, self._steps)
 
     def read_all(
         self, cluster: Cluster, cancel: Cancel | None = None, inventory: Inventory | None = None
@@ -119,6 +117,15 @@ class PodSurvey:
         self.checks = few.check()
         self._read_steps(cluster, _ignore)
         self.traces = few.trace(self.checks, cancel)
+        if connections := self.traces.connections:
+            faulty = {
+                item.subject.node
+                for item in self.checks.result.problems
+                if item.verdict and isinstance(item.subject, NodeSubject)
+            }
+            nodes = {end.node for end in selected}.difference(self.checks.unqueried_nodes, faulty)
+            with suppress(RequestCancelledError, ExecCancelledError):
+                self._sample(cluster, sorted(nodes), connections, cancel)
         if cluster.live:
             pods = {
                 nic.pod_key for nic in selected if has_own_netns(nic) and not self.checks.problems.own(nic)
@@ -150,7 +157,7 @@ class PodSurvey:
     @background_work()
     def _check_ports(self, cluster: Cluster, endpoints: Sequence[Endpoint]) -> None:
         if self._is_needed is any_endpoint and (last := last_connections(cluster)) and last.value.checks:
-            self.traces = EndpointTraces(last.value)
+            self.traces = EndpointTraces(session_samples(cluster).applied_to(last.value))
             self.read_at["connections"] = last.taken_at
         nics = (nic for nic in endpoints if needs_port(nic) and (self._is_needed(nic) or nic.kind == "node"))
         with closing(Model(cluster, budget=Budget())) as model:
@@ -193,6 +200,8 @@ class PodSurvey:
             has_ports = all(error.source != BINDINGS for error in self.checks.result.errors)
             if has_ports and time.monotonic() >= self._pause_until:
                 self._trace(cluster, cancel)
+                if self.health and self._connections:
+                    self._sample(cluster, sound_nodes(self.health), self._connections, cancel)
         except (RequestCancelledError, ExecCancelledError):
             self._connections = None
             self.traces = replace(self.traces, is_stopped=True)
@@ -200,6 +209,18 @@ class PodSurvey:
             self._fail(not_checked=error.what)
         if self.traces is not before:
             on_change()
+
+    def _samples(self, cluster: Cluster) -> NodeSamples:
+        return session_samples(cluster) if self._is_needed is any_endpoint else NodeSamples()
+
+    def _sample(
+        self, cluster: Cluster, nodes: Sequence[str], traced: PodConnections, cancel: Cancel | None
+    ) -> None:
+        """Add what whole connections from some nodes show, as the status does."""
+        samples = self._samples(cluster)
+        samples.follow(cluster, nodes, self._endpoints, traced, cancel)
+        if (connections := samples.applied_to(traced)) != self.traces.connections:
+            self.traces = replace(self.traces, connections=connections)
 
     def _fail(self, *, not_checked: str = "", crashes: Sequence[Crash] = ()) -> None:
         """Leave the endpoints without a problem unknown until the next attempt."""
@@ -223,7 +244,9 @@ class PodSurvey:
         self._southbound = traced.inputs.southbound
         if connections is self._connections and has_same_sets and _known_acls(cluster) is self._acls:
             return
-        self.traces = EndpointTraces(connections, self.traces.policies, bool(doubts(cluster)))
+        self.traces = EndpointTraces(
+            self._samples(cluster).applied_to(connections), self.traces.policies, bool(doubts(cluster))
+        )
         policies = run_check(self._current_policies, cluster, traced, traced.inputs)
         if isinstance(policies, Crash):
             self._fail(crashes=[policies])

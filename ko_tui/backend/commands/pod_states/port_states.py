@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
+from collections.abc import Collection, Hashable, Mapping, Sequence
 from functools import cached_property
 
 from msgspec import Struct
@@ -62,8 +62,6 @@ class EndpointChecks(Struct, frozen=True, dict=True):
         own = self.problems.own(endpoint)
         shown = [problem for problem in (*own, *self.problems.inherited(endpoint)) if problem.brief]
         of_exits = [finding_of(problem, self.namespace) for problem in self.problems.of_exits(endpoint)]
-        if not own and not shown:
-            return of_exits
         shown.sort(key=self.result.causes.__contains__)
         rows = dict.fromkeys(self._row_findings[item.group, item.label] for item in differences_in(own))
         return [*(pod_finding(problem, self.namespace) for problem in shown), *rows, *of_exits]
@@ -192,21 +190,15 @@ class EndpointTraces(Struct, frozen=True, dict=True):
         return unverified_states(self.connections or PodConnections())
 
 
-def port_states(
-    endpoints: Iterable[Endpoint], checks: EndpointChecks, traces: EndpointTraces
-) -> NetworkStates:
-    """Return the state of each endpoint that has a network, or should have one, unless it is not known yet."""
-    states = {}
-    marked = checks.problems.names | traces.names  # most pods need no lookup
-    for endpoint in endpoints:
-        key = endpoint.key
-        names = key, endpoint.lsp, endpoint.node, endpoint.switch, endpoint.vpc
-        if has_own_netns(endpoint) and marked.isdisjoint(names):
-            if not checks.is_preliminary:
-                states[key] = _state_without_problem(endpoint, checks, traces)
-        elif findings := endpoint_findings(endpoint, checks, traces):
-            states[key] = in_brief(_worst(findings))
-    return states
+def endpoint_state(
+    endpoint: Endpoint, checks: EndpointChecks, traces: EndpointTraces, marked: set[str]
+) -> Finding | None:
+    """Return the worst of the :func:`endpoint_findings`. ``marked`` has all names with one, to save lookups."""
+    names = endpoint.key, endpoint.lsp, endpoint.node, endpoint.switch, endpoint.vpc
+    if has_own_netns(endpoint) and marked.isdisjoint(names) and not checks.is_preliminary:
+        return _state_without_problem(endpoint, checks, traces)
+    findings = endpoint_findings(endpoint, checks, traces)
+    return in_brief(_worst(findings)) if findings else None
 
 
 def endpoint_findings(endpoint: Endpoint, checks: EndpointChecks, traces: EndpointTraces) -> list[Finding]:
@@ -218,7 +210,10 @@ def endpoint_findings(endpoint: Endpoint, checks: EndpointChecks, traces: Endpoi
         return findings or list(filter(None, [checks.unread_services]))
     if reason := _why_no_port(endpoint, findings, is_past=checks.is_past):
         return [reason]
-    findings += traces.findings(endpoint)
+    losses = traces.findings(endpoint)
+    if findings and is_of_problem(findings[0]):  # a cause is as serious as its effect, as in the status
+        findings[0] = replace(findings[0], severity=_worst([findings[0], *losses]).severity)
+    findings += losses
     if all(map(is_policy_note, findings)) and not checks.is_preliminary:
         findings.append(_state_without_problem(endpoint, checks, traces))
     return findings
@@ -258,11 +253,7 @@ def port_coverage(endpoint: Endpoint, checks: EndpointChecks) -> Finding:
 
 
 def _worst(findings: Sequence[Finding]) -> Finding:
-    """Return the most serious finding. The cause of a failed connection takes its place."""
-    worst = min(findings, key=lambda finding: RANK[finding.severity])
-    if worst.key.startswith("connection.") and is_of_problem(findings[0]):
-        return replace(findings[0], severity=worst.severity)
-    return worst
+    return min(findings, key=lambda finding: RANK[finding.severity])
 
 
 def is_policy_note(state: Finding) -> bool:

@@ -15,7 +15,7 @@ from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.pod_states.cells import PodCells, pod_cells
 from ko_tui.backend.commands.pod_states.pod_checks import FewEndpoints
 from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
-from ko_tui.backend.commands.pod_states.port_states import EndpointChecks, EndpointTraces, port_states
+from ko_tui.backend.commands.pod_states.port_states import EndpointChecks, EndpointTraces
 from ko_tui.backend.commands.pod_states.prefetch import prefetch_for_pods
 from ko_tui.backend.commands.status.connection_cache import are_outdated
 from ko_tui.backend.commands.status.tracing import MAX_FEW
@@ -81,7 +81,7 @@ class VisibleRows:
         cells = {}
         for endpoints, own, traces, *_ in self._newer_than(KEEP_SECONDS):
             checks = own if whole.is_preliminary else whole
-            cells.update(pod_cells(endpoints, port_states(endpoints, checks, traces), checks, traces))
+            cells.update(pod_cells(endpoints, checks, traces, {}))
         return cells
 
     def _is_current(self, page: _Page) -> bool:

@@ -146,7 +146,7 @@ class Pods(Query[PodsResult], frozen=True):
             frontend.note(error.what)
             return PodsResult(ok=True)
         states = [(endpoint, row.state) for endpoint, row in rows]
-        ok = all_ok(_is_ok(state) for _, state in states)
+        ok = all_ok([*(_is_ok(state) for _, state in states), None if cancel.cancelled else True])
         findings = [
             state if isinstance(state, Crash) else replace(state, object=endpoint.key)
             for endpoint, state in states

@@ -12,7 +12,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import CENTRAL
 from ko_tui.backend.access.cluster.question import question
 from ko_tui.backend.access.kinds.pods import Pod
-from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.access.source import Cancel, check_server
 from ko_tui.backend.commands.status.database_updates import raft_version, update_databases
 from ko_tui.backend.commands.status.gateway_checks import with_gateway_checks
 from ko_tui.backend.commands.status.lost_pings import with_examined_path
@@ -50,13 +50,15 @@ from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.facts.drop_counters import drop_counters
 from ko_tui.backend.model.facts.nodes import all_node_names
 from ko_tui.backend.model.facts.pods import entered_pods, is_unplugged
-from ko_tui.backend.model.finding import Severity, causes_first
+from ko_tui.backend.model.finding import causes_first
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.raft_state import are_unknown
 from ko_tui.backend.network.control_plane.subject import RaftProblem
 from ko_tui.backend.network.control_plane.summary import summarize_plane
+from ko_tui.backend.network.control_plane.unreached import Unreached
 from ko_tui.errors import ClusterError, KoError
+from ko_tui.util.clock import now
 
 
 @background_work()
@@ -67,6 +69,7 @@ def collect_health(
     """Return the current state with its findings. Raises KoError if the cluster is unreachable."""
     is_repeated = cluster.live and not scope.nodes and (scope.is_watched or cluster.options.is_long_lived)
     schedule = session_schedule(cluster) if is_repeated and scope.queried == "some" else Schedule()
+    started = now()
     health = Health(time.time(), cluster.namespace)
     if is_repeated:
         health = replace(health, doubt=update_databases(cluster))
@@ -80,9 +83,20 @@ def collect_health(
             outcome = replace(health, unread=dict.fromkeys((CHASSIS, PORTS), error.what))
     if isinstance(outcome, Crash):
         outcome = replace(health, unread=dict.fromkeys((CHASSIS, PORTS), outcome.title), crashes=[outcome])
+    _rule_out_outage(cluster, outcome, started)
     health = _with_findings(cluster, outcome)
     schedule.record_trouble(_troubled_nodes(health), central=_central_is_troubled(health))
     return health if scope.nodes else _with_history(cluster, health)
+
+
+def _rule_out_outage(cluster: Cluster, health: Health, since: float) -> None:
+    """Raise KoError if reads have failed because of the API server. That is one problem, and none of the nodes."""
+    if health.unread or any(isinstance(problem, Unreached) for problem in health.checked.problems):
+        try:
+            check_server(cluster.source, since)
+        except KoError:
+            cluster.refresh()  # the cache holds those failures
+            raise
 
 
 def _checked(
@@ -174,11 +188,11 @@ def _central_is_troubled(health: Health) -> bool:
 
 
 def _with_findings(cluster: Cluster, health: Health) -> Health:
-    """Return a state with its findings. A doubt is listed unless a critical problem, such as lost quorum, is."""
+    """Return a state with its findings. A doubt is listed unless the control plane is down."""
     findings = with_evidence(cluster, evaluate_health(health), health.differences)
     findings = with_examined_path(cluster, findings, health.checked)
     findings = with_gateway_checks(cluster, findings)
-    if all(finding.severity is not Severity.CRITICAL for finding in findings):
+    if not health.is_plane_down:
         findings = causes_first([*findings, *doubts(cluster)])
     add_flags = cluster.options.add_cluster_flags_to_advice
     return replace(
@@ -190,8 +204,6 @@ def _with_findings(cluster: Cluster, health: Health) -> Health:
 
 
 def _with_history(cluster: Cluster, health: Health) -> Health:
-    """Add a state of the whole cluster to the trends and the timeline, and return it with them."""
-    flows = {f"openflow/{chassis.node}": chassis.flows for chassis in health.chassis}
-    cluster.trends.add({**health.plane.counts(), **flows, "findings": len(health.findings)})
-    timeline = record_timeline(cluster, health) if cluster.live else None
-    return replace(health, timeline=timeline, series=cluster.trends.all_series())
+    """Add a state of the whole cluster to the trends and the timeline, and return it with the timeline."""
+    cluster.trends.add(health.plane.counts())
+    return replace(health, timeline=record_timeline(cluster, health) if cluster.live else None)

@@ -11,11 +11,13 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.crashes import (
     Crash,
 )
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.problem import Problem
-from ko_tui.i18n import N_, join, tr
+from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.i18n import N_, abbreviate, join, tr
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.util.escaping import one_line
+from ko_tui.ovn.packet import Protocol
 
 Target = Literal["gateway", "dns", "api"]
 TARGET_NAMES: Mapping[Target, str] = {"gateway": N_("Gateway"), "dns": "DNS", "api": N_("API server")}
@@ -25,6 +27,10 @@ TARGET_PHRASES: Mapping[Target, str] = {
     "dns": "DNS",
     "api": N_("the API server"),
 }
+
+
+OTHER_VPC_DNS = "other_vpc_dns"
+"""The reason of a failure of a pod in a custom VPC that uses the cluster's DNS. Without a VpcDns, it is intended."""
 
 
 class FailedPodConnection(Struct, frozen=True):
@@ -50,6 +56,13 @@ class FailedPodConnection(Struct, frozen=True):
     advice: str = ""  # if a trace would not show more
 
     @property
+    def severity(self) -> Severity:
+        """The same in every command, however many pods have it."""
+        if self.is_intended:
+            return Severity.INFO
+        return Severity.WARNING if self.is_partial else Severity.CRITICAL
+
+    @property
     def packet(self) -> dict[str, Any]:
         """The facts that repeat the trace."""
         return {
@@ -67,24 +80,33 @@ class TargetPacket(NamedTuple):
     protocol: str
     port: int
 
+    def request(self, source: Endpoint) -> TraceRequest:
+        """Return its trace from a NIC."""
+        return TraceRequest(source.key, self.destination, Protocol(self.protocol), self.port, engine="local")
 
-class TargetCheck(Struct, frozen=True):
-    """The traces from ``traced`` pods to one target. For ``unknown`` of them, the flows do not decide.
 
-    ``unknown_pods`` has the keys of those. A failure that is too new to be reported counts as unknown.
+class PodPath(NamedTuple):
+    """The result of a pod for a target, unless it has a failure. Without a ``packet``, no trace was tried.
+
+    ``why`` is the reason if it was not checked, or a remark on how far it is allowed. It ``is_unread`` if a part inside
+    the cluster could not be read.
     """
 
-    target: Target
-    traced: int = 0
-    unknown: int = 0
-    failures: Sequence[FailedPodConnection] = ()
-    unknown_pods: Sequence[str] = ()
-    unread_pods: Sequence[str] = ()  # those whose result is unknown for a reason inside the cluster
-    packets: Mapping[str, TargetPacket] = {}  # by the key of each pod that was traced
-    reasons: Mapping[str, str] = {}  # of ``unknown_pods``
+    packet: TargetPacket | None
+    outcome: Outcome = Outcome.ALLOWED
+    why: str = ""
+    is_unread: bool = False
 
-    not_in_json: ClassVar = ("failures", "unknown_pods", "unread_pods", "packets", "reasons")
-    also_in_json: ClassVar = ("reached", "failed", "partly", "blocked_by_policy")
+
+class TargetCheck(Struct, frozen=True):
+    """The ``paths`` to one target by the key of each pod that needs it, and the ``failures`` among them."""
+
+    target: Target
+    paths: Mapping[str, PodPath] = {}
+    failures: Sequence[FailedPodConnection] = ()
+
+    not_in_json: ClassVar = ("paths", "failures")
+    also_in_json: ClassVar = ("traced", "unknown", "reached", "failed", "partly", "blocked_by_policy")
 
     @classmethod
     def combined(cls, target: Target, checks: Iterable[TargetCheck]) -> TargetCheck:
@@ -92,39 +114,29 @@ class TargetCheck(Struct, frozen=True):
         parts = list(checks)
         return cls(
             target,
-            sum(check.traced for check in parts),
-            sum(check.unknown for check in parts),
+            {pod: path for check in parts for pod, path in check.paths.items()},
             [failure for check in parts for failure in check.failures],
-            [pod for check in parts for pod in check.unknown_pods],
-            [pod for check in parts for pod in check.unread_pods],
-            {pod: packet for check in parts for pod, packet in check.packets.items()},
-            {pod: reason for check in parts for pod, reason in check.reasons.items()},
         )
 
     def without(self, pods: Set[str]) -> TargetCheck:
         """Return the check of all other pods."""
-        covered = {*self.packets, *self.unknown_pods, *(failure.pod for failure in self.failures)}
-        unknown = [pod for pod in self.unknown_pods if pod not in pods]
         return TargetCheck(
             self.target,
-            self.traced - len(covered & pods),
-            len(unknown),
+            {pod: path for pod, path in self.paths.items() if pod not in pods},
             [failure for failure in self.failures if failure.pod not in pods],
-            unknown,
-            [pod for pod in self.unread_pods if pod not in pods],
-            {pod: packet for pod, packet in self.packets.items() if pod not in pods},
-            {pod: reason for pod, reason in self.reasons.items() if pod not in pods},
         )
 
     @property
-    def why_unknown(self) -> str:
-        """The reason for :attr:`first_unknown`, or ""."""
-        return self.reasons.get(self.first_unknown, "")
+    def traced(self) -> int:
+        return len(self.paths)
 
     @property
-    def first_unknown(self) -> str:
-        """The key of one pod with an unknown result, or ""."""
-        return next(iter(self.unknown_pods), "")
+    def unknown_pods(self) -> list[str]:
+        return sorted(pod for pod, path in self.paths.items() if path.outcome is Outcome.NOT_CHECKED)
+
+    @property
+    def unknown(self) -> int:
+        return len(self.unknown_pods)
 
     @property
     def reached(self) -> int:
@@ -132,30 +144,24 @@ class TargetCheck(Struct, frozen=True):
         return self.traced - self.unknown - len(self.failures)
 
     @property
-    def cut_off(self) -> list[str]:
-        """The pods that cannot connect at all, although no object is meant to block them."""
-        return [failure.pod for failure in self.failures if not (failure.is_intended or failure.is_partial)]
-
-    @property
     def failed(self) -> int:
-        return len(self.cut_off)
+        return sum(failure.severity is Severity.CRITICAL for failure in self.failures)
 
     @property
     def partly(self) -> int:
-        return sum(failure.is_partial and not failure.is_intended for failure in self.failures)
+        return sum(failure.severity is Severity.WARNING for failure in self.failures)
 
     @property
     def blocked_by_policy(self) -> int:
+        """The number of pods that a policy, or the isolation of their VPC, is meant to block."""
         return sum(failure.is_intended for failure in self.failures)
-
-    @property
-    def is_outage(self) -> bool:
-        """Whether most of the pods that should connect cannot."""
-        return 2 * self.failed > self.traced - self.blocked_by_policy
 
 
 class NodeConnection(Struct, frozen=True):
-    """The connection of a ``pod`` that was followed through the kernels and the OpenFlow, to test its ``node``."""
+    """A sample: the connection of a ``pod`` that was followed through the kernels and the OpenFlow of its ``node``.
+
+    If it does not work, the same is assumed for the other pods that it ``stands_for``.
+    """
 
     node: str
     pod: str
@@ -163,8 +169,13 @@ class NodeConnection(Struct, frozen=True):
     outcome: Outcome
     why: str
     failure: FailedPodConnection | None = None
+    stands_for: Literal["pod", "node", "cluster"] = "node"
 
-    not_in_json: ClassVar = ("failure",)
+    not_in_json: ClassVar = ("failure", "stands_for")
+
+    @property
+    def works(self) -> bool:
+        return self.outcome in (Outcome.DELIVERED, Outcome.ALLOWED)
 
 
 class PodConnections(Struct, frozen=True):
@@ -190,6 +201,10 @@ class PodConnections(Struct, frozen=True):
         )
         return PodConnections([check for check in checks if check.traced], crashes=traced.crashes)
 
+    def unread(self) -> dict[str, str]:
+        """Return the reason for each pod with a trace that could not be finished."""
+        return {pod: path.why for check in self.checks for pod, path in check.paths.items() if path.is_unread}
+
     def failures(self) -> Iterator[FailedPodConnection]:
         """Yield the failures of all checks, those to the gateway first."""
         for check in self.checks:
@@ -197,7 +212,7 @@ class PodConnections(Struct, frozen=True):
 
 
 def describe_counts(check: TargetCheck) -> str:
-    """Return how many pods have each result: ``12 of 15 allowed, 3 not checked (default/underlay, …)``."""
+    """Return how many pods have each result: ``12 of 15 allowed, 3 not checked (default/a, …)``."""
     counts = (
         (
             check.unknown < check.traced,
@@ -205,8 +220,15 @@ def describe_counts(check: TargetCheck) -> str:
         ),
         (check.failed, tr("{count:,} failing", count=check.failed)),
         (check.partly, tr("{count:,} partly failing", count=check.partly)),
-        (check.blocked_by_policy, tr("{count:,} blocked by policy", count=check.blocked_by_policy)),
-        (check.unknown, _unknown_count(check)),
+        (check.blocked_by_policy, tr("{count:,} blocked on purpose", count=check.blocked_by_policy)),
+        (
+            check.unknown,
+            tr(
+                "{count:,} not checked ({names})",
+                count=check.unknown,
+                names=abbreviate(check.unknown_pods, 2),
+            ),
+        ),
     )
     return join(", ", (text for count, text in counts if count))
 
@@ -216,12 +238,3 @@ def describe_unread_pods(count: int | None) -> str:
     if count is None:
         return tr("Addresses inside pods were not read.")
     return tr("Addresses inside pods: {count:,} not read. To check a pod: ko-tui why POD", count=count)
-
-
-def _unknown_count(check: TargetCheck) -> str:
-    count = tr("{count:,} not checked", count=check.unknown)
-    if not check.first_unknown:
-        return count
-    named = check.unknown_pods if check.unknown == 2 else [check.first_unknown]
-    more = ", …" if check.unknown > len(named) else ""
-    return join(" ", (count, f"({one_line(', '.join(named))}{more})"))

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.status.connection_summary import loss_advice
 from ko_tui.backend.commands.status.connections import (
+    OTHER_VPC_DNS,
     TARGET_NAMES,
     TARGET_PHRASES,
     FailedPodConnection,
@@ -16,7 +17,6 @@ from ko_tui.backend.commands.status.connections import (
     Target,
 )
 from ko_tui.backend.commands.status.model import CONNECTIONS, Health
-from ko_tui.backend.commands.status.node_connections import with_node_connections
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.crashes import (
     Crash,
@@ -55,11 +55,15 @@ MAX_CAUSES = 5  # findings without a root; the pods with further causes share th
 CLUSTER_KEYS = {"gateway": "unreachable.gateway", "dns": "unreachable.dns", "api": "unreachable.api"}
 POD_KEYS = {"gateway": "connection.gateway", "dns": "connection.dns", "api": "connection.api"}
 UNVERIFIED = "paths.unverified"
-_POD_ADVICE = {
-    "gateway": N_("See where the packet is lost: ko-tui trace {pod} {destination} icmp"),
-    "dns": N_("See where the packet is lost: ko-tui trace {pod} {destination} udp 53"),
-    "api": N_("See where the packet is lost: ko-tui trace {pod} {destination} tcp {port}"),
+_POD_TITLES = {
+    ("gateway", False): N_("cannot ping its gateway {destination}: {why}"),
+    ("gateway", True): N_("cannot ping its gateway {destination}: {why}"),
+    ("dns", False): N_("cannot reach DNS: {why}"),
+    ("dns", True): N_("reaches only some DNS servers: {why}"),
+    ("api", False): N_("cannot reach the API server: {why}"),
+    ("api", True): N_("reaches only some API servers: {why}"),
 }
+"""By the target, and by whether the loss is partial."""
 _MAY_BE_FILTERED = ("acl", "acl_default", "reject", LOST_REPLY, SERVICE_SUMMARY)
 _HARMLESS_ROWS = (NoDhcpOptions.key, NoPortSecurity.key)
 # A ping to the gateway needs none of these:
@@ -144,8 +148,7 @@ def _can_lose_packets(problem: Problem) -> bool:
 
 def with_connections(cluster: Cluster, health: Health, connections: PodConnections) -> Health:
     """Return a state with its traced connections, and with their findings below the causes."""
-    connections = with_node_connections(cluster, connections)
-    unread = health.unread | ({CONNECTIONS: connections.not_checked} if connections.is_error else {})
+    unread = health.unread | ({CONNECTIONS: why} if (why := _why_unfinished(connections)) else {})
     add_flags = cluster.options.add_cluster_flags_to_advice
     added = [
         replace(finding, next_step=add_flags(finding.next_step))
@@ -157,13 +160,19 @@ def with_connections(cluster: Cluster, health: Health, connections: PodConnectio
     return replace(health, connections=connections, findings=findings, unread=unread, crashes=crashes)
 
 
+def _why_unfinished(connections: PodConnections) -> str | None:
+    """Return why some traces that were tried have no result."""
+    if unread := connections.unread():
+        return join(": ", (abbreviate(sorted(unread), MAX_NAMED), unread[min(unread)]))
+    return connections.not_checked if connections.is_error else None
+
+
 def connection_findings(connections: PodConnections, causes: Sequence[Finding] = ()) -> list[Finding]:
     """Return a finding for each group of pods that lose the same connections for the same cause."""
-    outages = {check.target for check in connections.checks if check.is_outage}
     roots = {
         (cause.key, name): cause for cause in reversed(causes) for name in cause.facts.get("objects", ())
     }
-    return [_finding(failures, root, outages) for root, failures in _groups(connections, roots)]
+    return [_finding(failures, root) for root, failures in _groups(connections, roots)]
 
 
 def _groups(
@@ -205,19 +214,18 @@ def _root_of(
 
 def _cause_key(failure: FailedPodConnection) -> Hashable:
     cause = failure.cause
-    return (cause.kind, cause.path, cause.uuid) if cause else ""
+    return (cause.kind, cause.path, cause.uuid) if cause else failure.reason == OTHER_VPC_DNS
 
 
-def _finding(failures: Sequence[FailedPodConnection], root: Finding | None, outages: set[Target]) -> Finding:
+def _finding(failures: Sequence[FailedPodConnection], root: Finding | None) -> Finding:
     first = failures[0]
     pods = list(dict.fromkeys(failure.pod for failure in failures))
     targets = list(dict.fromkeys(failure.target for failure in failures))
-    is_outage = not first.is_partial and not outages.isdisjoint(targets)
     named = abbreviate(pods, MAX_NAMED)
     facts = {"count": len(pods), "pods": named, "why": first.why, "reason": first.reason}
     facts |= {"targets": targets, "objects": pods, **first.packet}
     finding = Finding(
-        Severity.CRITICAL if is_outage else Severity.WARNING,
+        first.severity,
         CLUSTER_KEYS[first.target],
         _title(first, len(pods), targets),
         tr("{pods}. For {pod}: {why}", **facts) if len(pods) > 1 else first.why,
@@ -254,52 +262,40 @@ def pod_state(failure: FailedPodConnection) -> Finding | None:
     cause = failure.cause or ObjectRef("", "")
     next_hop = cause.detail.rpartition(" via ")[2] if failure.reason == "misrouted" else ""
     facts = {"why": failure.why, "hop": next_hop, "name": cause.path, **failure.packet}
-    severity, title = _dns_state(failure, next_hop) if failure.target == "dns" else _other_state(failure)
+    title = _pod_title(failure, next_hop)
     return Finding(
-        severity,
+        failure.severity,
         POD_KEYS[failure.target],
         tr(title, **facts),
         "" if "{why}" in title else failure.why,
-        next_step=failure.advice or trace_advice(failure),
+        next_step=failure.advice or loss_advice(**failure.packet),
         facts=plain_facts(facts),
     )
 
 
-def trace_advice(failure: FailedPodConnection) -> str:
-    """Return the advice to trace a lost connection."""
-    return tr(_POD_ADVICE[failure.target], **failure.packet)
-
-
-def _dns_state(failure: FailedPodConnection, next_hop: str) -> tuple[Severity, str]:
-    if failure.is_partial and failure.is_intended:
-        return Severity.INFO, N_("some of its DNS servers are blocked by {name}")
-    if failure.is_partial:
-        return Severity.WARNING, N_("reaches only some DNS servers: {why}")
+def _pod_title(failure: FailedPodConnection, next_hop: str) -> str:
+    if failure.is_intended and failure.reason == OTHER_VPC_DNS:
+        return N_("its VPC has no DNS")
     if failure.is_intended:
-        return Severity.INFO, N_("its DNS is blocked by {name}")
-    if next_hop:
-        return Severity.CRITICAL, N_("a static route sends its traffic to {hop}")
-    return Severity.CRITICAL, N_("cannot reach DNS: {why}")
-
-
-def _other_state(failure: FailedPodConnection) -> tuple[Severity, str]:
-    if failure.target == "gateway":
-        return Severity.CRITICAL, N_("cannot ping its gateway {destination}: {why}")
-    if failure.is_partial:
-        return Severity.WARNING, N_("reaches only some API servers: {why}")
-    return Severity.WARNING, N_("cannot reach the API server: {why}")
+        return (
+            N_("some of its DNS servers are blocked by {name}")
+            if failure.is_partial
+            else N_("its DNS is blocked by {name}")
+        )
+    if next_hop and failure.target == "dns" and not failure.is_partial:
+        return N_("a static route sends its traffic to {hop}")
+    return _POD_TITLES[failure.target, failure.is_partial]
 
 
 def unverified_states(connections: PodConnections) -> dict[str, Finding]:
-    """Return a state for each pod with connections whose result is decided outside OVN, or could not be read.
-
-    The API server alone does not count: if it is outside the cluster, that would mark every pod.
-    """
+    """Return a state for each pod with connections that were not traced, or could not be read."""
     names: dict[str, list[str]] = {}
-    unread = {pod: check.reasons.get(pod, "") for check in connections.checks for pod in check.unread_pods}
+    unread = connections.unread()
     for check in connections.checks:
         for pod in check.unknown_pods:
-            if check.target != "api" or pod in names or pod in unread:
+            if (
+                check.target != "api" or pod in names or pod in unread
+            ):  # an outside server would mark every pod
                 names.setdefault(pod, []).append(tr(TARGET_NAMES[check.target]))
     title = N_("not checked: {names}")
     return {

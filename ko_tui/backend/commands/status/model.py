@@ -22,6 +22,7 @@ from ko_tui.backend.model.finding import NOTES, RANK, Finding, Severity, is_cons
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.row_subjects import UncomparedKind, uncompared
+from ko_tui.backend.network.control_plane.subject import PlaneSubject
 from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.network.control_plane.translation import Untranslated
 from ko_tui.backend.network.difference import Difference, differences_in
@@ -124,7 +125,6 @@ class Health(Struct, frozen=True):
     databases_unknown: bool = False
     connections: PodConnections | None = None  # once they are traced
     timeline: Timeline | None = None  # only for a live cluster
-    series: dict[str, tuple[float, ...]] = field(default_factory=dict)  # see Trends
 
     @property
     def not_ready(self) -> dict[str, str]:
@@ -153,6 +153,14 @@ class Health(Struct, frozen=True):
         """The highest severity of the findings; None if there are only notes."""
         severities = {finding.severity for finding in self.findings}.difference(NOTES)
         return min(severities, key=RANK.__getitem__, default=None)
+
+    @property
+    def is_plane_down(self) -> bool:
+        """Whether the control plane has a critical problem, such as lost quorum."""
+        return any(
+            isinstance(problem.subject, PlaneSubject) and problem.severity is Severity.CRITICAL
+            for problem in self.checked.problems
+        )
 
     @property
     def stale_reasons(self) -> list[str]:

@@ -1,15 +1,15 @@
 """Follow one whole connection from each node that a status has read: its OpenFlow may differ from the logical flows.
 
-An open screen keeps the results, and renews them in turns.
+Each is a sample for the other pods of its node. An open screen keeps the results, and renews them in turns.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from functools import partial
+import threading
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from msgspec import Struct
+from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.background import background_work
@@ -19,10 +19,15 @@ from ko_tui.backend.access.cluster.pods import PINGER
 from ko_tui.backend.access.cluster.question import fresh_facts, question
 from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.status.connection_summary import ConnectionSummary, summarize_connection
-from ko_tui.backend.commands.status.connections import NodeConnection, PodConnections, Target
+from ko_tui.backend.commands.status.connection_summary import summarize_connection
+from ko_tui.backend.commands.status.connections import (
+    NodeConnection,
+    PodConnections,
+    PodPath,
+    Target,
+    TargetCheck,
+)
 from ko_tui.backend.commands.status.model import Health
-from ko_tui.backend.commands.status.suspects import faulty_nodes
 from ko_tui.backend.commands.status.tracing import MAX_SERVERS, dns_servers
 from ko_tui.backend.model.budget import has_own_netns
 from ko_tui.backend.model.crashes import Crash, collecting_crashes, run_check
@@ -36,12 +41,10 @@ from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.connection.round_trip import follow_connections
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.i18n import tr
-from ko_tui.ovn.packet import Protocol
 from ko_tui.util.clock import now
 
 TURN_SECONDS = 300.0  # between the connections that an open screen follows
-FAILURE_SECONDS = 30.0  # after which it follows one that has failed again
-MAX_REPEATED = 2  # of those, at one time
+FAILURE_SECONDS = 30.0  # after which it follows one that did not work again
 
 
 class _Sample(NamedTuple):
@@ -52,143 +55,198 @@ class _Sample(NamedTuple):
     request: TraceRequest
 
 
-class _Followed(Struct):
+class NodeSamples(Struct):
+    """The last sample of each node. ``endpoints`` are the pods that they stand for; None before the first round."""
+
     connections: Mapping[str, NodeConnection] = {}
     times: Mapping[str, float] = {}
     crashes: Sequence[Crash] = ()
+    endpoints: Sequence[Endpoint] | None = None
+    lock: threading.Lock = field(default_factory=threading.Lock)
 
-    def due(self, nodes: Sequence[str]) -> list[str]:
-        """Return the nodes whose turn has come."""
+    @background_work()
+    @question()
+    def follow(
+        self,
+        cluster: Cluster,
+        nodes: Sequence[str],
+        endpoints: Sequence[Endpoint],
+        connections: PodConnections,
+        cancel: Cancel | None,
+    ) -> None:
+        """Follow a connection of each node; after the first time, only of those whose turn has come."""
+        with self.lock:
+            kept = {node: item for node, item in self.connections.items() if node in nodes}
+            if (
+                cluster.live
+                and cluster.options.mode != STRICT
+                and connections.checks
+                and (due := self._due(nodes))
+            ):
+                samples = _choose_samples(endpoints, connections, nodes)
+                with collecting_crashes() as self.crashes:
+                    followed = run_check(_follow_samples, cluster, samples, due, kept, cancel)
+                kept = kept if isinstance(followed, Crash) else followed
+                self.times = {**self.times, **dict.fromkeys(due, now())}
+            self.connections = kept
+            self.endpoints = endpoints
+
+    def _due(self, nodes: Sequence[str]) -> Sequence[str]:
         oldest_first = sorted(nodes, key=lambda node: self.times.get(node, 0.0))
         failed = [
-            node for node in oldest_first if node in self.connections and self.connections[node].failure
+            node for node in oldest_first if node in self.connections and not self.connections[node].works
         ]
-        due = [node for node in failed if now() - self.times[node] > FAILURE_SECONDS][:MAX_REPEATED]
         others = [node for node in oldest_first if node not in failed]
-        if all(now() - self.times[node] > TURN_SECONDS for node in others if node in self.times):
-            due += others[:1]
-        return due
+        due = [
+            group[0]
+            for group, seconds in ((failed, FAILURE_SECONDS), (others, TURN_SECONDS))
+            if group and all(now() - self.times[node] > seconds for node in group if node in self.times)
+        ]
+        return due if self.times else nodes
+
+    def applied_to(self, connections: PodConnections) -> PodConnections:
+        """Return the connections with the result of each sample for all pods that it stands for. Nothing is read."""
+        nodes = [item for _, item in sorted(self.connections.items())]
+        checks = connections.checks
+        for item in (item for item in nodes if not item.works):
+            checks = [
+                self._with_sample(check, item) if check.target == item.target else check for check in checks
+            ]
+        return replace(connections, checks=checks, nodes=nodes, crashes=[*connections.crashes, *self.crashes])
+
+    def _with_sample(self, check: TargetCheck, sample: NodeConnection) -> TargetCheck:
+        path = check.paths.get(sample.pod)
+        if path is None:  # the pod has been deleted
+            return check
+        failed = {failure.pod for failure in check.failures}
+        assumed = tr("{why} (sample: {pod})", why=sample.why, pod=sample.pod)
+        reasons = {
+            end.key: sample.why if end.key == sample.pod and sample.stands_for == "pod" else assumed
+            for end in self.endpoints or ()
+            if check.paths.get(end.key) == path and end.key not in failed and self._stands_for(sample, end)
+        }
+        if sample.failure:
+            lost = (replace(sample.failure, pod=pod, why=why) for pod, why in reasons.items())
+            return replace(check, failures=[*check.failures, *lost])
+        unread = {
+            pod: PodPath(path.packet, sample.outcome, why, is_unread=True) for pod, why in reasons.items()
+        }
+        return replace(check, paths={**check.paths, **unread})
+
+    def _stands_for(self, sample: NodeConnection, end: Endpoint) -> bool:
+        if sample.stands_for == "pod":
+            return end.key == sample.pod
+        return end.node == sample.node or (
+            sample.stands_for == "cluster" and end.node not in self.connections
+        )
 
 
-@background_work()
-@question()
+def session_samples(cluster: Cluster) -> NodeSamples:
+    """Return the samples of the whole cluster, which its screens share."""
+    return state_since_refresh(cluster, NodeSamples)
+
+
+def sound_nodes(health: Health) -> list[str]:
+    """Return the nodes that were queried, and have no fault that would explain a loss."""
+    queried = {row.node for row in health.chassis if row.was_queried}
+    return sorted(queried & health.working_nodes())
+
+
 def follow_nodes(
     cluster: Cluster, health: Health, connections: PodConnections, cancel: Cancel | None, *, in_turns: bool
-) -> None:
-    """Follow a connection of each node without a known fault, for :func:`with_node_connections`."""
-    if not cluster.live or cluster.options.mode == STRICT:
-        return
-    state = state_since_refresh(cluster, _Followed)
-    faulty = faulty_nodes(health)
-    nodes = [
-        row.node for row in health.chassis if row.was_queried and row.is_healthy and row.node not in faulty
-    ]
-    due = state.due(nodes) if in_turns and state.times else nodes
-    kept = {node: item for node, item in state.connections.items() if node in nodes}
-    if due and connections.checks:
-        with collecting_crashes() as crashes:
-            followed = run_check(
-                partial(read_or, None, _follow_samples, cluster, connections, due, kept, cancel)
-            )
-        if isinstance(followed, dict):  # otherwise the earlier results stand
-            kept = {node: item for node, item in kept.items() if node not in due} | followed
-        state.crashes = crashes
-        state.times = {**state.times, **dict.fromkeys(due, now())}
-    state.connections = kept
-
-
-def with_node_connections(cluster: Cluster, connections: PodConnections) -> PodConnections:
-    """Return the connections with the last results of :func:`follow_nodes`. Nothing is read."""
-    state = state_since_refresh(cluster, _Followed)
-    if not (state.connections or state.crashes):
-        return connections
-    known = {failure.pod for failure in connections.failures()}
-    lost = [item.failure for item in state.connections.values() if item.failure and item.pod not in known]
-    checks = []
-    for check in connections.checks:
-        own = [failure for failure in lost if failure.target == check.target and failure.pod in check.packets]
-        checks.append(replace(check, failures=[*check.failures, *own]))
-    nodes = [item for _, item in sorted(state.connections.items())]
-    return replace(connections, checks=checks, nodes=nodes, crashes=[*connections.crashes, *state.crashes])
+) -> PodConnections:
+    """Return the connections with new samples, or ``in_turns`` with those of the session. Raises KoError."""
+    samples = session_samples(cluster) if in_turns else NodeSamples()
+    endpoints = cluster.inventory().endpoints if connections.checks else ()
+    samples.follow(cluster, sound_nodes(health), endpoints, connections, cancel)
+    return samples.applied_to(connections)
 
 
 def _follow_samples(
     cluster: Cluster,
-    connections: PodConnections,
-    nodes: Sequence[str],
+    samples: Mapping[str, Sequence[_Sample]],
+    due: Collection[str],
     earlier: Mapping[str, NodeConnection],
     cancel: Cancel | None,
 ) -> dict[str, NodeConnection]:
-    """Follow a connection of each node. A loss counts if it outlasts the delay of ovn-controller.
+    """Return the results of all nodes. If one that is ``due`` has changed, all are followed again.
 
-    An ``earlier`` loss stands until the connection is seen to work with all servers. Raises KoError.
+    A loss counts if it outlasts the delay of ovn-controller, and stands until the connection is seen to work.
     """
-    samples = _choose_samples(cluster, connections, nodes)
-    known = {item.pod: item for item in earlier.values() if item.failure}
-    others = [sample for sample in samples if sample.pod.key not in known]
-    followed = _follow(cluster, list(_to_one_server(cluster, others)), cancel)
-    lost = [sample for sample in others if followed[sample.pod.node].failure]
-    if lost:
-        (cancel or Cancel()).wait(cluster.options.timing.settle)
-    if repeated := [sample for sample in samples if sample in lost or sample not in others]:
-        with fresh_facts(), question(), using_model(Model(cluster, is_narrow=True, is_fresh=True)):
-            read_or(None, update_southbound, cluster, cancel)
-            followed |= _follow(cluster, repeated, cancel)
-    return {
-        node: known.get(item.pod, item) if item.outcome is Outcome.NOT_CHECKED else item
+    known = {node: item for node, item in earlier.items() if node in samples}
+    bad = {node: item for node, item in known.items() if not item.works}
+    first = [own[0] for node, own in samples.items() if node in due]
+    followed = _follow(cluster, first if bad else list(_to_one_server(cluster, first)), cancel)
+    if all(
+        (item.pod, item.why) == (bad[node].pod, bad[node].why) if node in bad else item.works
         for node, item in followed.items()
-    }
+    ):
+        return known | followed | bad
+    (cancel or Cancel()).wait(cluster.options.timing.settle)
+    with fresh_facts(), question(), using_model(Model(cluster, is_narrow=True, is_fresh=True)):
+        read_or(None, update_southbound, cluster, cancel)
+        followed = _with_extent(cluster, samples, cancel)
+    unread = {node for node, item in followed.items() if item.outcome is Outcome.NOT_CHECKED}
+    return followed | {node: item for node, item in bad.items() if item.failure and node in unread}
+
+
+def _with_extent(
+    cluster: Cluster, samples: Mapping[str, Sequence[_Sample]], cancel: Cancel | None
+) -> dict[str, NodeConnection]:
+    """Follow all servers from each node. A second pod shows whether a result is that of the first alone."""
+    first = _follow(cluster, [own[0] for own in samples.values()], cancel)
+    witnesses = [sample for node, item in first.items() if not item.works for sample in samples[node][1:2]]
+    for node, witness in _follow(cluster, witnesses, cancel).items():
+        if witness.outcome is not first[node].outcome:
+            first[node] = witness if witness.failure else replace(first[node], stands_for="pod")
+    if len(first) > 1 and all(item.failure and item.stands_for == "node" for item in first.values()):
+        return {node: replace(item, stands_for="cluster") for node, item in first.items()}
+    return first
 
 
 def _to_one_server(cluster: Cluster, samples: Sequence[_Sample]) -> Iterator[_Sample]:
-    """Yield the samples, each for one of a few DNS servers, so that their cost does not grow with those."""
+    """Yield the samples, each for one DNS server if together they cover all, or if the servers are many."""
     for number, sample in enumerate(samples):
         service = read_or(None, find_endpoint, cluster, sample.request.destination, "")
         servers = dns_servers(cluster, service, sample.pod) if service else []
-        backend = servers[(number + 1) % min(len(servers), MAX_SERVERS)] if servers else ""
+        needs_all = not servers or len(samples) < len(servers) <= MAX_SERVERS
+        backend = "" if needs_all else servers[(number + 1) % min(len(servers), MAX_SERVERS)]
         yield sample._replace(request=replace(sample.request, backend=backend))
 
 
 def _follow(cluster: Cluster, samples: Sequence[_Sample], cancel: Cancel | None) -> dict[str, NodeConnection]:
     results = follow_connections(cluster, [sample.request for sample in samples], cancel)
-    return {
-        sample.pod.node: _node_connection(sample, summarize_connection(sample.request, result))
-        for sample, result in zip(samples, results, strict=True)
-    }
+    followed = {}
+    for (pod, target, request), result in zip(samples, results, strict=True):
+        summary = summarize_connection(request, result)
+        if summary.reason != "ended" and summary.outcome is not Outcome.BLOCKED:  # since its logical trace
+            failure = summary.as_failure(pod.key, target) if summary.is_lost else None
+            followed[pod.node] = NodeConnection(
+                pod.node,
+                pod.key,
+                target,
+                summary.outcome,
+                summary.why,
+                failure,
+                "pod" if failure and summary.place == pod.display_key else "node",
+            )
+    return followed
 
 
-def _node_connection(sample: _Sample, summary: ConnectionSummary) -> NodeConnection:
-    pod = sample.pod
-    connection = NodeConnection(pod.node, pod.key, sample.target, summary.outcome, summary.why)
-    if not summary.is_lost:
-        return connection
-    # The pod's own firewall is not a fault of the cluster, and the pod may have been deleted meanwhile.
-    if summary.place == pod.display_key or summary.reason == "ended" or summary.outcome is Outcome.BLOCKED:
-        return replace(connection, outcome=Outcome.NOT_CHECKED)
-    why = tr("{why} (one pod on each node was tested)", why=summary.why)
-    return replace(connection, failure=replace(summary.as_failure(pod.key, sample.target), why=why))
-
-
-def _choose_samples(cluster: Cluster, connections: PodConnections, nodes: Iterable[str]) -> list[_Sample]:
-    """Return a connection for each node with a ready pod. That to DNS passes a load balancer and tunnels."""
-    remaining = set(nodes)
-    excluded = {failure.pod for failure in connections.failures()}
-    excluded.update(
-        pod for check in connections.checks for pod in check.unknown_pods if check.target != "api"
-    )
-    pods = [
-        end
-        for end in cluster.inventory().endpoints
-        if end.node in remaining and end.ready and end.phase == "Running" and end.key not in excluded
-    ]
+def _choose_samples(
+    endpoints: Iterable[Endpoint], connections: PodConnections, nodes: Collection[str]
+) -> dict[str, list[_Sample]]:
+    """Return the connections of the ready pods by node, the best first. DNS passes a load balancer and tunnels."""
+    failed = {(failure.pod, failure.target) for failure in connections.failures()}
+    pods = [end for end in endpoints if end.node in nodes and end.ready and end.phase == "Running"]
     # The pinger has no sidecar, and the guest of a VM cannot be read.
     pods.sort(key=lambda pod: (pod.workload != PINGER, not has_own_netns(pod), pod.key))
-    samples = []
-    for check in (connections.check("dns"), connections.check("gateway")):
-        for pod in pods:
-            if pod.node in remaining and (packet := check.packets.get(pod.key)):
-                remaining.remove(pod.node)
-                protocol = Protocol(packet.protocol)
-                request = TraceRequest(pod.key, packet.destination, protocol, packet.port, engine="local")
-                samples.append(_Sample(pod, check.target, request))
+    samples: dict[str, list[_Sample]] = {}
+    for check in (connections.check("gateway"), connections.check("dns")):
+        of_target: dict[str, list[_Sample]] = {}
+        for pod in (pod for pod in pods if (pod.key, check.target) not in failed):
+            packet, outcome, remark, _ = check.paths.get(pod.key, PodPath(None))
+            if packet and outcome is Outcome.ALLOWED and not (remark and pod.vlan):
+                of_target.setdefault(pod.node, []).append(_Sample(pod, check.target, packet.request(pod)))
+        samples |= of_target
     return samples

@@ -18,8 +18,10 @@ from ko_tui.backend.access.kinds.vpcs import VpcDns
 from ko_tui.backend.access.progress import step
 from ko_tui.backend.access.source import Cancel, ForbiddenError, NotInSnapshotError, RequestCancelledError
 from ko_tui.backend.commands.status.connections import (
+    OTHER_VPC_DNS,
     FailedPodConnection,
     PodConnections,
+    PodPath,
     Target,
     TargetCheck,
     TargetPacket,
@@ -35,6 +37,7 @@ from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.model.names.lookup import nics_by_port_binding, service_ports
 from ko_tui.backend.model.node_limit import MAX_NODES, NodeLimit
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.network.objects.ignored import Ignored
 from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.network.services.endpoints import backend_addresses, known_backends
@@ -52,7 +55,8 @@ from ko_tui.ovn.packet import Protocol
 NO_VPC_DNS = "no_vpc_dns"
 """The reason of a failure if a VpcDns has no Service."""
 _NOT_MEANT_TO_ARRIVE = ("other_vpc", "other_nic", "nic_sends")
-_UNREAD = (PATH_UNREAD, UNCONFIRMED, "not_traced")
+UNREAD_REASONS = (PATH_UNREAD, UNCONFIRMED, "not_traced")
+_HANDED_OVER = ("leaves", "no_mac", "not_balanced")  # to the physical network, or to a proxy
 _VPC_DNS = f"{SwitchLBRule.service_prefix}vpc-dns-"
 MAX_SERVERS = 4  # of DNS and the API, whose nodes are queried for the sake of their clients
 MAX_FEW = 150
@@ -108,14 +112,13 @@ class _Targets:
         return TargetCheck.combined("gateway", checks)
 
     def dns(self) -> TargetCheck:
-        """Trace to the DNS that each pod uses: that of the cluster in the default VPC, and a VpcDns in another."""
-        checks = list(self._vpc_dns())
-        if (service := cluster_dns(self._tracer.endpoints.values())) is not None:
-            clients = [pod for pod in self._in_default_vpc if pod.resolver in ("", CLUSTER_DNS, *service.ips)]
-            checks[:0] = (
-                self._trace("dns", service, Protocol.UDP, 53, clients),
-                _other_servers(self._in_default_vpc, service),
-                _other_family(clients, service),
+        """Trace to the DNS Service that each pod uses: that of the cluster, or the VpcDns of its VPC."""
+        usual = cluster_dns(self._tracer.endpoints.values())
+        checks = list(self._to_dns(usual, self._in_default_vpc)) if usual else []
+        default_vpcs = {pod.vpc for pod in self._in_default_vpc}
+        for vpc in sorted({pod.vpc for pod in self._pods if pod.is_primary} - default_vpcs):
+            checks += self._vpc_dns(
+                vpc, usual, [pod for pod in self._pods if pod.is_primary and pod.vpc == vpc]
             )
         return TargetCheck.combined("dns", checks)
 
@@ -132,62 +135,86 @@ class _Targets:
         vpcs = {"", controller_flags(self._cluster).cluster_router, *(node.vpc for node in nodes)}
         return [pod for pod in self._pods if pod.vpc in vpcs and pod.is_primary]
 
-    def _vpc_dns(self) -> Iterator[TargetCheck]:
-        """Yield a check for each VPC with a VpcDns. Of several in one VPC, Kube-OVN activates one."""
-        pods = [pod for pod in self._pods if pod.is_primary]
-        if len(pods) == len(self._in_default_vpc):
-            return
-        servers = _optional(self._cluster, VpcDns)
-        services = {
-            end.name: end for end in self._tracer.endpoints.values() if end.kind == "service" and end.ips
-        }
-        active_last = sorted(servers, key=lambda server: bool(server.status.active))
-        for vpc, name in {server.spec.vpc: server.name for server in active_last}.items():
-            clients = [pod for pod in pods if pod.vpc == vpc]
-            if (service := services.get(f"{_VPC_DNS}{name}")) is not None:
-                yield from self._to_vpc_dns(name, service, clients)
-                continue
-            why, advice = self._why_no_service(name)
-            cause = ObjectRef("VpcDns", name)
-            failures = [
-                FailedPodConnection(pod.key, "dns", NO_VPC_DNS, why, cause, advice=advice) for pod in clients
-            ]
-            yield TargetCheck("dns", len(clients), failures=failures)
+    def _to_dns(self, service: Endpoint, pods: Sequence[Endpoint]) -> Iterator[TargetCheck]:
+        """Yield the checks for the pods that use a Service, and for those whose server is not traced."""
+        own = ("", CLUSTER_DNS, *service.ips)
+        yield self._trace("dns", service, Protocol.UDP, 53, [pod for pod in pods if pod.resolver in own])
+        others = [pod for pod in pods if pod.resolver not in (*own, NODE_DNS)]
+        yield _unknown_dns(
+            [pod for pod in others if pod.vm], tr("The guest is not known to use this DNS Service.")
+        )
+        yield _unknown_dns([pod for pod in others if not pod.vm], tr("Its dnsConfig names another server."))
+        yield _unknown_dns(  # the kubelet may give them another server
+            [pod for pod in pods if pod.resolver in own and pod.ips and not _shares_family(pod, service)],
+            tr("{service} has no address in the pod's IP family.", service=service.key),
+        )
 
-    def _to_vpc_dns(self, name: str, service: Endpoint, pods: Sequence[Endpoint]) -> Iterator[TargetCheck]:
+    def _vpc_dns(self, vpc: str, usual: Endpoint | None, pods: Sequence[Endpoint]) -> Iterator[TargetCheck]:
+        """Yield the checks for the pods of a custom VPC. Of several VpcDns in it, Kube-OVN activates one."""
+        servers = (server for server in _optional(self._cluster, VpcDns) if server.spec.vpc == vpc)
+        server = max(servers, key=lambda server: bool(server.status.active), default=None)
+        if server is None:
+            advice = tr("To give the pods of VPC {vpc} the cluster's DNS, create a VpcDns.", vpc=vpc)
+            yield self._to_other_vpc(usual, pods, advice, is_intended=True)
+        elif service := self._services.get(f"{_VPC_DNS}{server.name}"):
+            yield from self._to_vpc_dns(server.name, service, usual, pods)
+        else:
+            why, advice = self._why_no_service(server.name)
+            cause = ObjectRef("VpcDns", server.name)
+            failures = [
+                FailedPodConnection(pod.key, "dns", NO_VPC_DNS, why, cause, advice=advice) for pod in pods
+            ]
+            yield TargetCheck("dns", {pod.key: PodPath(None) for pod in pods}, failures)
+
+    @cached_property
+    def _services(self) -> Mapping[str, Endpoint]:
+        return {end.name: end for end in self._tracer.endpoints.values() if end.kind == "service" and end.ips}
+
+    def _to_vpc_dns(
+        self, name: str, service: Endpoint, usual: Endpoint | None, pods: Sequence[Endpoint]
+    ) -> Iterator[TargetCheck]:
         """Yield the checks for the pods of a VPC. They use its VpcDns only if they have that address as name server."""
-        usual = cluster_dns(self._tracer.endpoints.values())
-        has_own_address = usual is not None and set(usual.ips).isdisjoint(service.ips)
-        unset = [pod for pod in pods if has_own_address and pod.resolver in ("", CLUSTER_DNS)]
-        resolvers = service.ips if has_own_address else ("", CLUSTER_DNS, *service.ips)
-        yield self._trace(
-            "dns", service, Protocol.UDP, 53, [pod for pod in pods if pod.resolver in resolvers]
-        )
-        yield _other_servers(pods, service)
-        if usual is None or not unset:
+        if usual is None or not set(usual.ips).isdisjoint(service.ips):
+            yield from self._to_dns(service, pods)
             return
-        check = self._trace(
-            "dns", usual, Protocol.UDP, 53, [pod for pod in unset if pod.resolver and not pod.attached]
-        )
-        why = tr("It uses the cluster's DNS at {address}, which its VPC cannot reach.", address=usual.ips[0])
         advice = tr(
             "To use VpcDns {name}, a pod needs dnsPolicy: None, and {address} in dnsConfig.nameservers.",
             name=name,
             address=service.ips[0],
         )
-        yield replace(
-            check,
-            failures=[
-                replace(failure, why=why, advice=advice, cause=None, is_intended=False)
-                for failure in check.failures
-            ],
+        check = TargetCheck.combined(
+            "dns", self._to_dns(service, [pod for pod in pods if pod.resolver != CLUSTER_DNS])
         )
-        unsaved = join(" ", (tr("The snapshot does not have its dnsPolicy."), advice))
-        unsure = [pod for pod in unset if not pod.resolver]
-        failures = self._trace("dns", service, Protocol.UDP, 53, unsure).failures
-        failed = {failure.pod for failure in failures}
-        yield TargetCheck("dns", len(failures), failures=failures)
-        yield _unknown_dns([pod for pod in unsure if pod.key not in failed], unsaved)
+        failed = {failure.pod for failure in check.failures}
+        unsure = [pod for pod in pods if not pod.resolver and pod.key not in failed]
+        yield check
+        yield _unknown_dns(unsure, join(" ", (tr("The snapshot does not have its dnsPolicy."), advice)))
+        yield self._to_other_vpc(usual, pods, advice, is_intended=False)
+
+    def _to_other_vpc(
+        self, usual: Endpoint | None, pods: Sequence[Endpoint], advice: str, *, is_intended: bool
+    ) -> TargetCheck:
+        """Return the check for those pods of a custom VPC that use the DNS of the default VPC."""
+        if usual is None:
+            return TargetCheck("dns")
+        clients = [
+            pod for pod in pods if pod.resolver == CLUSTER_DNS and pod.nic_to(usual.ips).key == pod.key
+        ]
+        check = self._trace("dns", usual, Protocol.UDP, 53, clients)
+        why = tr("It uses the cluster's DNS at {address}, which its VPC cannot reach.", address=usual.ips[0])
+        failures = [
+            replace(
+                failure,
+                reason=OTHER_VPC_DNS,
+                why=why,
+                advice=advice,
+                cause=None,
+                is_intended=is_intended,
+                ends=(),
+            )
+            for failure in check.failures
+        ]
+        return replace(check, failures=failures)
 
     def _why_no_service(self, name: str) -> tuple[str, str]:
         """Return why a VpcDns has no Service, and what to do."""
@@ -221,36 +248,25 @@ class _Targets:
     def _check(
         self, target: Target, request: TraceRequest, destination: Endpoint, results: Sequence[Reach]
     ) -> TargetCheck:
-        verdicts = [(result, self._verdict(target, destination, result)) for result in results]
-        failures = [
-            self._failure(target, request, destination, result)
-            for result, reached in verdicts
-            if reached is False
-        ]
-        unknown = {
-            result.source.key: result.why if result.reached is None else ""
-            for result, reached in verdicts
-            if reached is None
-        }
-        unread = [result.source.key for result in results if result.key in _UNREAD]
-        packet = TargetPacket(request.destination, str(request.protocol), request.dst_port)
-        packets = {result.source.key: packet for result in results}
-        return TargetCheck(
-            target, len(results), len(unknown), failures, sorted(unknown), unread, packets, unknown
-        )
+        plain = PodPath(TargetPacket(request.destination, str(request.protocol), request.dst_port))
+        paths = {result.source.key: plain for result in results}
+        failures = []
+        for result in (result for result in results if not result.reached):
+            if result.reached is None and result.key in _HANDED_OVER:
+                remark = tr("It depends on the physical network or on a proxy outside OVN.")
+                paths[result.source.key] = plain._replace(why=remark)
+            elif result.reached is None or self._awaits_mac(target, result):
+                paths[result.source.key] = PodPath(
+                    plain.packet, Outcome.NOT_CHECKED, result.why, result.key in UNREAD_REASONS
+                )
+            else:
+                failures.append(self._failure(target, request, destination, result))
+        return TargetCheck(target, paths, failures)
 
-    def _verdict(self, target: Target, destination: Endpoint, result: Reach) -> bool | None:
-        """Return whether OVN does its part for a connection; None if something that it does not show decides."""
-        if result.reached or result.key == "leaves":
-            return True
+    def _awaits_mac(self, target: Target, result: Reach) -> bool:
+        """Return whether a connection may work once OVN has learned the MAC address of a physical router."""
         subnet = self._subnets.get(result.source.switch)
-        if subnet is not None and not subnet.is_routed and result.key != "acl":
-            return None  # the physical network routes it
-        if target == "api" and result.key == "resolve":
-            return None  # the server may be behind a router whose MAC address is not learned yet
-        if result.key == "not_balanced" and not destination.name.startswith(RULE_PREFIXES):
-            return None  # a proxy may translate it, and a missing VIP has a finding of its own
-        return result.reached
+        return result.key == "resolve" and (target == "api" or (subnet is not None and not subnet.is_routed))
 
     def _failure(
         self, target: Target, request: TraceRequest, destination: Endpoint, result: Reach
@@ -340,24 +356,6 @@ def trace_few(
     return trace_connections(cluster, tracer, lambda nic: nic.key in keys)
 
 
-def _other_servers(pods: Sequence[Endpoint], service: Endpoint) -> TargetCheck:
-    """Return the check for the pods whose dnsConfig names another server than a Service."""
-    others = [pod for pod in pods if pod.resolver not in ("", CLUSTER_DNS, NODE_DNS, *service.ips)]
-    guests = _unknown_dns(
-        [pod for pod in others if pod.vm], tr("The guest is not known to use this DNS Service.")
-    )
-    configured = _unknown_dns(
-        [pod for pod in others if not pod.vm], tr("Its dnsConfig names another server.")
-    )
-    return TargetCheck.combined("dns", (configured, guests))
-
-
-def _other_family(pods: Sequence[Endpoint], service: Endpoint) -> TargetCheck:
-    """Return the check for the pods that cannot address a DNS Service. The kubelet may give them another server."""
-    others = [pod for pod in pods if pod.ips and not _shares_family(pod, service)]
-    return _unknown_dns(others, tr("{service} has no address in the pod's IP family.", service=service.key))
-
-
 def _shares_family(pod: Endpoint, destination: Endpoint) -> bool:
     return not {":" in address for address in pod.ips}.isdisjoint(
         ":" in address for address in destination.ips
@@ -365,8 +363,7 @@ def _shares_family(pod: Endpoint, destination: Endpoint) -> bool:
 
 
 def _unknown_dns(pods: Sequence[Endpoint], why: str) -> TargetCheck:
-    reasons = {pod.key: why for pod in pods}
-    return TargetCheck("dns", len(pods), len(pods), unknown_pods=[*reasons], reasons=reasons)
+    return TargetCheck("dns", {pod.key: PodPath(None, Outcome.NOT_CHECKED, why) for pod in pods})
 
 
 def cluster_dns(endpoints: Iterable[Endpoint]) -> Endpoint | None:

@@ -11,7 +11,11 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.question import fresh_facts
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.pod_states.pod_network import passed_step
-from ko_tui.backend.commands.status.connection_summary import ConnectionSummary, summarize_connection
+from ko_tui.backend.commands.status.connection_summary import (
+    ConnectionSummary,
+    loss_advice,
+    summarize_connection,
+)
 from ko_tui.backend.commands.status.connections import (
     STEP_NAMES,
     TARGET_NAMES,
@@ -21,7 +25,8 @@ from ko_tui.backend.commands.status.connections import (
     Target,
     TargetCheck,
 )
-from ko_tui.backend.commands.status.consequences import POD_KEYS, pod_state, trace_advice
+from ko_tui.backend.commands.status.consequences import POD_KEYS, pod_state
+from ko_tui.backend.commands.status.tracing import UNREAD_REASONS
 from ko_tui.backend.commands.why.doubts import coverage_notes, why_unconfirmed
 from ko_tui.backend.commands.why.needs import NeededConnection, PodNeeds, Purpose
 from ko_tui.backend.model.finding import Finding, Severity, quiet
@@ -84,19 +89,13 @@ def connection_steps(
     steps += _outside_steps([each for each in followed if each.needed.purpose == "outside"])
     notes = (result.diagnosis.find({BETWEEN_NODES}) for result in results if isinstance(result, Connection))
     steps += filter(None, notes)
-    if cluster.live:
-        can_probe = not probe and any(each.may_probe for each in needed)
-        steps = [_for_live_cluster(step, can_probe=can_probe) for step in steps]
-    return _without_consequences(steps)
+    can_probe = cluster.live and not probe and any(each.may_probe for each in needed)
+    return _without_consequences(list(map(_with_probe_advice, steps)) if can_probe else steps)
 
 
-def _for_live_cluster(step: Finding, *, can_probe: bool) -> Finding:
-    """Return a step so that a pod does not pass while its path to the gateway or to DNS is not checked."""
-    if step.key != PATH_NOT_CHECKED:
-        return step
-    severity = Severity.UNKNOWN if step.facts["target"] in ("gateway", "dns") else step.severity
-    return replace(
-        step, severity=severity, next_step=tr("Try it for real with --probe.") if can_probe else ""
+def _with_probe_advice(step: Finding) -> Finding:
+    return (
+        replace(step, next_step=tr("Try it for real with --probe.")) if step.key == PATH_NOT_CHECKED else step
     )
 
 
@@ -123,21 +122,14 @@ def _followed(
 
         with fresh_facts():
             result = with_probe(cluster, result, cancel or Cancel(), quiet)
-    limit = join("; ", coverage_notes(needed, result, probe=probe))
-    return _Followed(needed, _summary(needed, result), split_port(result.plan.dialled)[0], limit)
-
-
-def _summary(needed: NeededConnection, result: Connection) -> ConnectionSummary:
-    """Return the summary of a connection, which is delivered only if no part of it is assumed."""
     summary = summarize_connection(needed.request, result)
-    if not result.works:
-        return summary
-    doubt = why_unconfirmed(needed, result)
-    if doubt and (result.leg.model.cluster.live or needed.purpose == "outside"):
-        return replace(summary, outcome=Outcome.NOT_CHECKED, why=doubt)
-    if doubt or needed.request.backend or needed.is_assumed:
-        return replace(summary, outcome=Outcome.ALLOWED)
-    return summary
+    remark = why_unconfirmed(needed, result) if result.works else ""
+    if result.works is None and result.diagnosis.of_packet.facts.get("is_not_saved"):
+        remark = tr("only the logical flows were read")
+    if remark or (result.works and (needed.request.backend or needed.is_assumed)):
+        summary = replace(summary, outcome=Outcome.ALLOWED)
+    limit = join("; ", filter(None, (*coverage_notes(needed, result, probe=probe), remark)))
+    return _Followed(needed, summary, split_port(result.plan.dialled)[0], limit)
 
 
 def _target_steps(check: TargetCheck, followed: Sequence[_Followed]) -> Iterator[Finding]:
@@ -172,17 +164,15 @@ def _failure(
 
 
 def _loss_step(failure: FailedPodConnection) -> Finding:
-    """Return the finding for a loss. A pod without DNS does not pass, even if a policy is the cause."""
+    """Return the finding for a loss."""
     if failure.is_intended and failure.target == "gateway":
         title = tr("a policy blocks pings to its gateway {address}", address=failure.destination)
         return Finding(Severity.INFO, POD_KEYS["gateway"], title, failure.why, facts=failure.packet)
     state = pod_state(failure)
     if state is None:
         return _reached(failure.target, Outcome.BLOCKED, Outcome.BLOCKED.headline(failure.why))
-    severity = Severity.WARNING if failure.is_intended else state.severity
     return replace(
         state,
-        severity=severity,
         next_step=_advice_for_loss(failure),
         facts={**state.facts, "reason": failure.reason, "why": english(failure.why)},
         cause=failure.cause,
@@ -196,7 +186,7 @@ def _advice_for_loss(failure: FailedPodConnection) -> str:
         return fix
     if fix and not english(fix).endswith("."):
         fix = tr("{text}.", text=fix)
-    return join(" ", filter(None, (fix, trace_advice(failure))))
+    return join(" ", filter(None, (fix, loss_advice(**failure.packet))))
 
 
 def _outside_steps(followed: Sequence[_Followed]) -> Iterator[Finding]:
@@ -230,30 +220,28 @@ def _other_steps(target: Target | Purpose, followed: Sequence[_Followed]) -> Ite
     alike: dict[tuple[Outcome, str], list[str]] = {}
     for each in followed:
         summary = each.summary
-        if (
-            each.needed.is_physical
-            and target == "gateway"
-            and summary.outcome is Outcome.NOT_CHECKED
-            and summary.reason != PATH_UNREAD
-        ):
-            yield _unverified(target, tr("The gateway is on the physical network."))
-        elif summary.outcome is Outcome.NOT_CHECKED:
-            is_inside = summary.reason.startswith("kernel.") or not (
-                target == "outside" or each.needed.is_physical
-            )
-            yield _unverified(target, summary.why, is_unread=is_inside or summary.reason == PATH_UNREAD)
-        else:
+        is_unread = summary.reason.startswith("kernel.") or summary.reason in UNREAD_REASONS
+        if summary.outcome is not Outcome.NOT_CHECKED:
             alike.setdefault((summary.outcome, each.limit), []).append(each.address)
+        elif each.needed.is_physical and not is_unread and (target != "dns" or summary.reason == "no_mac"):
+            remark = tr("The gateway is on the physical network.") if target == "gateway" else summary.why
+            alike.setdefault((Outcome.ALLOWED, remark), []).append(each.address)
+        else:
+            yield _unverified(
+                target,
+                summary.why,
+                is_unread=is_unread or not (target == "outside" or each.needed.is_physical),
+            )
     for (outcome, limit), addresses in alike.items():
         text = join("; ", filter(None, (", ".join(addresses), limit)))
         yield _reached(target, outcome, outcome.headline(text))
 
 
 def _logical_step(check: TargetCheck) -> Finding:
-    if not check.unknown:
-        return _reached(check.target, Outcome.ALLOWED, Outcome.ALLOWED.label)
-    usual = tr("It depends on the physical network or on a proxy outside OVN.")
-    return _unverified(check.target, check.why_unknown or usual, is_unread=bool(check.unread_pods))
+    _, outcome, why, is_unread = min(check.paths.values(), key=lambda path: path.outcome is Outcome.ALLOWED)
+    if outcome is Outcome.ALLOWED:
+        return _reached(check.target, outcome, outcome.headline(why) if why else outcome.label)
+    return _unverified(check.target, why, is_unread=is_unread)
 
 
 def _reached(target: Target | Purpose, outcome: Outcome, evidence: str) -> Finding:
@@ -281,9 +269,6 @@ def _without_consequences(steps: Sequence[Finding]) -> list[Finding]:
     kept = [step for step in steps if not any(step is other for other in repeated)]
     if lacks_gateway and not works:
         return list(dict.fromkeys(step for step in kept if step.facts.get("target") != "api"))
-    if all(step.key != POD_KEYS["dns"] for step in repeated):
-        # Only pings, one family or one NIC may be affected.
-        kept = [_at_most_warning(step) if step.key == POD_KEYS["gateway"] else step for step in kept]
     return list(dict.fromkeys(_with_way_out(kept, repeated)))
 
 
@@ -315,7 +300,3 @@ def _repeats(loss: Finding, earlier: Finding) -> bool:
         return all(loss.facts[name] == earlier.facts[name] for name in ("pod", "reason"))
     may_follow = earlier.key == POD_KEYS["gateway"] or loss.key == NO_WAY_OUT
     return may_follow and loss.facts["why"] == earlier.facts["why"]
-
-
-def _at_most_warning(step: Finding) -> Finding:
-    return replace(step, severity=Severity.WARNING) if step.severity is Severity.CRITICAL else step

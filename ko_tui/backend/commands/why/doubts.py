@@ -46,9 +46,7 @@ def coverage_notes(needed: NeededConnection, result: Connection, *, probe: bool)
         yield tr("probed") if needed.may_probe else tr("not probed: no external address is known")
     elif result.leg.model.cluster.live and not result.explained.steps:
         yield tr("only the logical flows were read")
-    elif _doubt_between_nodes(result):
-        yield tr("wire not tested")
-    elif _has_untested_wire(result):
+    elif _has_untested_wire(result) and not _doubt_between_nodes(result):
         yield tr("tunnels as of the pinger's last round")
 
 
@@ -72,17 +70,10 @@ def _doubt_between_nodes(result: Connection) -> str:
     if not _has_untested_wire(result):
         return ""
     tunnels = {tunnel for path in result.paths for tunnel in path.tunnels}
-    if not tunnels:
-        return tr("The nodes pass it, but the physical network between them was not tested.")
-    for near, far in sorted(tunnels):
-        if not read_or(False, pings_pass_tunnel, result.leg.model, near, far):
-            return tr(
-                "The nodes pass it, but no recent ping of kube-ovn-pinger confirms the tunnel between {near} and "
-                "{far}.",
-                near=near,
-                far=far,
-            )
-    return ""
+    is_confirmed = tunnels and all(
+        read_or(False, pings_pass_tunnel, result.leg.model, *ends) for ends in tunnels
+    )
+    return "" if is_confirmed else tr("wire not tested")
 
 
 def _has_untested_wire(result: Connection) -> bool:

@@ -7,7 +7,9 @@ from functools import partial
 from typing import Self
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.model.facts.drop_counters import NO_COOKIE, drop_counters, is_foreign_drop
+from ko_tui.backend.access.cluster.question import fresh_facts, question
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.model.facts.drop_counters import NO_COOKIE, drop_counters, is_foreign_drop, read_node
 from ko_tui.backend.model.facts.nodes import (
     CONNECTED,
     all_node_names,
@@ -92,11 +94,14 @@ def _dropping_flows(model: Model, node: str) -> list[OpenFlow]:
 
 
 @node_fact
-def _cookies_without_row(cluster: Cluster, _node: str, cookies: Sequence[str]) -> set[str]:
+def _cookies_without_row(cluster: Cluster, node: str, cookies: Sequence[str]) -> set[str]:
     """Return the cookies that have no southbound row. It is a fact of the node, to be as old as its flows."""
     missing = set(cookies)
     for table in ("Logical_Flow", "Port_Binding", "Multicast_Group"):
         missing -= set(map(cookie_of, flow_rows(cluster, list(missing), ("_uuid",), table)))
+    if missing and cluster.live:  # a flow may have gone with its row since the first dump
+        with fresh_facts(), question():
+            missing &= {flow.cookie for flow in read_node(cluster, node, None, Cancel()).flows.values()}
     return missing
 
 

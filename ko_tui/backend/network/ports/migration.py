@@ -127,6 +127,7 @@ class DeadFloatingIp(MigrationProblem, frozen=True):
     """Only the main chassis, which is the old node, applies a distributed NAT rule."""
 
     key = "port.migrating_fip"
+    severity = Severity.WARNING  # it ends by itself
     verdict = Verdict.DROPPED
     is_in_flows = True
     title = N_("Floating IP {address} of VM {vm} does not work until its migration finishes")

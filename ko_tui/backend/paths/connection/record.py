@@ -125,5 +125,7 @@ def reading(part: str, place: str) -> Iterator[None]:
         title = error.what
         if not isinstance(failure, NoDestinationMacError):  # that concerns the next hop, and not this place
             title = tr("{name} could not be read: {why}", name=place, why=title)
-        finding = verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title, error.advice, place=place)
+        finding = verdict_finding(
+            PATH_UNREAD, Verdict.UNKNOWN, title, error.advice, place=place, is_not_saved=error.is_not_saved
+        )
         raise PathEnds(Hop.unread(part, place, finding, tr("not read: {why}", why=error.what))) from None

@@ -25,6 +25,7 @@ class AppState(Protocol):
     session_holder: SessionHolder
     key_order: KeyOrder
     last_key_at: float
+    status_mark: str
     reopen: Callable[[str], Callable[[], Cluster]] | None
     completion_names: dict[str, list[str]]
     requested_names: set[str]

@@ -175,7 +175,7 @@ CASES: list[tuple[str, Severity, Callable[[Given], object]]] = [
     ),
     (
         "controller.pods_wait",
-        Severity.WARNING,
+        Severity.CRITICAL,
         lambda h: h.waiting_pods.append(WaitingPod("prod/x", "n1", 3240.0)),
     ),
     ("component.unavailable", Severity.CRITICAL, lambda h: set_ready(h, 0)),
@@ -429,7 +429,7 @@ def test_a_dead_pod_with_the_leader_labels_is_one_finding() -> None:
 
 def test_history_forgets_the_oldest() -> None:
     _, history = looks(*((float(at), at, at, 1) for at in range(10)))
-    assert history.all_series()["logical_flows"] == (4, 5, 6, 7, 8)
+    assert history.trend("logical_flows", 9).first == 4
     assert history.trend("nothing", 1) is None
 
 

@@ -143,7 +143,7 @@ def _cluster_groups(
                 silent.add(chassis.node, chassis.problem)
         is_source = partial(_is_in_scope, frozenset(nodes), subnet)
         connections = current_traces(cluster, health, is_source=is_source, cancel=cancel).connections
-        follow_nodes(cluster, health, connections, cancel, in_turns=False)
+        connections = follow_nodes(cluster, health, connections, cancel, in_turns=False)
         health = with_connections(cluster, health, connections)
         checks = [*health.findings, *starmap(unread, health.not_read), *passed_checks(health)]
         if connections.not_checked and not connections.is_error:

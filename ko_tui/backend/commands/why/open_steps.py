@@ -1,0 +1,48 @@
+"""List the steps to a pod's network that are not done: the one that fails, and those that were not reached."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+
+from ko_tui.backend.model.finding import PASSED, Finding, Severity
+from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.network.ports.binding import (
+    Misplaced,
+)
+from ko_tui.backend.network.ports.interface import NotUp
+from ko_tui.backend.network.ports.migration import TargetNotRequested
+from ko_tui.backend.network.ports.rows import Disabled, Missing
+from ko_tui.i18n import N_, english, tr
+
+_PORT = N_("Logical switch port")
+_BINDING = N_("Port binding")
+_STEPS = (
+    N_("Scheduled"),
+    N_("Subnet"),
+    _PORT,
+    N_("IP object"),
+    N_("Address allocated"),
+    N_("Routes added"),
+    N_("Interface"),
+    _BINDING,
+    N_("Pod IP"),
+)
+_OF_POD = ("Scheduled", "Subnet", "Pod IP")  # the others are repeated for each NIC
+_BY_CAUSE = {
+    Missing.key: _PORT,
+    Disabled.key: N_("Port enabled"),
+    **dict.fromkeys((Misplaced.key, NotUp.key, TargetNotRequested.key), _BINDING),
+}
+
+
+def open_steps(steps: Sequence[Finding]) -> Iterator[Finding]:
+    """Yield a row for each step after those that have passed. Their cause is the first other one of ``steps``."""
+    cause = next(step for step in steps if step.severity not in PASSED)
+    done = Counter(english(step.title) for step in steps if step.severity in PASSED)
+    names = [name for name in _STEPS if not done[name] or (name not in _OF_POD and done[name] < done[_PORT])]
+    failed = _BY_CAUSE.get(cause.key, names[0])
+    outcome = Outcome.NOT_CHECKED if cause.severity is Severity.UNKNOWN else Outcome.FAILS
+    yield Finding(Severity.SKIPPED, "pod.step", tr(failed), outcome.label, facts={"outcome": outcome.value})
+    for name in (name for name in names if name != failed):
+        yield Finding(Severity.SKIPPED, "pod.step", tr(name), tr("not reached"), facts={"outcome": None})
