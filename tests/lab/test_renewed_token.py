@@ -16,7 +16,15 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.kube.client import open_live
-from ko_tui.backend.access.source import NODES, PODS, Cancel, PodRef, UnauthorizedError, WatchEvent
+from ko_tui.backend.access.source import (
+    NODES,
+    PODS,
+    ApiUnavailableError,
+    Cancel,
+    PodRef,
+    UnauthorizedError,
+    WatchEvent,
+)
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
@@ -301,3 +309,24 @@ async def test_pods_recovers_from_a_failed_login_that_only_a_watch_met(own_api: 
     async with pods_screen(own_api) as (driven, _, screen):
         screen.error_banner.show(UnauthorizedError("The watch was refused."))
         await driven.until(lambda: screen.error_banner.error is None)
+
+
+async def test_the_banner_goes_before_a_slow_refresh_ends(own_api: ApiOnlyLab) -> None:
+    async with pods_screen(own_api) as (driven, _, screen):
+        with own_api.faults.active("hang", path="/pods$"):
+            screen.error_banner.show(ApiUnavailableError("Connection refused"))
+            await driven.sees("cannot be reached")
+            screen.loader.action_refresh()
+            await driven.until(lambda: "cannot be reached" not in driven.text())
+            assert screen.error_banner.error is not None
+
+
+def test_a_refused_connection_is_remembered(own_api: ApiOnlyLab) -> None:
+    with opened(own_api) as source:
+        own_api.server.stop()
+        with pytest.raises(ApiUnavailableError):
+            source.exec(CLIENT, ["true"])
+        own_api.server.start(own_api.server.port)
+        source.check_server(float("inf"))
+        with pytest.raises(ApiUnavailableError, match="refused"):
+            source.check_server(0)

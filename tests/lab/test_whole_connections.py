@@ -17,10 +17,13 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import ApiUnavailableError
 from ko_tui.backend.commands.status import node_connections
 from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.commands.status.overview import read_changes, read_overview
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.nodes import foreign_flows
 from ko_tui.backend.paths.trace import ofproto, outdated
+from ko_tui.render.lines import plain
+from ko_tui.render.status.model import StatusModel
 from tests.support.faults.making import at
 from tests.support.generated_faults.grades import Answer
 from tests.support.generated_faults.network import ConnectedLab
@@ -327,3 +330,22 @@ def test_a_repeated_status_keeps_a_loss_until_it_ends(
 def test_pod_with_an_unread_step_is_not_checked(lab: RunningLab, fault: dict[str, Any]) -> None:
     with lab.faults.active("http_status", **fault):
         assert run_json(lab, "why", CLIENT).status == 3
+
+
+def test_a_wrong_tunnel_address_is_counted_and_listed(lab: RunningLab) -> None:
+    address = lab.shell(NODE, "ovs-vsctl get Open_vSwitch . external_ids:ovn-encap-ip").stdout.strip()
+    setting = f"{NODE}: ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip="
+    with closing(open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), is_long_lived=True))) as session:
+        model = StatusModel(read_overview(session))
+        read_changes(session)
+
+        def is_counted() -> bool:
+            model.add(read_overview(session))
+            return "1/3 no tunnel" in plain(model.tile("nodes", 17, 3).lines[0])
+
+        with changed(lab, f"{setting}172.18.0.99", f"{setting}{address}"):
+            until(is_counted, "the tile")
+            until(
+                lambda: any("172.18.0.99" in str(item.parts) for item in read_changes(session).listed),
+                "the change",
+            )

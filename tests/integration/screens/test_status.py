@@ -328,7 +328,8 @@ async def test_another_look_sends_the_cells_that_changed_alone(running: Running)
             return [line for line in map(int, moves) if line in rows]
 
         assert {*sent()} == {*rows}
-        looked.health = replace(looked.health, plane=replace(looked.health.plane, logical_flows=4321))
+        components = [replace(looked.health.plane.components[0], restarts=4321)]
+        looked.health = replace(looked.health, plane=replace(looked.health.plane, components=components))
         await driven.press("r")
         await driven.sees("4,321")
         assert len({*sent()}) == 1

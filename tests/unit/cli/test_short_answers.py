@@ -42,12 +42,19 @@ TERMINAL = Page(80)
 
 @pytest.fixture(scope="module")
 def healthy() -> Iterator[Cluster]:
-    """The model without the route that diverts default/web-0."""
+    """The model in which the route that diverts default/web-0 is only its way to the API server."""
     table = "Logical_Flow"
     with closing(changed_model()) as model:
         flows = model.rows("sb", table, ("_uuid", "match")).value
     routes = [str(flow["_uuid"]) for flow in flows if "ip4.src == 10.16.0.12/32" in flow["match"]]
-    with closing(changed_model(*(("sb", table, uuid, {"match": "0"}) for uuid in routes))) as session:
+    with closing(
+        changed_model(
+            *(
+                ("sb", table, uuid, {"match": "ip4.src == 10.16.0.12 && ip4.dst == 10.96.0.1"})
+                for uuid in routes
+            )
+        )
+    ) as session:
         yield session
 
 
