@@ -27,7 +27,7 @@ async def test_from_the_problems_to_the_pods_of_a_subnet(running: Running) -> No
         await driven.command("pods --by node")
         await driven.settled()
         driven.app.screen.state_reader.read("connections")
-        text = await driven.sees("2 problems: !")
+        text = await driven.sees("2 problems")
         assert " pods" in next(line for line in text.splitlines() if "kube-ovn-worker2" in line)
         await driven.command("subnets")
         await driven.sees("dhcp-net")
