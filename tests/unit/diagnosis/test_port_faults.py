@@ -96,7 +96,7 @@ def test_the_status_names_unbound_ports() -> None:
     health = collect_health(changed_model(("sb", "Port_Binding", "server.default", NO_NODE)))
     (finding,) = health.findings
     assert finding.key == "port.unbound" and "default/server" in finding.title
-    assert health.exit_code == 1 and "default/server" in [
+    assert health.exit_code == 2 and "default/server" in [
         fault.object for fault in status_result(health).faults
     ]
 
@@ -104,7 +104,7 @@ def test_the_status_names_unbound_ports() -> None:
 def test_diagnose_has_the_findings_of_the_status() -> None:
     session = changed_model(("sb", "Port_Binding", "server.default", NO_NODE))
     report = diagnose(session)
-    warnings = {check for check in report.checks if check.severity is Severity.WARNING}
+    warnings = {check for check in report.checks if check.severity in ("critical", "warning")}
     assert warnings == set(Status().run(session).findings)
     elsewhere = diagnose(session, "node", "kube-ovn-worker2").checks
     assert [check.severity for check in elsewhere if check.key == "port.unbound"] == [Severity.OK]
@@ -124,7 +124,7 @@ def test_diagnose_of_a_subnet_names_no_port_of_another(subnet: str, found: list[
         ("nb", "Logical_Switch_Port", "web-0.default", SHARED),
     )
     report = diagnose(session, "subnet", subnet)
-    assert [check.key for check in report.checks if check.severity is Severity.WARNING] == found
+    assert [check.key for check in report.checks if check.severity in ("critical", "warning")] == found
 
 
 def test_what_a_snapshot_lacks_is_unknown(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -257,5 +257,7 @@ def _traced_cells(check: TargetCheck) -> dict[str, Cell]:
         is_separate = failure.is_intended and failure.reason == OTHER_VPC_DNS
         outcome = None if is_separate else Outcome.of(False, is_by_policy=failure.is_intended)
         policies = (failure.cause,) if failure.cause and failure.is_intended else ()
-        cells[failure.pod] = Cell(outcome, failure.why, check.paths[failure.pod].packet, policies)
+        cells[failure.pod] = Cell(
+            outcome, failure.why, None if is_separate else check.paths[failure.pod].packet, policies
+        )
     return cells
