@@ -124,7 +124,9 @@ def test_diagnose_of_a_subnet_names_no_port_of_another(subnet: str, found: list[
         ("nb", "Logical_Switch_Port", "web-0.default", SHARED),
     )
     report = diagnose(session, "subnet", subnet)
-    assert [check.key for check in report.checks if check.severity in ("critical", "warning")] == found
+    assert sorted(
+        check.key for check in report.checks if check.severity in ("critical", "warning")
+    ) == sorted(found)
 
 
 def test_what_a_snapshot_lacks_is_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
