@@ -164,7 +164,7 @@ PODS = [
         "excludeIps",
         [subnet("reserved", "10.82.0.0/29", excludeIps=["10.82.0.1..10.82.0.6"])],
     ),
-    RefusedPod("default/in-join", ovn(logical_switch="join"), "pod.refused", "reserved for nodes"),
+    RefusedPod("default/in-join", ovn(logical_switch="join"), "pod.refused", "NodeSwitch subnet"),
     RefusedPod(
         "default/vip-in-use",
         ovn(vip="shared"),

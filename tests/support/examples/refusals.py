@@ -87,5 +87,4 @@ EXAMPLES = [
     _refused(addresses.AddressTaken, ovn(ip_address="10.16.0.12")),
     _refused(addresses.ListUnavailable, ovn(ip_pool="10.16.0.12,10.99.0.5")),
     _refused(check.Refused, {}, "etcd is read-only"),
-    _refused(check.NotFound, {}, 'vpc.kubeovn.io "gone" not found'),
 ]

@@ -12,7 +12,7 @@ from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.nodes.logs import NodeLogs, check_logs
-from ko_tui.backend.network.subnets.refusals.check import SubnetSkipped, find_refusal
+from ko_tui.backend.network.subnets.refusals.check import find_refusal
 from ko_tui.backend.network.subnets.refusals.subject import OUT_OF_RANGE, PendingPod
 from ko_tui.ovn.explain.logs.messages import parse_line
 from ko_tui.util.escaping import utc_time
@@ -88,18 +88,15 @@ def test_an_address_from_another_plugin(cluster: ChangedCluster, address: str, i
     assert ("foreign_address" in why(cluster)["port.unbound"].facts) is is_foreign
 
 
-@pytest.mark.parametrize(("tried", "is_skipped"), [(["other"], True), (["other", "ovn-default"], False)])
-def test_a_skipped_subnet(cluster: ChangedCluster, tried: list[str], is_skipped: bool) -> None:
+def test_a_skipped_subnet(cluster: ChangedCluster) -> None:
     cluster.patch_object("Subnet", "ovn-default", status={"v4availableIPs": 0})
     metadata = {"namespace": "default", "name": "fixed", "annotations": ovn(ip_address="10.16.9.9")}
     cluster.add_object("Pod", {"metadata": metadata, "status": PENDING})
     model = Model(cluster.session)
     pod = model.object(Pod, "default/fixed")
-    log = [
-        f"failed to get static ip 10.16.9.9, mac <nil>, subnet {name}, err {OUT_OF_RANGE}" for name in tried
-    ]
-    refusal = find_refusal(model, PendingPod.of(pod), pod, OUT_OF_RANGE, *log)
-    assert isinstance(refusal, SubnetSkipped) is is_skipped
+    line = f"failed to get static ip 10.16.9.9, mac <nil>, subnet other, err {OUT_OF_RANGE}"
+    refusal = find_refusal(model, PendingPod.of(pod), pod, OUT_OF_RANGE, line)
+    assert line in refusal.facts()["seen"]
 
 
 @pytest.mark.parametrize(("last", "count"), [("default/gone", 0), (POD, 1)])

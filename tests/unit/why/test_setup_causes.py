@@ -185,13 +185,13 @@ def _request(cluster: ChangedCluster, error: str, *earlier: str, **annotations: 
     return Why("pooled/app").run(cluster.session).findings[0]
 
 
-@pytest.mark.parametrize(("logged", "holder"), [("10.16.0.101", "shop/old-0"), ("10.16.0.10", None)])
+@pytest.mark.parametrize(("logged", "is_quoted"), [("10.16.0.101", True), ("10.16.0.10", False)])
 def test_the_error_about_its_own_address_names_the_holder(
-    pooled: ChangedCluster, logged: str, holder: str | None
+    pooled: ChangedCluster, logged: str, is_quoted: bool
 ) -> None:
     line = f"ip {logged} has been allocated to [shop/old-0]"
     cause = _request(pooled, "AddressConflict", line, logical_switch="ovn-default", ip_address="10.16.0.101")
-    assert cause.facts.get("holder") == holder
+    assert (line in cause.evidence) is is_quoted
 
 
 def test_a_subnet_without_a_status_is_the_cause(pooled: ChangedCluster) -> None:

@@ -12,7 +12,6 @@ from functools import partial
 from ko_tui.backend.access.cluster.endpoints import nics_of_pod
 from ko_tui.backend.access.kinds.attachments import parse_attachments
 from ko_tui.backend.access.kinds.pods import NETWORK_ANNOTATIONS, Pod
-from ko_tui.backend.access.kinds.registry import KUBE_OVN_KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.model.fact import fact
@@ -24,8 +23,7 @@ from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.releases import NEWEST_RELEASE
 from ko_tui.backend.model.unread import UnreadError, read_or
-from ko_tui.backend.network.subnets.claims import holders_of
-from ko_tui.backend.network.subnets.refusals.addresses import AddressRequest, AddressTaken, OutOfRange
+from ko_tui.backend.network.subnets.refusals.addresses import AddressRequest
 from ko_tui.backend.network.subnets.refusals.annotations import (
     MissingObject,
     invalid_annotations,
@@ -61,12 +59,9 @@ from ko_tui.backend.network.subnets.refusals.subnets import (
     unready_subnets,
 )
 from ko_tui.i18n import N_, join, tr
-from ko_tui.ovn.addresses import in_networks, is_plain_address, parse_networks
+from ko_tui.ovn.addresses import is_plain_address, parse_networks
 from ko_tui.util.regex import regex
 
-_NOT_FOUND = regex(r'\b(\w+)\.kubeovn\.io "([^"]+)" not found')
-_RESERVED = regex(r"\b(?:ip|mac) (\S+) has been allocated to (?:pod |\[)([^\]\n]+)\]?")  # pkg/ipam/subnet.go
-_TRIED = regex(r"failed to get static ip (\S+), mac .*, subnet (\S+), err")
 _NO_SWITCH = regex(r'not found logical switch "([^"]+)"')
 
 
@@ -86,53 +81,6 @@ class RefusedByIpam(Refused, frozen=True):
     )
     errors = (NO_ADDRESS, CONFLICT, OUT_OF_RANGE)
     seen: str
-
-
-class ReservedInMemory(Refusal, frozen=True):
-    key = AddressTaken.key
-    title = N_("kube-ovn-controller still reserves {address} for {holder}, but no IP object has it")
-    evidence = N_("Log of kube-ovn-controller: {line}")
-    advice = N_(
-        "Choose another address. If {holder} does not use it, a restart frees it ({interrupts_controller}): kubectl "
-        "rollout restart -n {namespace} deployment kube-ovn-controller"
-    )
-    address: str
-    holder: str
-    line: str
-
-
-class SubnetSkipped(Refusal, frozen=True):
-    key = OutOfRange.key
-    title = N_("kube-ovn-controller skipped Subnet {subnet}, which contains {address}")
-    evidence = N_("{subnet} reports no free address, and the log shows an attempt only in {tried}")
-    advice = N_("Specify {subnet} in the pod's logical_switch annotation.")
-    address: str
-    subnet: str
-    tried: str
-
-
-class RefusedJoin(Refused, frozen=True):
-    title = N_("The pod uses the subnet that is reserved for nodes")
-    evidence = "{error}"
-    advice = N_(
-        "Specify another subnet in the pod's logical_switch annotation, then recreate the pod ({interrupts_pod})."
-    )
-    errors = ("NodeSwitch subnet",)
-
-
-class NotFound(Refusal, frozen=True):
-    key = "pod.dependency"
-    title = N_("{kind} {name} does not exist")
-    evidence = "{error}"
-    advice = N_("Create the {kind}, or correct the name where it is used.")
-    kind: str
-    name: str
-    error: str
-
-
-class CreatedLate(NotFound, frozen=True):
-    title = N_("{kind} {name} did not exist when kube-ovn-controller last tried")
-    advice = N_("It exists now. Wait for the next attempt.")
 
 
 @PendingPod.check_kinds(Pod)
@@ -166,36 +114,10 @@ def find_refusal(model: Model, subject: ObjectSubject, pod: Pod, error: str, *co
                 return problem
         except UnreadError as failure:
             unread = failure
-    if CONFLICT in error and (reserved := read_or(None, _reserved_in_memory, model, subject, pod, context)):
-        return reserved
-    if OUT_OF_RANGE in error and (skipped := read_or(None, _skipped_subnet, model, subject, pod, context)):
-        return skipped
     if error:
         return _refusal_in_error(model, subject, pod, error, context)
     if unread:
         raise unread
-    return None
-
-
-def _reserved_in_memory(
-    model: Model, subject: ObjectSubject, pod: Pod, context: Sequence[str]
-) -> Refusal | None:
-    """Return the address that the controller logs as allocated, if no object has it. Raises UnreadError."""
-    logged = _RESERVED.search("\n".join(context))
-    subnets = [subnet.name for subnet in awaited_subnets(model, pod)]
-    if logged is None or any(holders_of(model, logged[1], subnets)):
-        return None
-    return ReservedInMemory(subject, logged[1], logged[2], logged[0])
-
-
-def _skipped_subnet(model: Model, subject: ObjectSubject, pod: Pod, context: Sequence[str]) -> Refusal | None:
-    """Return the full subnet of a fixed address, if the controller has tried only others. Raises UnreadError."""
-    tried = {name: address for address, name in _TRIED.findall("\n".join(context))}
-    for subnet in awaited_subnets(model, pod):
-        for address in filter(is_plain_address, tried.values()):
-            is_full = subnet.available_ips(6 if ":" in address else 4) == 0
-            if is_full and subnet.name not in tried and in_networks(address, subnet.spec.cidr_block):
-                return SubnetSkipped(subject, address, subnet.name, ", ".join(tried))
     return None
 
 
@@ -212,16 +134,10 @@ def _refusal_in_error(
     if subnet:
         why = _subnet_error(model, subnet)
         return UnreadySubnet(subject, subnet, why) if why else SubnetNotFound(subject, subnet, error)
-    missing = _NOT_FOUND.search(error)
-    for name, kind in KUBE_OVN_KINDS.items():
-        if missing and name.lower() == missing[1]:
-            variant = CreatedLate if read_or(None, find_named, model, kind, missing[2]) else NotFound
-            return variant(subject, name, missing[2], error)
     counts = read_or("", _free_addresses, model, pod)
     logged = tr("Log of kube-ovn-controller: {line}", line=" | ".join(reversed(context))) if context else ""
     refusals = (
         RefusedByIpam(subject, error, logged or counts),
-        RefusedJoin(subject, error),
         Refused(subject, error),
     )
     return next(refusal for refusal in refusals if refusal.is_confirmed_by(error))
