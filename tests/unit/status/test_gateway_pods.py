@@ -13,12 +13,14 @@ from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.source import ExecResult, NotInSnapshotError, PodRef
 from ko_tui.backend.model.checks import CheckResult, check_all
 from ko_tui.backend.model.facts.controller_flags import ControllerFlags
+from ko_tui.backend.model.facts.daemon_logs import LogLine
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit
 from ko_tui.backend.network.gateways import pods as nat_gateway
 from ko_tui.backend.network.gateways.nat import NatGatewayPod
+from ko_tui.backend.network.messages.entries import log_entries
 from ko_tui.backend.network.services.load_balancer_pods import check_external_address
 from ko_tui.ovn.linux.packet import KernelPacket
 from tests.support.folders import FIXTURES
@@ -149,14 +151,15 @@ def pending(errors: Sequence[str], objects: Any = OBJECTS, *, enabled: bool = Tr
 def test_a_load_balancer_without_an_address() -> None:
     errors = (FOLDER / "lb-svc-errors.txt").read_text().splitlines()
     (fault,) = pending(errors)
-    assert (fault.object, fault.facts["gateway"]) == (
-        "default/lb",
-        "198.51.100.1",
-    )
-    (of_another_pod,) = pending([line.replace("198.51.100.10", "198.51.100.11") for line in errors])
-    assert "gateway" not in of_another_pod.facts
+    assert fault.object == "default/lb"
     assert not pending(errors, enabled=False)
     assert not pending(errors, changed("lb", "status", loadBalancer={"ingress": [{"ip": "198.51.100.10"}]}))
+
+
+def test_the_cause_is_in_the_log_entry_that_names_a_load_balancer() -> None:
+    errors = (FOLDER / "lb-svc-errors.txt").read_text().splitlines()
+    (entry,) = log_entries(LogLine("", "", f"E0101 00:00:00.0 1 service_lb.go:1] {text}") for text in errors)
+    assert "arping" in entry.distinct[0] and "default/lb" in entry.distinct[-1]
 
 
 def test_a_load_balancer_has_the_error_of_the_controller() -> None:

@@ -6,7 +6,6 @@ and only then writes the address to the Service (Kube-OVN 1.14 to 1.16, service_
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -15,7 +14,6 @@ from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.source import PODS
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.clock import STARTUP_SECONDS, seconds_since
-from ko_tui.backend.model.facts.pod_messages import controller_errors
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
 from ko_tui.backend.model.problem import Problem
@@ -31,25 +29,9 @@ class NoExternalAddress(Problem, frozen=True):
     many = N_("{count} LoadBalancer Services have no external address")
     evidence = "{seen}"
     effect = N_("It cannot be reached from outside the cluster.")
-    advice = N_(
-        "The kube-ovn-controller log shows why: kubectl logs -n {namespace} -l app=kube-ovn-controller "
-        "--tail=2000 | grep -B2 {name}"
-    )
+    advice = N_("See its events and log lines: ko-tui why svc/{name}")
 
     seen: str
-
-
-class FailedSetup(NoExternalAddress, frozen=True):
-    advice = N_("Correct the cause of that error. kube-ovn-controller retries automatically.")
-
-
-class SilentAttachmentGateway(NoExternalAddress, frozen=True):
-    advice = N_(
-        "Check that {gateway} is on the VLAN and the host interface of attachment {provider}, or correct its Subnet."
-    )
-
-    gateway: str
-    provider: str
 
 
 @ObjectAudit.check_kinds(Service)
@@ -75,7 +57,11 @@ def _overdue(model: Model, subject: ObjectSubject) -> Problem | None:
     pod = load_balancer_pod(model.cluster, service)
     created = max(item.metadata.creation_timestamp for item in (service, pod or service))
     is_new = seconds_since(model.cluster, created) < STARTUP_SECONDS
-    return None if is_new else _explain(model, subject, service, pod)
+    if is_new:
+        return None
+    return NoExternalAddress(
+        subject, join(". ", filter(None, (_describe_pod(pod), controller_error(model, service))))
+    )
 
 
 def load_balancer_pod(cluster: Cluster, service: Service) -> Pod | None:
@@ -84,27 +70,6 @@ def load_balancer_pod(cluster: Cluster, service: Service) -> Pod | None:
     pods = cluster.source.list(PODS, namespace=service.namespace, label_selector=selector).items
     own = (Pod(pod) for pod in pods if pod.labels.get("app", "").startswith("lb-svc-"))
     return max(own, key=lambda pod: pod.is_running, default=None)
-
-
-def _explain(model: Model, subject: ObjectSubject, service: Service, pod: Pod | None) -> Problem:
-    provider = service.annotations.get(_PROVIDER, "")
-    annotations = pod.annotations if pod else {}
-    address = annotations.get(f"{provider}.kubernetes.io/ip_address", "")
-    gateway = annotations.get(f"{provider}.kubernetes.io/gateway", "")
-    errors = {line: set(re.split(r'[\s":]+', line)) - {""} for line in controller_errors(model.cluster)}
-    if pod and any({"arping", address, gateway} <= words for words in errors.values()):
-        seen = tr(
-            "gateway {gateway} of the attachment network does not reply to ARP requests from {address} in pod {pod}",
-            gateway=gateway,
-            address=address,
-            pod=pod.key,
-        )
-        return SilentAttachmentGateway(subject, seen, gateway, provider)
-    if error := controller_error(model, service):
-        return FailedSetup(subject, join(". ", [_describe_pod(pod), error]))
-    lines = [line for line, words in errors.items() if subject.name in words]
-    quotes = [tr("Log of kube-ovn-controller: {line}", line=line) for line in lines[-1:]]
-    return NoExternalAddress(subject, join(". ", [_describe_pod(pod), *quotes]))
 
 
 def _describe_pod(pod: Pod | None) -> str:
