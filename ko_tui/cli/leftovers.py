@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.commands.temporary.journal import describe_settings, read_journals
+from ko_tui.backend.commands.temporary.journal import read_journals
 from ko_tui.backend.model.facts.restore_journal import unfinished_restores
 from ko_tui.backend.model.facts.restore_progress import next_steps
 from ko_tui.cli.messages import note
@@ -30,7 +30,7 @@ def _note_objects() -> None:
                 started=journal.started,
                 context=journal.context,
                 namespace=journal.namespace,
-                names=", ".join(key.name for key in journal.objects) or describe_settings(journal.settings),
+                names=", ".join(key.name for key in journal.objects),
                 target=journal.context,
             )
         )

@@ -39,7 +39,6 @@ from tests.support.lab.places import until
 from tests.support.lab.topology import NAMESPACE, WORKER
 
 OURS = f"{MANAGED_BY_LABEL}={MANAGER}"
-UNREAD = 3  # the status of a cleanup, since this API has no OVN whose settings could be read
 
 
 @pytest.fixture(autouse=True)
@@ -206,11 +205,11 @@ def test_a_killed_run_is_told_of_and_removed(
     assert main(words(own_api, "cleanup", "--allow-write", "--yes", "other")) == 2
     assert ours(own_api) == killed
     capsys.readouterr()
-    assert main(words(own_api, "cleanup", "--allow-write", "--yes", "cleanup", "--json")) == UNREAD
+    assert main(words(own_api, "cleanup", "--allow-write", "--yes", "cleanup", "--json")) == 0
     assert ours(own_api) == [] and list(state.glob("*.json")) == []
     (shown,) = json.loads(capsys.readouterr().out)["leftovers"]
     assert sorted(thing["name"] for thing in shown["things"]) == killed and shown["operation"] == "perf"
-    assert main(words(own_api, "cleanup")) == UNREAD
+    assert main(words(own_api, "cleanup")) == 0
     assert main(words(own_api, "preflight")) == 0
     assert "killed" not in capsys.readouterr().err
 
@@ -232,7 +231,7 @@ def test_another_machine_finds_it_by_its_label(
 
     for name in killed:
         own_api.patch("Pod" if "client" in name else "Service", name, NAMESPACE, over)
-    assert main(words(own_api, "cleanup", "--allow-write", "--yes", "cleanup")) == UNREAD
+    assert main(words(own_api, "cleanup", "--allow-write", "--yes", "cleanup")) == 0
     assert ours(own_api) == []
 
 
@@ -265,7 +264,7 @@ def test_busy_ones_are_removed_on_demand(
     own_api: ApiOnlyLab, killed: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "another"))
-    assert main(words(own_api, "cleanup", "--busy", "--allow-write", "--yes", "cleanup")) == UNREAD
+    assert main(words(own_api, "cleanup", "--busy", "--allow-write", "--yes", "cleanup")) == 0
     assert ours(own_api) == []
 
 

@@ -55,10 +55,9 @@ COMMANDS = (
     "log ovn -o {folder}/logs.tar.gz",
     "snapshot save {folder}/cluster.kosnap",
     "nb backup {folder}/nb.db",
-    "cleanup",
 )
 CLAIMS = re.compile(
-    r"critical|(?<!may be )healthy|nb restore|no leftovers|\b0 of \d|no problems|has no network|"
+    r"critical|(?<!may be )healthy|nb restore|\b0 of \d|no problems|has no network|"
     r"is not running|not respond for",
     re.I,
 )
@@ -89,10 +88,15 @@ def test_nothing_is_claimed(
     assert not wrong, "\n".join(wrong)
 
 
+def test_leftovers_are_unknown_without_the_pods(lab: ApiOnlyLab, line: CommandLine) -> None:
+    with lab.faults.active("http_status", path="/pods$", verb="list", code=403):
+        assert line(lab, "--kube-ovn-namespace", "kube-system", "cleanup").status == 3
+
+
 def test_nothing_is_claimed_of_a_namespace_without_kube_ovn(
     lab: ApiOnlyLab, line: CommandLine, tmp_path: Path
 ) -> None:
-    commands = [f"--kube-ovn-namespace nosuch {command}" for command in COMMANDS if command != "cleanup"]
+    commands = [f"--kube-ovn-namespace nosuch {command}" for command in COMMANDS]
     wrong = list(verdicts(lab, line, tmp_path, commands))
     assert not wrong, "\n".join(wrong)
 

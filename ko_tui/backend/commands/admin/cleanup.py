@@ -8,9 +8,9 @@ from typing import Annotated, Any, ClassVar
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.query import Frontend, Query, Result, option
-from ko_tui.backend.commands.temporary.journal import RunJournal, describe_settings
+from ko_tui.backend.commands.temporary.journal import RunJournal
 from ko_tui.backend.commands.temporary.leftovers import find_leftovers, remove_leftovers
-from ko_tui.i18n import english, tr
+from ko_tui.i18n import tr
 
 
 class CleanupResult(Result, frozen=True):
@@ -28,7 +28,7 @@ class CleanupResult(Result, frozen=True):
 
 class Cleanup(Query[CleanupResult], frozen=True):
     """List what interrupted runs of ko-tui left in the cluster. With --allow-write, remove it after confirmation.
-    Exit status 1: leftovers remain; 3: not all nodes could be read."""
+    Exit status 1: leftovers remain; 3: a read or a removal failed."""
 
     busy: Annotated[bool, option("include objects that ko-tui on another machine may be using")] = False
 
@@ -37,22 +37,16 @@ class Cleanup(Query[CleanupResult], frozen=True):
         return not self.json  # the list comes before the question
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> CleanupResult:
-        unread: list[str] = []
-        leftovers = find_leftovers(cluster, unread=unread)
+        leftovers = find_leftovers(cluster)
         if not leftovers:
-            frontend.note(tr("leftovers unknown") if unread else tr("no leftovers in the cluster"))
-        if unread:
-            frontend.note(_describe_unread(unread))
-        if not leftovers:
-            return CleanupResult((), ok=None if unread else True)
+            frontend.note(tr("no leftovers in the cluster"))
+            return CleanupResult((), ok=True)
         if self.streams:
             frontend.emit(CleanupResult(leftovers, ok=False))
-        ok = self._remove(cluster, leftovers, frontend, all_read=not unread)
+        ok = self._remove(cluster, leftovers, frontend)
         return CleanupResult(leftovers, ok=ok)
 
-    def _remove(
-        self, cluster: Cluster, leftovers: Sequence[RunJournal], frontend: Frontend, *, all_read: bool
-    ) -> bool | None:
+    def _remove(self, cluster: Cluster, leftovers: Sequence[RunJournal], frontend: Frontend) -> bool | None:
         """Remove the leftovers if that is allowed and confirmed, and return the ``ok`` of the result."""
         removable = [leftover for leftover in leftovers if self.busy or not leftover.busy]
         if not removable:
@@ -67,19 +61,10 @@ class Cleanup(Query[CleanupResult], frozen=True):
             frontend.note(tr("left in the cluster: {problem}", problem=problem))
         if problems:
             return None
-        frontend.note(tr("removed") if all_read else tr("removed, except on nodes that could not be read"))
-        return True if all_read else None
-
-
-def _describe_unread(problems: Sequence[str]) -> str:
-    text = tr("not read: {problem}", problem=min(problems, key=english))
-    return tr("{first} (and {count} more)", first=text, count=len(problems) - 1) if problems[1:] else text
+        frontend.note(tr("removed"))
+        return True
 
 
 def _describe_removal(leftovers: Sequence[RunJournal]) -> str:
     objects = [str(key) for leftover in leftovers for key in leftover.objects]
-    lines = [tr("Delete {objects}.", objects=objects)] if objects else []
-    for leftover in leftovers:
-        if leftover.settings:
-            lines.append(tr("Restore {settings}.", settings=describe_settings(leftover.settings)))
-    return "\n  ".join(lines)
+    return tr("Delete {objects}.", objects=objects)

@@ -1,4 +1,4 @@
-"""The local journal of a run: what it has created and changed in a cluster.
+"""The local journal of a run: what it has created in a cluster.
 
 An entry is written before the change is made, so that the change can be undone after a crash.
 """
@@ -6,8 +6,6 @@ An entry is written before the change is made, so that the change can be undone 
 from __future__ import annotations
 
 import contextlib
-from collections import Counter
-from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -42,22 +40,8 @@ class ObjectKey(msgspec.Struct, frozen=True):
         return f"{self.plural} {self.namespace}/{self.name}"
 
 
-class ChangedSetting(msgspec.Struct, frozen=True):
-    """A setting on a node, or an option of NB_Global if ``node`` is "". ``before`` is its old value, "" for none."""
-
-    node: str
-    name: str
-    value: str
-    before: str = ""
-
-    def __str__(self) -> str:
-        if self.node:
-            return tr("{name} on {node}", name=self.name, node=self.node)
-        return tr("{name} in NB_Global", name=self.name)
-
-
 class RunJournal(msgspec.Struct):
-    """The objects and settings of a run. ``run`` is the value of the label on its objects; ``started`` is RFC 3339.
+    """The objects of a run. ``run`` is the value of the label on its objects; ``started`` is RFC 3339.
 
     ``owner`` is "" for a run of this machine. A run of another machine is ``busy`` until its time limit has passed.
     """
@@ -69,7 +53,6 @@ class RunJournal(msgspec.Struct):
     namespace: str
     started: str
     objects: list[ObjectKey] = msgspec.field(default_factory=list, name="things")
-    settings: list[ChangedSetting] = []
     owner: str = ""
     busy: bool = False
 
@@ -88,26 +71,14 @@ class RunJournal(msgspec.Struct):
             "things": [
                 {"kind": key.plural, "namespace": key.namespace, "name": key.name} for key in self.objects
             ],
-            "settings": [{"node": setting.node, "name": setting.name} for setting in self.settings],
         }
 
     def __str__(self) -> str:
         when = tr(" of {started}", started=self.started) if self.started else ""
         warning = tr("; {owner} may still be running it", owner=self.owner) if self.busy else ""
-        if self.settings:
-            return f"{self.operation}{when}: {describe_settings(self.settings)}{warning}"
         count = plural(len(self.objects), "{count} object", "{count} objects")
         names = ", ".join(key.name for key in self.objects)
         return f"{self.operation}{when}: {count} ({names}){warning}"
-
-
-def describe_settings(settings: Sequence[ChangedSetting]) -> str:
-    """Return a summary such as ``debug_drop_domain_id in NB_Global, collector set on 3 nodes``."""
-    parts = [str(setting) for setting in settings if not setting.node]
-    node_counts = Counter(setting.name for setting in settings if setting.node)
-    for name, count in node_counts.items():
-        parts.append(plural(count, "{name} on {count} node", "{name} on {count} nodes", name=name))
-    return ", ".join(parts)
 
 
 def read_journals() -> tuple[list[RunJournal], set[str]]:

@@ -1,4 +1,4 @@
-"""Undo a run: restore its settings, delete its objects, and wait until they are gone."""
+"""Undo a run: delete its objects, and wait until they are gone."""
 
 from __future__ import annotations
 
@@ -11,9 +11,6 @@ from ko_tui.backend.access.source import (
     PODS,
     ApiUnavailableError,
     NotFoundError,
-)
-from ko_tui.backend.commands.temporary.collectors import (
-    restore_settings,
 )
 from ko_tui.backend.commands.temporary.journal import (
     ObjectKey,
@@ -43,8 +40,7 @@ def undo(
 
     Only objects with the label of the run are deleted. ``doubtful`` objects may not exist yet, and may still appear.
     """
-    left = restore_settings(cluster, journal.run, journal.settings)
-    left += _Deletion(cluster, journal.run, on_text).delete_all(journal.objects[::-1], doubtful)
+    left = _Deletion(cluster, journal.run, on_text).delete_all(journal.objects[::-1], doubtful)
     if not left and not journal.owner:
         discard(journal)
     return left
