@@ -68,7 +68,6 @@ def test_a_dropped_trace_takes_few_round_trips_and_asks_only_its_nodes(running_l
         with command(running_lab) as session:
             report = session.report(DROPPED)
             assert report.ok is False and "network_policy" in keys(report)
-            assert report.trace.leg.flows.decided_since
             # The last six confirm the drop in the OpenFlow of both nodes.
             assert session.delayed.round_trips <= 21, session.delayed.timeline()
             (witness,) = session.pods_that_ran("ovn-trace")

@@ -42,8 +42,6 @@ def test_the_history_outlives_a_compaction(
         try:
             until(lambda: "acl-add" in "".join(look()[0]), "the member to have the change")
             assert look()[1] == ["tail"]
-            traced = line(lab, "trace", *PAIR).out
-            assert "This flow has existed since" in traced and "since before" not in traced
             assert line(lab, "snapshot", "save", file).status == 0
             for index in range(3):
                 for database in ("nb", "sb"):
@@ -52,7 +50,6 @@ def test_the_history_outlives_a_compaction(
                     )
             lab.cluster.sync()  # a copy keeps its log until the next write
             until(lambda: not look()[0], "the compacted file to be read")
-            assert "This flow has existed since before" in line(lab, "trace", *PAIR).out
             assert line(lab, "when", *PAIR).out.startswith("✖ Fails since before")
             longer = line(lab, "when", *PAIR, "--history", file).out
             assert "acl-add" in longer and "Allowed until" in longer

@@ -193,8 +193,6 @@ class ExplainedTrace(Struct, frozen=True):
     cause_object: ObjectRef | None = None  # the object that has this rule or route
     skips_policy: bool = False  # it passes where OVN does not enforce a policy as specified
     decided: str = ""  # the flow that dropped the packet, and what Kube-OVN uses its priority for
-    decided_since: float = 0.0  # when that flow was created, in time.time() seconds; 0 if unknown
-    decided_earlier: bool = False  # the flow is older: that time is the start of the database's log
     stages: list[ExplainedStage] = field(default_factory=list)
     hops: list[Waypoint] = field(default_factory=list)
     outcomes: list[Outcome] = field(default_factory=list)

@@ -18,7 +18,6 @@ from ko_tui.render.lines import Line, Piece, plain, text_lines, warnings
 from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.trace.verdict import (
     entry_point_lines,
-    flow_age,
     outcome_line,
     replace_options_with_keys,
 )
@@ -73,8 +72,6 @@ def _optional_lines(result: Connection, keys: Mapping[str, str]) -> Iterator[Lin
     explained = result.explained
     if advice := _advice(result, keys):
         yield [(f" {glyphs().arrow} ", "dim"), (visible(advice), "dim")]
-    if not explained.decided_earlier:
-        yield from text_lines(flow_age(explained), tone="dim", indent="   ")
     hidden = EndpointRemark if result.endpoints else ()
     remarks = [note for note in explained.notes if isinstance(note, Remark) and not isinstance(note, hidden)]
     yield from text_lines(

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
@@ -10,7 +9,6 @@ from ko_tui.backend.model.outcome import Outcome
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import EndpointRemark, ExplainedTrace, Remark
 from ko_tui.ovn.verdict import Verdict
-from ko_tui.render.database_log import moment_text
 from ko_tui.render.lines import Line, Piece, text_lines, warnings
 from ko_tui.render.outcome import outcome_piece
 from ko_tui.util.regex import regex
@@ -57,7 +55,7 @@ def _headline_piece(outcome: Outcome, headline: str, explained: ExplainedTrace) 
 def note_lines(explained: ExplainedTrace, *, has_all_endpoints: bool = False) -> list[Line]:
     """Return the cause, the flow that dropped the packet, and the notes: doubts as warnings and remarks in grey."""
     lines = text_lines(*explained.cause.splitlines(), tone="strong")
-    lines += text_lines(f"{explained.decided} {flow_age(explained)}".strip(), tone="dim")
+    lines += text_lines(explained.decided, tone="dim")
     for note in dict.fromkeys(explained.notes):
         lines += warnings([note], "") if _is_doubt(note, has_all_endpoints) else text_lines(note, tone="dim")
     return lines
@@ -67,16 +65,6 @@ def _is_doubt(note: str, has_all_endpoints: bool) -> bool:
     if isinstance(note, EndpointRemark):  # a random endpoint is a doubt if the others were not traced
         return not has_all_endpoints
     return not isinstance(note, Remark)
-
-
-def flow_age(explained: ExplainedTrace) -> str:
-    """Return a sentence with the time since which the deciding flow exists; "" if that is unknown."""
-    if not explained.decided or not explained.decided_since:
-        return ""
-    since = moment_text(explained.decided_since, time.time())
-    if explained.decided_earlier:
-        return tr("This flow has existed since before {time}.", time=since)
-    return tr("This flow has existed since {time}.", time=since)
 
 
 def entry_point_lines(result: Connection) -> list[Line]:

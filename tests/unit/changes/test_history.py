@@ -242,11 +242,10 @@ def test_the_number_of_a_change_is_the_same_for_all_members() -> None:
 @pytest.mark.parametrize(
     ("words", "status", "shown"),
     [
-        ("trace default/client svc/default/empty tcp 80 --at 17", 1, "This flow has existed since"),
+        ("trace default/client svc/default/empty tcp 80 --at 17", 1, "Deciding flow"),
         ("trace default/client svc/default/empty tcp 80 --at #16", 0, "2 of 2 endpoints"),
         ("trace default/client svc/default/empty tcp 80 --at 99", 2, "no change 99"),
         ("trace default/client svc/default/empty tcp 80 --at 2999-01-01", 2, "in the future"),
-        ("trace default/server prod/api tcp 80", 1, "This flow has existed since before"),
         (
             "when default/client svc/default/empty tcp 80 --compare",
             1,

@@ -59,14 +59,8 @@ def trace_leg(
 
 
 def _detailed(cluster: Cluster, leg: Leg) -> Leg:
-    """Return a leg with the nodes on its path, the age of the dropping flow, and the cause of its end."""
+    """Return a leg with the nodes on its path, and the cause of its end."""
     flows = place_on_nodes(leg.traced, leg.model)
-    age = None
-    outcome = leg.traced.outcome
-    if leg.diagnosis.is_by_flows and flows.decided and outcome and outcome.decided and outcome.decided.uuid:
-        from ko_tui.backend.model.database_log.flow_age import flow_since  # slow, and only drops need it
-
-        age = cluster.pool.submit(flow_since, cluster, outcome.decided.uuid)
     trace = leg.plan.traced(flows, leg.observed)
     details = run_check(diagnose_in_detail, trace, leg.model, leg.diagnosis, _fix_args(leg.plan.request))
     if isinstance(details, Crash):
@@ -77,9 +71,6 @@ def _detailed(cluster: Cluster, leg: Leg) -> Leg:
     if doubt := unintended_way(trace, diagnosis, difference):
         hops = (doubt, *hops)
         notes = [note for note in notes if note.key != doubt.statement.key]
-    if age is not None:
-        since, is_older = age.result()
-        flows = replace(flows, decided_since=since, decided_earlier=is_older)
     return replace(leg, flows=flows, hops=hops, notes=tuple(notes), difference=difference)
 
 
