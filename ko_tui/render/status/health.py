@@ -20,7 +20,6 @@ from ko_tui.render.status.connections import connection_lines, connection_summar
 from ko_tui.render.status.databases import database_table, leader_table
 from ko_tui.render.status.summary import age_lines, headline_line, summary_line, with_version
 from ko_tui.render.status.table import FixedColumn, headings, problem_lines, row_cells
-from ko_tui.render.status.timeline import timeline_lines
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
@@ -107,7 +106,6 @@ def health_sections(
             summary_line(health, width),
             *age_lines(health),
         ],
-        "timeline": timeline_lines(health.timeline, health.taken_at, width),
         "findings": [line for finding in health.findings for line in finding_lines(finding, width)],
         "unread": [line for text in health.partial for line in _unread_lines(text, width)],
         "notes": spaced(line for note in _notes(health) for line in note_lines(note, width)),

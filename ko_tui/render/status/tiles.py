@@ -33,8 +33,8 @@ from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.status.connections import check_state
 from ko_tui.render.status.problems import Assessment
 from ko_tui.render.status.signs import RANKS, is_problem, sign, signed, worst
-from ko_tui.render.status.timeline import pod_suffix
 from ko_tui.render.status.times import DAY, age_text, clock_time
+from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.replicas.databases import DatabaseName
@@ -144,7 +144,7 @@ def _database_line(health: Health, database: DatabaseName) -> Line:
         return signed("unknown", name)
     if not health.plane.has_leader(database):
         return signed("critical", tr("{name} no leader", name=name))
-    leaders = [pod_suffix(member.pod) for member in members if leads(member)]
+    leaders = [_pod_suffix(member.pod) for member in members if leads(member)]
     if len(leaders) > 1:
         return signed("critical", tr("{name} {count} leaders", name=name, count=len(leaders)))
     healthy = sum(member.is_healthy for member in members)
@@ -330,3 +330,8 @@ def _services_line(health: Health) -> Line:
     if count := len(health.empty_services):
         return signed("info", plural(count, "{count:,} empty Service", "{count:,} empty Svcs"))
     return signed("ok", tr("Services OK"))
+
+
+def _pod_suffix(pod: str) -> str:
+    """Return the unique part of a leader's pod name, such as ``2kx7p``; "no leader" for ""."""
+    return one_line(pod).rpartition("-")[2] or tr("no leader")

@@ -15,11 +15,6 @@ def clock_time(at: float) -> str:
     return time.strftime("%H:%M", time.localtime(at))
 
 
-def time_or_date(at: float, now: float) -> str:
-    """Return a Unix time within the last day as ``22:41``, and an older one as its date."""
-    return clock_time(at) if now - at < DAY else time.strftime("%Y-%m-%d", time.localtime(at))
-
-
 def age_text(milliseconds: int | None) -> str:
     """Return an age as ``33 min ago``; "" for None."""
     if milliseconds is None:

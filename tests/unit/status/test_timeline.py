@@ -9,8 +9,6 @@ import pytest
 
 from ko_tui.backend.commands.status.model import Health, LagPeriod, LeaderTerm, Timeline
 from ko_tui.backend.commands.status.timeline import DAY, MAX_ENTRIES, extend_timeline, record_timeline
-from ko_tui.render.lines import plain
-from ko_tui.render.status.timeline import timeline_lines
 from tests.support.timeline import POD, START, cluster, file, query
 
 __all__ = ["file"]
@@ -44,8 +42,6 @@ def test_a_database_without_a_leader_has_none_since_then() -> None:
     assert [(one.since - START, one.pod[-5:]) for one in timeline.leaders["nb"]] == [
         (0, "2kx7p"), (60, ""), (120, "8hq4z"),
     ]  # fmt: skip
-    assert "no leader since" in plain(timeline_lines(after(query(0), lost), START + 90, 100)[0])
-    assert "8hq4z since" in plain(timeline_lines(timeline, START + 180, 100)[0])
 
 
 def test_equal_lags_are_one_entry_and_gaps_stay_unknown() -> None:
@@ -82,20 +78,3 @@ def test_without_a_file_the_history_lasts_as_long_as_the_process(file: Path) -> 
     own = cast(Any, cluster())
     record_timeline(own, query(0))
     assert record_timeline(own, query(15)).began == START
-
-
-def test_the_lines_on_a_screen() -> None:
-    timeline = Timeline(
-        START,
-        {"nb": [LeaderTerm(START - 900, POD + "2kx7p", 2), LeaderTerm(START + 1800, POD + "8hq4z", 3)]},
-        [LagPeriod(START, START + 1000, 0, ""), LagPeriod(START + 1800, START + 3600, 14, "worker2")],
-    )
-    leader, lag = ("".join(text for text, _ in line) for line in timeline_lines(timeline, START + 3600, 80))
-    assert (
-        leader.startswith(" NB leader   2kx7p ━━")
-        and "┥ 8hq4z ━━" in leader
-        and leader.endswith(", 1 election")
-    )
-    assert "▁▁▁    " in lag and "  ██" in lag and lag.endswith(", worker2") and "max 14 at " in lag
-    assert len(leader) < 80 and len(lag) < 80
-    assert not timeline_lines(timeline, START, 80), "one query is no history"
