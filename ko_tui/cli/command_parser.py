@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from shutil import get_terminal_size
 from typing import Any
 
@@ -29,7 +29,6 @@ from ko_tui.query_loader import load_query
 from ko_tui.query_parser import ArgumentsError, CommandLineParser, QueryParser
 from ko_tui.render.help_formatter import HelpFormatter, fold_help
 from ko_tui.util.regex import regex
-from ko_tui.util.suggestions import did_you_mean
 
 _HELP = {"--help", "-h"}
 _SENTENCE_END = regex(r"(?<=\.) |(?<=。)")
@@ -73,13 +72,10 @@ def _usage_of(field: QueryField) -> str:
     return label if field.required or field.parameter.usage else f"[{label}]"
 
 
-def parse_command(
-    name: str, before: list[str], after: list[str], correct: Callable[[str, list[str]], str] | None = None
-) -> tuple[Query[Result], Any]:
+def parse_command(name: str, before: list[str], after: list[str]) -> tuple[Query[Result], Any]:
     """Return the query and the global options for the words before and after the name of a command.
 
     ``--help`` and mistakes print their text and raise SystemExit. Raises KoError for words that are refused.
-    ``correct`` returns the line to suggest for the name and the words of a mistake, or "".
     """
     try:
         if name in TOOLS:
@@ -89,8 +85,7 @@ def parse_command(
     except ArgumentsError as error:
         hint = tr("  See {program} --help.", program=f"ko-tui {name}")
         example = tr("Example: {line}", line=f"ko-tui {name} {next(iter(QUERIES[name].examples))}".rstrip())
-        line = correct(name, [*before, *after]) if correct and name not in TOOLS else ""
-        details = [f"  {detail}" for detail in ([did_you_mean(line)] if line else [*error.details, example])]
+        details = [f"  {detail}" for detail in (*error.details, example)]
         print(f"ko-tui {name}: {error.problem}", *details, hint, sep="\n", file=sys.stderr)
         raise SystemExit(load_query(QUERIES[name]).error_status or error.exit_code) from None
 

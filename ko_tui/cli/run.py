@@ -14,7 +14,6 @@ from ko_tui.cli.command_parser import parse_command
 from ko_tui.cli.frontend import TerminalFrontend
 from ko_tui.cli.messages import note
 from ko_tui.cli.signals import handle_signals
-from ko_tui.cli.suggested_lines import corrected_line
 from ko_tui.errors import KoError, PolicyRefusal
 from ko_tui.global_options import peek_option
 from ko_tui.i18n import ENGLISH, current_language, set_language, tr
@@ -27,7 +26,7 @@ def run_command(name: str, before: list[str], after: list[str]) -> int:
     """Run a command with the words before and after its name, and return the exit status. Raises KoError."""
     AuditLog.on_problem = StallDetector.on_stall = note
     try:
-        query, args = parse_command(name, before, after, corrected_line)
+        query, args = parse_command(name, before, after)
         return _run_parsed(name, query, args)
     except PolicyRefusal as refusal:
         if not refusal.audited:  # it came before any cluster was opened

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from ko_tui.backend.model.names.syntax import describing_command, kind_of
 from ko_tui.cli.command_parser import CommandParser
-from ko_tui.cli.option_corrections import accepted_args
+from ko_tui.errors import KoError
 from ko_tui.global_options import (
     COMMON_OPTIONS,
     NAMESPACE_OPTIONS,
@@ -18,19 +18,6 @@ from ko_tui.global_options import (
 from ko_tui.query_parser import listing_command
 
 _CLUSTER_OPTIONS = [option for option in COMMON_OPTIONS if not option.short]
-
-
-def corrected_line(command: str, args: Sequence[str]) -> str:
-    """Return the line to run in place of one whose arguments a command rejects; "" if there is none."""
-    accepted = accepted_args(CommandParser(command), _command_args(args))
-    if accepted is not None:
-        return cluster_line([command, *accepted], args) if accepted != _command_args(args) else ""
-    alias, rest = split_word(args, "/")
-    return (
-        object_line("describe", alias, rest)
-        if command in ("status", "map", "diagnose") and kind_of(alias)
-        else ""
-    )
 
 
 def split_word(args: Sequence[str], separator: str = " ") -> tuple[str, Sequence[str]]:
@@ -57,8 +44,12 @@ def command_line(start: Sequence[str], args: Sequence[str]) -> str:
     parser = CommandParser(command)
     if "--namespace" not in parser.query_type.cluster_options:
         args = without_options(args, NAMESPACE_OPTIONS)
-    accepted = accepted_args(parser, [*fixed, *_command_args(args)])
-    return cluster_line([command, *(accepted or [*fixed, *select_options(args, NAMESPACE_OPTIONS)])], args)
+    words = [*fixed, *_command_args(args)]
+    try:
+        parser.parse_command([], words)
+    except KoError:
+        words = [*fixed, *select_options(args, NAMESPACE_OPTIONS)]
+    return cluster_line([command, *words], args)
 
 
 def _command_args(args: Sequence[str]) -> list[str]:

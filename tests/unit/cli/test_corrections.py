@@ -35,7 +35,7 @@ from ko_tui.cli.entry import main
         ("get subnets.kubeovn.io -A", "ko-tui map?"),
         ("get ep web", "ko-tui why svc/web?"),
         ("get events -n prod --sort-by=.lastTimestamp", "ko-tui changes -n prod?"),
-        ("apply -f a.yaml --dry-run=server", "ko-tui what-if a.yaml?"),
+        ("apply -f a.yaml", "ko-tui what-if -f a.yaml?"),
         ("--demo why ns prod", "ko-tui --demo pods -n prod?"),
         ("verison", "ko-tui version?"),
     ],
@@ -43,37 +43,6 @@ from ko_tui.cli.entry import main
 def test_correction(typed: str, suggested: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(typed.split()) == 2
     assert suggested in capsys.readouterr().err
-
-
-@pytest.mark.parametrize(
-    ("typed", "suggested"),
-    [
-        ("trace a --ttl 1 b --src-ip=10.0.0.1 --ct new", "trace a b --ct new ttl=1 src-ip=10.0.0.1"),
-        ("trace a b --summary", "trace a b --raw"),
-        ("trace a b --format json", "trace a b --output json"),
-        ("trace a b --format=json", "trace a b --output json"),
-        ("trace a --format ovn-trace b", "trace a b --raw"),
-        ("trace a b --format=explained", "trace a b -v"),
-        ("trace a b --all", "trace a b --raw"),
-        ("trace a b --summary --minimal", "trace a b --raw"),
-        ("nb status --all --json", "nb status --json"),
-        ("reach db --all --port 80", "reach db --all 80"),
-        ("trace a b --one-way --objects", "trace a b -v"),
-        ("follow a b --family 6", "follow a b family=6"),
-        ("trace a b:53 --protocol udp", "trace a b:53 udp"),
-        ("trace --port=53 --to b --udp --from a", "trace a b udp 53"),
-        ("reach db --from web --port 5432", "reach db --from web 5432"),
-        ("when a b:80 --since 2h", "when a b:80"),
-        ("whois ip 10.0.0.1", "whois 10.0.0.1"),
-        ("status node worker", "why node/worker"),
-    ],
-)
-def test_rejected_arguments_are_rewritten(
-    typed: str, suggested: str, capsys: pytest.CaptureFixture[str]
-) -> None:
-    with pytest.raises(SystemExit):
-        main(typed.split())
-    assert f"ko-tui {suggested}?" in capsys.readouterr().err
 
 
 def test_the_value_of_an_unknown_option_is_not_taken_for_a_command(
@@ -97,6 +66,8 @@ def test_only_nb_has_the_options_of_restore() -> None:
     [
         ("trace a b --continue-in other", "each cluster"),
         ("trace a b --all --json", "Example:"),
+        ("trace a b --ttl 1", "ttl=VALUE"),
+        ("trace a b --port 80", "arguments, not options"),
         ("drops --packets", "acl-sample"),
         ("--demo reload", "live cluster"),
     ],
