@@ -94,7 +94,7 @@ def test_diagnose_counts_the_blocks_that_it_shows(capsys: pytest.CaptureFixture[
 
 
 @pytest.mark.parametrize(
-    ("line", "present"), [("logs deploy/a", "kubectl logs deploy/a"), ("pods -n void", "ko-tui: No pods")]
+    ("line", "present"), [("logs deploy/a", "kubectl logs POD"), ("pods -n void", "ko-tui: No pods")]
 )
 def test_usage_error(line: str, present: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["--demo", *line.split()]) == 2

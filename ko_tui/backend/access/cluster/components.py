@@ -33,10 +33,5 @@ ALL_COMPONENTS = (
     ComponentWorkload(DAEMONSETS, SPEAKER, SPEAKER),
 )
 COMPONENT_NAMES = tuple(workload.name for workload in ALL_COMPONENTS)
-COMPONENT_WORKLOADS = {
-    workload.name: f"{'deploy' if workload.resource == DEPLOYMENTS else 'ds'}/{workload.name}"
-    for workload in ALL_COMPONENTS
-}
-"""The workload of each component, as kubectl takes it."""
 ADD_ONS = ("kube-ovn-webhook", "ovn-ic-controller", "ovn-ic-server", "vpc-dns")
 """How the names of optional Deployments start. Their releases may differ from that of Kube-OVN."""
