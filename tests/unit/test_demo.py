@@ -68,7 +68,7 @@ def test_no_pod_is_left_unread(capsys: pytest.CaptureFixture[str]) -> None:
         ("why client API server", "svc/default/kubernetes"),
         (
             "explain 'curl: (7) Failed to connect to 10.96.0.102 port 80'",
-            "default/empty has no ready endpoints",
+            "reach 10.96.0.102 tcp 80",
         ),
         ("trace vpc2/tenant-a dns --ovs", "handed to ovn-controller"),
         ("trace client prod/db-0 tcp 22 -v", "denied by the default of security groups"),

@@ -73,9 +73,9 @@ async def test_enter_opens_what_a_line_names_and_escape_returns(running: Running
 async def test_an_error_leads_to_the_command_for_its_destination(running: Running) -> None:
     async with running((120, 24), open_session=open_model) as driven:
         await driven.command(ERROR)
-        await driven.sees("10.16.0.20 is prod/api-6b9f7", " :reach prod/api-6b9f7 tcp 80")
+        await driven.sees("10.16.0.20: Pod prod/api-6b9f7", " :reach 10.16.0.20 tcp 80")
         await driven.press("down", "enter")
-        assert driven.app.screen.prompt.field.value == "reach prod/api-6b9f7 tcp 80"
+        assert driven.app.screen.prompt.field.value == "reach 10.16.0.20 tcp 80"
 
 
 async def test_the_form_has_help_and_replaces_an_abandoned_value(running: Running) -> None:

@@ -70,7 +70,7 @@ def test_no_destination_is_guessed(text: str) -> None:
     assert error_target(text) is None
 
 
-@pytest.mark.parametrize("command", ["explain", "whois", "trace client"])
+@pytest.mark.parametrize("command", ["whois", "trace client"])
 @pytest.mark.parametrize("quote", ["'", ""])
 def test_commands_take_an_error(command: str, quote: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert (
@@ -80,12 +80,9 @@ def test_commands_take_an_error(command: str, quote: str, capsys: pytest.Capture
     assert "prod/api-6b9f7" in json.dumps(json.loads(capsys.readouterr().out))
 
 
-def test_explain_tries_the_current_cluster(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_explain_suggests_a_check_of_the_destination() -> None:
     query = Explain(text="Error: connect ETIMEDOUT 10.16.0.20:80")
-    monkeypatch.setenv("KUBECONFIG", "/nonexistent")
     assert query.run().findings[0].next_step.endswith("reach 10.16.0.20 tcp 80")
-    monkeypatch.setattr("ko_tui.backend.commands.explain.destinations._open", lambda _: open_model())
-    assert query.run().findings[0].object == "prod/api-6b9f7"
 
 
 @pytest.mark.parametrize(

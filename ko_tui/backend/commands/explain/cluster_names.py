@@ -16,4 +16,4 @@ def explain_with_names(
     """Explain the outputs in a text, which ``command`` printed. ``version`` overrides the cluster's OVN release."""
     cluster_version, names, objects = resolve_names(cluster, text)
     result = explain_text(text, ExplainContext(version or cluster_version, names, objects), command)
-    return with_destinations(result, text, cluster.options, cluster)
+    return with_destinations(result, text, cluster.options)
