@@ -14,7 +14,6 @@ from ko_tui.backend.commands.whois.query import Whois
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.commands.why.vm import with_guest
 from ko_tui.backend.model.finding import PASSED, Finding, Report, Severity
-from ko_tui.backend.model.names.kinds import LAST_APPLIED
 from ko_tui.backend.model.names.lookup import find_source, find_subject
 from ko_tui.backend.network.ports import guest_problems as problems
 from tests.support.changed_rows import ChangedCluster
@@ -26,7 +25,6 @@ from tests.support.examples.vms import (
     BRIDGE,
     OTHER_MAC,
     PLAIN,
-    PORT,
     SECOND_NIC,
     TAP,
     WITH_DHCP,
@@ -167,12 +165,11 @@ def test_pending_target_counts_as_a_migration(cluster: ChangedCluster) -> None:
 
 def test_definition_differs(cluster: ChangedCluster) -> None:
     make_vm(cluster, status=AGENT)
-    macs = {"harvesterhci.io/mac-address": f'{{"nic1": "{OTHER_MAC}"}}'}
     template = {"metadata": {"annotations": {"ovn.kubernetes.io/security_groups": "web"}}}
-    metadata = {"namespace": "default", "name": "web-1", "annotations": macs}
+    metadata = {"namespace": "default", "name": "web-1"}
     cluster.add_object("VmDefinition", {"metadata": metadata, "spec": {"template": template}})
     found = findings(cluster)
-    assert found["vm.no_lease"].facts["earlier"] == OTHER_MAC
+    assert "vm.no_lease" in found
     assert "vm.not_applied" in found
 
 
@@ -232,28 +229,6 @@ def test_migration_flag_is_advised_only_if_off(cluster: ChangedCluster, value: s
     set_flag(cluster, f"--enable-live-migration-optimize={value}")
     advice = findings(cluster)["port.target_not_requested"].next_step
     assert ("--enable-live-migration-optimize" in advice) == (value == "false")
-
-
-def test_earlier_mac_in_the_manifest_of_the_ip_object(cluster: ChangedCluster) -> None:
-    make_vm(cluster, status=AGENT)
-    manifest = f'{{"spec": {{"macAddress": "{OTHER_MAC}"}}}}'
-    cluster.patch_object("IP", PORT, metadata={"annotations": {LAST_APPLIED: manifest}})
-    assert problem_types(cluster) == [problems.NoLeaseWithNewMac]
-
-
-def test_earlier_address_in_the_history(cluster: ChangedCluster) -> None:
-    make_vm(cluster)
-    addresses = {"ovn.kubernetes.io/ip_address": "10.16.0.99,fd00:10:16::d"}
-    cluster.patch_object("Pod", PLAIN, metadata={"annotations": addresses})
-    assert findings(cluster)["vm.address_changed"].facts["earlier"] == ["10.16.0.13"]
-
-
-def test_no_record_of_a_change_gets_no_tick(cluster: ChangedCluster) -> None:
-    make_vm(cluster)
-    checks = Why(f"vm/{PLAIN}").run(cluster.session).checks
-    (row,) = (check for check in checks if check.key.startswith("vm.address_"))
-    assert row.severity == "skipped"
-    assert PORT in row.evidence  # the IP object is newer than the VM
 
 
 def test_ipv6_fault_of_a_dual_stack_guest_is_a_problem(cluster: ChangedCluster) -> None:

@@ -10,7 +10,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.pods import CLUSTER_DNS, NODE_DNS, Pod
 from ko_tui.backend.access.kinds.vms import VirtualMachine
-from ko_tui.backend.commands.why.vm_lifecycle import address_history, lifecycle_findings
+from ko_tui.backend.commands.why.vm_lifecycle import lifecycle_findings
 from ko_tui.backend.commands.why.vm_notes import NOT_CONFIRMED, guest_notes
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.crashes import findings_of
@@ -150,7 +150,6 @@ def _guest_findings(model: Model, port: Endpoint) -> list[Finding]:
             return []
         for nic in guest.nics:
             findings += _nic_findings(model, guest, nic)
-        findings.append(address_history(model, guest))
         findings += guest_notes(model, guest)
     return findings
 

@@ -18,7 +18,6 @@ from ko_tui.backend.model.facts.nodes import links
 from ko_tui.backend.model.facts.ports import all_bindings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import read_if_available
-from ko_tui.backend.model.vms.earlier_addresses import address_changes
 from ko_tui.backend.model.vms.guest import Guest, GuestNic, read_guest, reported_addresses
 from ko_tui.backend.model.vms.settings import Origin, Settings
 from ko_tui.backend.network.ports import guest_problems as problems
@@ -108,11 +107,8 @@ class NicCheck:
             return  # on a bridge or a bond
         if (settings.is_read and not settings.addresses) or not is_established(self._model, self._guest.vm):
             return
-        problem = partial(self._problem, settings=settings, mac=nic.mac or self._port.mac)
-        if change := address_changes(self._model, nic, self._port).get("MAC"):
-            yield problem(problems.NoLeaseWithNewMac, earlier=change.earlier, source=change.source)
-        else:
-            yield problem(problems.NoLease if nic is self._guest.nics[0] else problems.NoLeaseOnSecondary)
+        variant = problems.NoLease if nic is self._guest.nics[0] else problems.NoLeaseOnSecondary
+        yield self._problem(variant, settings, mac=nic.mac or self._port.mac)
 
     def ip(self, settings: Settings) -> Iterator[GuestProblem]:
         """Yield the problems of one IP family. Without the right address, the other settings do not matter."""

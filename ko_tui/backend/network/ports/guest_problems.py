@@ -207,13 +207,6 @@ class NoLeaseOnSecondary(NoLease, frozen=True):
     )
 
 
-class NoLeaseWithNewMac(NoLease, frozen=True):
-    title = N_("The MAC address of NIC {interface} of VM {vm} has changed, and the NIC has no IP address")
-    evidence = N_("now {mac}; {earlier} in {source}")
-    earlier: str = ""
-    source: str = ""
-
-
 class RouteProblem(GuestProblem, frozen=True):
     effect = N_("Without a static route, the guest reaches only its own subnet over IPv{family}.")
 
