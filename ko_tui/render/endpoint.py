@@ -123,13 +123,6 @@ def related_lines(related: Sequence[RelatedObject], none: str) -> list[Line]:
     ]
 
 
-def annotation_lines(annotations: Sequence[tuple[str, str]]) -> list[Line]:
-    """Return a line for each pair of an annotation and its meaning."""
-    if not annotations:
-        return text_lines(tr("No other Kube-OVN annotations."), tone="dim")
-    return [[(f"{one_line(key):<16} ", "dim"), (one_line(tr(meaning)), "")] for key, meaning in annotations]
-
-
 def interface_lines(interfaces: Sequence[Mapping[str, Any]], node: str) -> list[Line]:
     """Return the state and the counters of each Interface row that a port has on its node."""
     if not interfaces:

@@ -11,9 +11,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
-from ko_tui.backend.access.source import PODS
 from ko_tui.backend.commands.pods.policies import policies_of
-from ko_tui.backend.model.facts.pod_annotations import describe_annotations
 from ko_tui.backend.model.facts.switch_ports import interface_of
 from ko_tui.backend.network.services.related_objects import backends_of, services_of
 from tests.support.lab.handle import ApiOnlyLab
@@ -79,13 +77,6 @@ def test_backends_of_a_service(session: Cluster) -> None:
     found = told(backends_of(session, endpoint(session, "svc/default/web")))
     assert found["Backend 10.16.0.10"] == "default/client, ready"
     assert backends_of(session, endpoint(session, "svc/default/empty")) == []
-
-
-def test_annotations_in_words(session: Cluster) -> None:
-    pod = session.source.get(PODS, "prod", "db-0")
-    words = dict(describe_annotations(pod.annotations, "ovn"))
-    assert words["security_groups"] == "security groups: sg1"
-    assert "port security" in words["port_security"] and "ip_address" not in words
 
 
 @pytest.mark.lab

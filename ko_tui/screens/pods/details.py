@@ -29,13 +29,12 @@ SECTIONS = {
     "detail-services": N_("Services"),
     "detail-policies": N_("Policies"),
     "detail-interface": N_("Interface on the node"),
-    "detail-annotations": N_("Annotations"),
     "detail-port": N_("Logical switch port (northbound)"),
     "detail-binding": N_("Port binding (southbound)"),
 }
 """The headings of the sections that are read from the cluster, in order, by the topic of their task."""
-_POD_SECTIONS = {"detail-services", "detail-policies", "detail-annotations"}
-_SECTIONS_BY_KIND = {"service": {"detail-backends"}, "address": set(), "node": {"detail-annotations"}}
+_POD_SECTIONS = {"detail-services", "detail-policies"}
+_SECTIONS_BY_KIND = {"service": {"detail-backends"}, "address": set(), "node": set()}
 
 
 class EndpointDetails(LinkPane):

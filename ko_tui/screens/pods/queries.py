@@ -17,7 +17,6 @@ from ko_tui.backend.commands.pod_states.pod_network import pod_network
 from ko_tui.backend.commands.pods.policies import policies_of
 from ko_tui.backend.commands.whois.owners import canonical
 from ko_tui.backend.commands.whois.query import whois
-from ko_tui.backend.model.facts.pod_annotations import describe_annotations
 from ko_tui.backend.model.facts.switch_ports import interface_of
 from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.model.names.lookup import allowed_ports, first_port
@@ -26,7 +25,7 @@ from ko_tui.backend.model.names.syntax import parse_resource
 from ko_tui.backend.network.services.related_objects import backends_of, services_of
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.render.endpoint import annotation_lines, interface_lines, related_lines, row_lines
+from ko_tui.render.endpoint import interface_lines, related_lines, row_lines
 from ko_tui.render.lines import Line, plain
 from ko_tui.render.report import step_lines
 from ko_tui.render.whois import whois_lines
@@ -157,14 +156,6 @@ def _interface(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:
     return interface_lines(interface_of(session, endpoint), endpoint.node)
 
 
-def _annotations(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:
-    if endpoint.kind == "node":
-        manifest = session.source.get(NODES, "", endpoint.name)
-    else:
-        manifest = session.source.get(PODS, endpoint.namespace, endpoint.name)
-    return annotation_lines(describe_annotations(manifest.annotations, endpoint.provider))
-
-
 def _switch_port(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:
     rows = session.rows("nb", "Logical_Switch_Port", where=(f'name="{endpoint.lsp}"',))
     if not rows.value:
@@ -191,7 +182,6 @@ _SECTION_READERS: dict[str, Callable[[Cluster, Endpoint], Sequence[Line]]] = {
     "detail-services": _services,
     "detail-policies": _policies,
     "detail-interface": _interface,
-    "detail-annotations": _annotations,
     "detail-port": _switch_port,
     "detail-binding": _port_binding,
 }

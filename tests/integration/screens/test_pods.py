@@ -170,13 +170,13 @@ async def test_details_come_part_by_part_and_errors_stand_in_their_place(running
         await driven.sees("Logical switch port", "Port binding", "Policies", "Services")
         await driven.until(lambda: "loading" not in driven.text(), "every part has come")
         topics = {m.topic for m in driven.heard(TaskResult)}
-        assert {"detail-services", "detail-policies", "detail-annotations"} <= topics
+        assert {"detail-services", "detail-policies"} <= topics
         shown = driven.text()
-        assert "allocated" in shown and "No interface on" in shown
+        assert "No interface on" in shown
         source.broken = ApiUnavailableError("It is away.")
         await driven.press("j")
         # Lists fail, single objects and rows do not.
-        await driven.sees("The API server cannot be reached", "allocated")
+        await driven.sees("The API server cannot be reached", "Logical switch port")
         await driven.press("tab")
         assert driven.app.focused is driven.app.screen.query_one("#details")
         await driven.press("tab", "d")
