@@ -6,8 +6,8 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from ko_tui.i18n import tr
-from ko_tui.screens.frame.worker import WorkerScreen
-from ko_tui.screens.pods.column_dialog import ChosenColumns, ColumnChoice
+from ko_tui.screens.frame.content import ContentScreen
+from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.widgets.input_history import InputHistory
 from ko_tui.widgets.live_table import LiveTable
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 class ColumnCommands:
     """Chooses and sorts the columns of a screen's table. The choice is kept between runs."""
 
-    def __init__(self, screen: WorkerScreen) -> None:
+    def __init__(self, screen: ContentScreen) -> None:
         self._screen = screen
         self._history = InputHistory("pod-columns", most=1)
 
@@ -32,17 +32,10 @@ class ColumnCommands:
         self._choose(saved[-1] if saved else self._screen.ko.settings.pod_columns)
 
     def action_columns(self) -> None:
+        """Propose the shown columns on the command line."""
         table = self._table
         shown = [column.title for column, width in zip(table.columns, table.widths(), strict=True) if width]
-        self._screen.app.push_screen(ColumnChoice(self._all_titles(), shown), self._apply_dialog)
-
-    def _apply_dialog(self, choice: ChosenColumns | None) -> None:
-        if choice is None:
-            return
-        self._table.choose_columns(choice.titles)
-        self._save()
-        if choice.sort:
-            self.take_sort_by(choice.sort)
+        open_command_prompt(self._screen, f"columns {','.join(shown)}")
 
     def take_columns(self, names: str) -> None:
         """Show the columns of ``:columns NAME,IP,NODE``; with ``auto``, those that fit."""

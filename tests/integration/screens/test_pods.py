@@ -17,7 +17,6 @@ from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import ApiUnavailableError, Cancel, Listing, Resource, WatchEvent
 from ko_tui.config import Settings
 from ko_tui.screens.frame.tasks import TaskResult
-from ko_tui.screens.pods.column_dialog import ColumnChoice
 from ko_tui.screens.pods.screen import PodListing, PodsScreen
 from ko_tui.screens.pods.updates import InventoryChanged
 from ko_tui.widgets.commands import BY_MODE
@@ -238,16 +237,12 @@ async def test_ids_are_found_whole_and_not_by_a_part(running: Running) -> None:
 
 @pytest.mark.slow
 @drives("pods.columns")
-async def test_columns_are_chosen_moved_sorted_by_and_kept(running: Running) -> None:
+async def test_columns_are_chosen_and_kept(running: Running) -> None:
     async with running(ROOM_FOR_KIND) as driven:
         await driven.command("columns")
-        await driven.until(lambda: isinstance(driven.app.screen, ColumnChoice))
-        columns = driven.app.screen.columns
-        await driven.press("space", "j", "j", "J")
-        assert columns.current.value == "NAME"
-        assert [item.value for item in columns.items[:4]] == ["KIND", "NAMESPACE", "IP", "NAME"]
-        await driven.press("enter")
-        await driven.until(lambda: isinstance(driven.app.screen, PodsScreen))
+        await driven.sees("columns KIND,NAMESPACE,NAME")
+        await driven.press("escape")
+        await driven.command("columns namespace,ip,name")
         assert titles(driven)[:3] == ["NAMESPACE", "IP", "NAME"]
         assert driven.text().splitlines()[3].split()[1:4] == ["NAMESPACE", "IP", "NAME"]
     async with running((100, 30)) as driven:
@@ -289,15 +284,6 @@ async def test_problems_come_first_with_their_reason(running: Running) -> None:
         await driven.sees("Fault 1 of 5")
         await driven.press("slash", *"/underlay", "enter", "1", "2", "exclamation_mark")
         await driven.sees("10.16.0.12  ✖ cannot reach DNS")
-
-
-async def test_sorting_in_the_window(running: Running) -> None:
-    async with running(ROOM_FOR_KIND) as driven:
-        await driven.command("columns")
-        await driven.press("j", "j", "s")
-        await driven.until(lambda: isinstance(driven.app.screen, PodsScreen))
-        table = screen_of(driven).table
-        assert table.columns[table.sorted_by].title == "NAME"
 
 
 # -- rows that change ------------------------------------------------------------------------------------------
