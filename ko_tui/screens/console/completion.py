@@ -51,13 +51,6 @@ def complete_tool_call(text: str, names: CompletionNames) -> list[Suggestion]:
     before, _, last = text.rpartition(" ")
     words = before.split()
     prefix = [words.pop(0)] if words[:1] == [WATCH] else []
-    if columns := _columns_options(words, last):
-        # The tools take options before the command (ovn-nbctl(8)).
-        position = 2 if _needs_node(words[0]) else 1
-        return [
-            (" ".join([*prefix, *words[:position], option, *words[position:]]), "column")
-            for option in columns
-        ]
     candidates = _next_words(words, names)
     if not before:
         candidates.append((WATCH, N_("repeat a command and mark changes")))
@@ -165,17 +158,6 @@ def _table_words(tool: str, command: str, args: Sequence[str]) -> list[Suggestio
     if command == "find":
         return [(f"{column}=", "column") for column in columns]
     return _of_kind("column", columns) if command == "get" and len(args) > 1 else []
-
-
-def _columns_options(words: Sequence[str], last: str) -> list[str]:
-    """Complete ``--columns=name,po`` with the columns of the table on the line, else with those of any table."""
-    if not words or not last.startswith("--columns="):
-        return []
-    typed = last.removeprefix("--columns=").rpartition(",")[2]
-    tables = _tables(words[0])
-    named = [name for name in words if name in tables]
-    columns = {column for name in named or tables for column in tables[name]}
-    return [last.removesuffix(typed) + column for column in sorted(columns) if _completes(column, typed)]
 
 
 @cache

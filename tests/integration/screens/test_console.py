@@ -290,12 +290,6 @@ async def test_a_command_that_hangs_can_be_stopped(running: Running) -> None:
         ),
         ("nbctl list Logical_Switch_", ["nbctl list Logical_Switch_Port"]),
         ("nbctl find ACL prio", ["nbctl find ACL priority="]),
-        ("nbctl --columns=name,pri", ["nbctl --columns=name,priority"]),
-        ("sbctl list Port_Binding --columns=cha", ["sbctl --columns=chassis list Port_Binding"]),
-        (
-            "watch vsctl worker -f json list Bridge --columns=na",
-            ["watch vsctl worker --columns=name -f json list Bridge"],
-        ),
         ("sbctl get Chassis x nb_c", ["sbctl get Chassis x nb_cfg"]),
         ("sbctl lflow-list ovn", ["sbctl lflow-list ovn-default"]),
         ("dpctl worker dump-conntrack", ["dpctl worker dump-conntrack-exp"]),
