@@ -29,7 +29,9 @@ PATIENT = SessionTiming(head_start=600.0, probe=600.0)
 class DelayedSource:
     """A source whose responses wait for :meth:`run`. ``calls`` has the start, method and arguments of each request."""
 
-    def __init__(self, source: Source) -> None:
+    def __init__(self, source: Source, *, only_execs: bool = False) -> None:
+        """With ``only_execs``, each exec takes one round, and other requests take none."""
+        self._only_execs = only_execs
         self.round_trips = 0
         self.calls: list[tuple[int, str, tuple[Any, ...], dict[str, Any]]] = []
         self._source = source
@@ -40,7 +42,7 @@ class DelayedSource:
 
     def __getattr__(self, name: str) -> Any:
         attribute = getattr(self._source, name)
-        if name not in ("get", "list", "exec"):
+        if name not in ("get", "list", "exec", "logs") or (name == "logs" and not self._only_execs):
             return attribute
         return lambda *arguments, **options: self._call(name, arguments, options)
 
@@ -76,8 +78,9 @@ class DelayedSource:
             self.calls.append((self.round_trips, method, arguments, options))
             is_reused = self._idle_connections > 0
             self._idle_connections -= is_reused
+            cost = REQUEST + (0 if is_reused else CONNECT)
             self._held.append(
-                (self.round_trips + REQUEST + (0 if is_reused else CONNECT), is_pooled, release)
+                (self.round_trips + (not is_pooled if self._only_execs else cost), is_pooled, release)
             )
             self._running += 1
         try:

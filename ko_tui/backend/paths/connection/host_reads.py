@@ -3,19 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from functools import partial
 
 from msgspec.structs import replace
 
-from ko_tui.backend.access.cluster.background import background_work
+from ko_tui.backend.access.cluster.background import background_work, is_background_work
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.guard.modes import STRICT
+from ko_tui.backend.model.checks import with_dependencies
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.nodes import bridge
 from ko_tui.backend.model.facts.ports import known_receiver
 from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.flows.groups import node_groups
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.names.lookup import pods_of
 from ko_tui.backend.model.packet_findings import verdict_finding, warning_note
 from ko_tui.backend.model.slow_reads import SlowRead, start_reading
 from ko_tui.backend.model.unread import read_or
@@ -54,26 +58,38 @@ def can_read_path(cluster: Cluster, plan: TracePlan) -> bool:
 def prefetch_connections(cluster: Cluster, plans: Sequence[TracePlan]) -> None:
     """Begin to read all that the checks and the walks need from inside the ends of some connections."""
     model = current_model(cluster)
-    readable = (plan for plan in plans if can_read_path(cluster, plan))
-    start_reading(cluster, (read for plan in readable for read in _reads_of_ends(model, plan)))
+    reads: list[SlowRead] = []
+    for plan in (plan for plan in plans if can_read_path(cluster, plan)):
+        target = (
+            plan.service if plan.service.kind == "service" and not plan.request.backend else plan.destination
+        )
+        reads += connection_reads(model, plan.source, target, plan.packet.family, plan.packet.protocol)
+    start_reading(cluster, reads)
 
 
-def _reads_of_ends(model: Model, plan: TracePlan) -> Iterator[SlowRead]:
-    ends = (plan.source, *read_or((), _expected_receivers, model, plan))
-    for end in ends:
-        yield from stack_reads(model, [end], plan.packet.family, plan.packet.protocol)
+def connection_reads(
+    model: Model, source: Endpoint, target: Endpoint, family: int, protocol: str
+) -> Iterator[SlowRead]:
+    """Yield the reads on the hosts whose arguments follow from the Kubernetes objects, without a database."""
+    receivers = read_or((), _receivers, model, target)
+    if len(receivers) > 1 and source.lsp and model.flags.enable_lb is not False and not is_background_work():
+        yield SlowRead(partial(node_groups, model.cluster, source.node, None))
+    for end in (source, *receivers):
+        yield from stack_reads(model, [end], family, protocol)
         if needs_port(end):
-            yield from Nic.of(end).slow_reads(model)
+            yield from (
+                read for each in with_dependencies(model, [Nic.of(end)]) for read in each.slow_reads(model)
+            )
 
 
-def _expected_receivers(model: Model, plan: TracePlan) -> Sequence[Endpoint]:
-    """Return the destination, or the endpoints of a Service if all of them will be followed. Raises KoError."""
-    if plan.service.kind != "service":
-        return [plan.destination]
-    addresses = {pod: address for address, pod in backend_pods(model.cluster, plan.service).items()}
-    if plan.request.backend or len(addresses) > MAX_ENDPOINTS:
-        return ()
-    return [known_receiver(model, plan.service, address) for address in addresses.values()]
+def _receivers(model: Model, target: Endpoint) -> Sequence[Endpoint]:
+    """Return the target, or the endpoints of a Service if all of them will be followed. Raises KoError."""
+    if target.kind != "service":
+        return [target]
+    backends = backend_pods(model.cluster, target)
+    keys = set(backends.values())
+    nics = pods_of(model.cluster, target.namespace) if len(keys) <= MAX_ENDPOINTS else ()
+    return [nic for nic in nics if nic.pod_key in keys and not backends.keys().isdisjoint(nic.ips)]
 
 
 @trace_check

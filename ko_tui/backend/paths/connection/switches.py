@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from functools import partial
+from functools import cache, partial
 from itertools import pairwise
 
 from msgspec.structs import replace
@@ -16,7 +16,7 @@ from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import is_of_problem, unread_finding
 from ko_tui.backend.model.packet_findings import verdict_finding
-from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.paths.connection.devices import Direction, pass_device
 from ko_tui.backend.paths.connection.faults import AFTER_SYN
 from ko_tui.backend.paths.connection.legs import ack_plan, delivered_packet
@@ -59,14 +59,15 @@ def check_switches(cluster: Cluster, walks: Sequence[Walk]) -> None:
             )
         return
     legs = [leg for walk in walks for leg in _traceable(walk)]
-    traces = [partial(trace_datapath, cluster, leg, seconds=SECONDS, retries=0) for leg in legs]
+    traces = [cache(partial(trace_datapath, cluster, leg, seconds=SECONDS, retries=0)) for leg in legs]
     bridges = [partial(read_tunnel_bridge, leg.model, leg.plan.source.node) for leg in legs]
+    restored: list[Hop] = []
     reads: list[Callable[[], DatapathTrace | None]] = [*traces, *bridges]
-    outcomes = cluster.runner.gather(reads)
-    remaining = (outcome for outcome in outcomes if outcome is not None)
+    reads.append(lambda: restored.extend(_check_translated_reply(legs, traces)))
+    remaining = (outcome for outcome in cluster.runner.gather(reads) if outcome is not None)
     for walk in walks:
         _check_walk(walk, [(leg, next(remaining)) for leg in _traceable(walk)])
-    _check_translated_reply(walks, list(zip(legs, outcomes, strict=False)))
+        walk.record.reply += restored
 
 
 def unconfirmed_by_openflow(cluster: Cluster, lost: Leg) -> Finding | None:
@@ -128,18 +129,16 @@ def _check_walk(walk: Walk, traces: Sequence[tuple[Leg, DatapathTrace | KoError]
         walk.entry = walk.legs.exit + len(hops)
 
 
-def _check_translated_reply(walks: Sequence[Walk], traces: Sequence[tuple[Leg, object]]) -> None:
+def _check_translated_reply(legs: Sequence[Leg], traces: Sequence[Callable[[], DatapathTrace]]) -> list[Hop]:
     """Check one reply with the Service's address as its source, for all endpoints. ofproto/trace cannot undo a NAT."""
-    replies = [
-        (leg, trace)
-        for leg, trace in traces
-        if isinstance(trace, DatapathTrace) and leg.traced.is_reply and trace.passes[-1].end == "delivered"
-    ]
-    translated = [
-        (leg, trace) for leg, trace in replies if delivered_packet(leg).source != leg.plan.packet.ip_src
-    ]
+    replies = (
+        (leg, read_or(None, trace))  # the check of its leg reports an error
+        for leg, trace in zip(legs, traces, strict=True)
+        if leg.traced.is_reply and delivered_packet(leg).source != leg.plan.packet.ip_src
+    )
+    translated = [(leg, trace) for leg, trace in replies if trace and trace.passes[-1].end == "delivered"]
     if not translated:
-        return
+        return []
     translated.sort(key=lambda pair: -len(pair[1].passes))  # port security is on the first node
     for leg, trace in translated:
         record = PathRecord()
@@ -149,8 +148,7 @@ def _check_translated_reply(walks: Sequence[Walk], traces: Sequence[tuple[Leg, o
         # A snapshot has the reply of the endpoint that was shown when it was saved.
         if leg.model.cluster.live or all(hop.effect is not Effect.NOT_READ for hop in record.reply):
             break
-    for walk in walks:
-        walk.record.reply += record.reply
+    return record.reply
 
 
 def _repeat_last_pass(leg: Leg, trace: DatapathTrace) -> None:
