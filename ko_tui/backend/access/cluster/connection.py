@@ -108,8 +108,6 @@ class Cluster:
         self.has_node_outputs = not self.has_saved_databases or getattr(source, "archive", None) is not None
         self.replicators = {"nb": Replicator("nb"), "sb": Replicator("sb")}
         self.writes = {"nb": WriteWatch("nb"), "sb": WriteWatch("sb")}
-        # Whether a trace describes what each stage does.
-        self.explains_stages = True
         # Gets the size of a database log in bytes and the name of its pod, and returns whether to read it.
         self.confirm_large_read: Callable[[int, str], bool] = lambda *_: False
         # Snapshots that extend the history of this cluster (--history).

@@ -16,6 +16,7 @@ from ko_tui.backend.paths.connection.external_arp import check_external_arp
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.recording import checked_replay
 from ko_tui.backend.paths.connection.tracing import trace_reply, trace_whole_path
+from ko_tui.backend.paths.trace.local import stage_texts
 from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.paths.trace.plan import make_plan, plan_between
@@ -68,6 +69,7 @@ def recorded_failure(cluster: Cluster, request: TraceRequest) -> Connection | No
     return complete_connection(cluster, trace_whole_path(cluster, plan), cancel=None)
 
 
+@stage_texts(are_needed=False)
 def follow_connections(
     cluster: Cluster, requests: Sequence[TraceRequest], cancel: Cancel | None, unowned: Collection[str] = ()
 ) -> list[Connection | KoError]:

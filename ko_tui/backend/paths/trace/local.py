@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
 
 from msgspec.structs import replace
 
@@ -50,6 +52,17 @@ from ko_tui.util.regex import regex
 
 _OUTPORT = regex(r'outport = "([^"]+)"')
 _REFUSES = regex(r"\bdrop;|\breject\b|reg8\[1[78]\] = 1")  # the bits are the verdicts of ACLs (ovn-northd(8))
+_WITH_TEXTS = ContextVar("with_texts", default=True)
+
+
+@contextmanager
+def stage_texts(*, are_needed: bool) -> Iterator[None]:
+    """Choose whether the traces in a block describe what each stage does. They are faster without that."""
+    token = _WITH_TEXTS.set(are_needed)
+    try:
+        yield
+    finally:
+        _WITH_TEXTS.reset(token)
 
 
 def run_local(
@@ -156,7 +169,7 @@ def explain_flows(plan: TracePlan, trace: Trace, model: Model, *, backend: str) 
     """Correct a trace by the port bindings, and explain it. ``backend`` is the ``--lb-dst`` that it was made with."""
     _apply_bindings(plan, trace, model)
     names = _object_names(plan, trace, model)
-    return explain_trace(trace, names=names, backend=backend, with_texts=model.cluster.explains_stages)
+    return explain_trace(trace, names=names, backend=backend, with_texts=_WITH_TEXTS.get())
 
 
 def _object_names(plan: TracePlan, trace: Trace, model: Model) -> ObjectNames:
