@@ -20,9 +20,10 @@ from tests.support.lab.cluster import why_unavailable
 PODS = 5000
 ROUNDS = 3
 _NAMESPACE = Shape(PODS).namespaces[1]
+_POD = min(_NAMESPACE.pods, key=lambda pod: pod.node.name)  # only the first nodes are saved
 COMMANDS = {
     "pods_of_namespace": (f"--snapshot usual.kosnap pods -n {_NAMESPACE.name}", 0.65),
-    "why": (f"--snapshot usual.kosnap why {_NAMESPACE.name}/{_NAMESPACE.pods[0].name}", 0.75),
+    "why": (f"--snapshot usual.kosnap why {_NAMESPACE.name}/{_POD.name}", 0.75),
     "why_on_demo": ("--demo why default/client", 0.75),
     "status_with_many_rules": ("--snapshot many_rules.kosnap status", 0.85),
 }

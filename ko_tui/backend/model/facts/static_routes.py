@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from functools import cache
 from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -228,8 +229,9 @@ def _why_unused(router: _Router, route: Row, sessions_up: set[str]) -> str:
 
 
 def _unused_policies(router: _Router, policies: Iterable[Row]) -> Iterator[UnusedRoute]:
+    lacks_network = cache(router.lacks_network_for)  # each node is the next hop of a policy for each subnet
     for policy in policies:
-        for hop in filter(router.lacks_network_for, many(policy["nexthops"])):
+        for hop in filter(lacks_network, many(policy["nexthops"])):
             yield UnusedRoute(router.name, str(policy["match"]), hop, "policy", int(policy["priority"]))
 
 

@@ -172,7 +172,7 @@ def _unread_nodes(plan: TracePlan, nodes: NodeLimit) -> Iterator[Hop]:
 
 def _known_pods(cluster: Cluster, service: Endpoint, backends: Sequence[str]) -> list[Endpoint]:
     """Return endpoints that include the pods behind a Service. Of other namespaces, only those pods are read."""
-    if (cluster.live or cluster.is_past) and cluster.known_inventory() is None:
+    if cluster.known_inventory() is None:
         pods = pods_of(cluster, service.namespace)
         elsewhere = set(map(host_of, backends)).difference(ip for pod in pods for ip in pod.ips)
         return [*pods, *nics_by_port_binding(cluster, elsewhere)]

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -18,6 +20,7 @@ from ko_tui.backend.paths.trace.local import simulate_verdict
 from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.i18n import join
 from ko_tui.ovn.simulate.conntrack import Tracker
+from ko_tui.ovn.simulate.flow_index import Step
 
 
 class QuickTracer:
@@ -31,6 +34,7 @@ class QuickTracer:
         self._cancel = cancel
         self.names_rules = names_rules
         self.legs: list[Leg] = []
+        self.runs: list[Sequence[Step]] = []  # the tables of all simulated packets
         self.causes: list[Finding] = []  # those that name an object
 
     @property
@@ -56,6 +60,7 @@ class QuickTracer:
 
     def _simulate(self, plan: TracePlan, connections: Tracker | None = None) -> Leg:
         leg = simulate_verdict(self._cluster, plan, cancel=self._cancel, connections=connections)
+        self.runs += leg.steps
         return leg if connections else trace_worst_next_hop(leg, self._simulate)
 
     def _find_cause(self, leg: Leg) -> Finding | None:

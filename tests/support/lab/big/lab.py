@@ -9,6 +9,7 @@ the small lab. With 5,000 pods, each would install 130,000 flows: what a node an
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from dataclasses import replace
 from functools import partial
@@ -129,7 +130,9 @@ class _BigRuntime(ClusterRuntime):
 
     def confine(self, sandbox: Sandbox, command: Command) -> Command:
         """Hide that ovn-controller is paused: here it stands for a running one, which would cost too much CPU."""
-        argv = ["version" if word == "debug/status" else word for word in command.argv]
+        argv = re.sub(
+            "ovn-appctl(\0[^\0]+){4}\0debug/status", "echo\0running", "\0".join(command.argv)
+        ).split("\0")
         return super().confine(sandbox, replace(command, argv=argv))
 
     def _place(self, sandbox: Sandbox) -> Place:
