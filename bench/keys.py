@@ -1,0 +1,87 @@
+"""The cost of keys on the demo against that of the commit that ``BASELINE`` names. Best of three, in turn.
+
+The goals are for ``BASELINE=ed5f1aee``. A measurement includes all threads, and lasts until the program is idle.
+"""
+
+from __future__ import annotations
+
+import sys
+import tempfile
+import time
+from collections.abc import Sequence
+from pathlib import Path
+
+from bench._builds import ROOT, export_baseline
+from bench._figures import at_most
+from bench._terminal import Pty
+from ko_tui.screens.frame.app.timing import Timing
+
+ROUNDS = 3
+SIZE = (160, 48)
+KEY_SECONDS = 0.2  # between two keys
+IDLE_SECONDS = 0.6
+KEYS = {
+    "character": list(":trace client svc/kube-system/kube-dns udp 53"),
+    "open_trace": ["\r"],
+    "step": (["\x1b[B"] * 10 + ["\x1b[A"] * 10) * 2,
+}
+GOALS = {"character.cpu": 0.33, "character.bytes": 0.33, "open_trace.cpu": 0.4, "step.cpu": 0.5}
+
+
+def read_for(program: Pty, seconds: float) -> None:
+    """Read the output of a program for some time."""
+    end = time.monotonic() + seconds
+    while (left := end - time.monotonic()) > 0:
+        program.read(left)
+
+
+def wait_until_idle(program: Pty) -> None:
+    """Wait until a program uses almost no CPU."""
+    before = -1.0
+    while program.cpu() - before > 0.015:
+        before = program.cpu()
+        read_for(program, IDLE_SECONDS)
+
+
+def cost(program: Pty, keys: Sequence[str]) -> tuple[float, float]:
+    """Press keys, and return the mean CPU milliseconds and bytes of one."""
+    cpu, written = program.cpu(), len(program.written)
+    for key in keys:
+        program.press(key.encode())
+        read_for(program, KEY_SECONDS)
+    wait_until_idle(program)
+    return (program.cpu() - cpu) * 1000 / len(keys), (len(program.written) - written) / len(keys)
+
+
+def measure(build: Path) -> dict[str, float]:
+    """Return the figures of the build in a folder, by name."""
+    figures = {}
+    with tempfile.TemporaryDirectory() as home:
+        environment = {"PYTHONPATH": str(build), "HOME": home, "KO_TUI_STATE": home}
+        with Pty([sys.executable, "-P", "-m", "ko_tui", "--demo"], size=SIZE, env=environment) as program:
+            program.wait("Fault 1 of 5")
+            wait_until_idle(program)
+            read_for(program, Timing().connections_delay + 1)  # then Status traces connections
+            wait_until_idle(program)
+            for name, keys in KEYS.items():
+                figures[f"{name}.cpu"], figures[f"{name}.bytes"] = cost(program, keys)
+            assert "Delivered" in program.text(), program.text()
+    return figures
+
+
+def main() -> None:
+    with tempfile.TemporaryDirectory() as folder:
+        baseline = export_baseline(Path(folder))
+        if baseline is None:
+            print("# keys: BASELINE does not name a commit")
+            return
+        rounds = [(measure(ROOT), measure(baseline)) for _ in range(ROUNDS)]
+    for name in rounds[0][0]:
+        ours, theirs = (min(figures[name] for figures in build) for build in zip(*rounds, strict=True))
+        print(f"# keys.{name}: {ours:.0f}, before {theirs:.0f}")
+        if name in GOALS:
+            at_most(f"keys.{name}", ours / theirs, GOALS[name])
+
+
+if __name__ == "__main__":
+    main()
