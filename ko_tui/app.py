@@ -83,6 +83,7 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
     COMMAND_PALETTE_BINDING = "ctrl+p"
     BINDINGS = [Binding("ctrl+c", "screen.stop", "Stop the running task", show=False, priority=True)]
     status_mark = ""  # the number of problems, for the tab of Status
+    skips_form = False  # the navigator only passes through the trace form, so that it need not be built
     start_at = ""  # an earlier time to show first, as for :at
     start_command = ""  # a line to run first, as if typed after :
 
@@ -146,7 +147,7 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
     def before_terminal_setup(self) -> None:
         """Handle signals from here on, so that the terminal is always restored."""
         ShutdownWatcher(self, lambda seconds: self.session_holder.stop_tasks(seconds)).start()
-        self.app_resume_signal.subscribe(self, _repaint)
+        self.app_resume_signal.subscribe(self, lambda _: self.action_redraw())
 
     def _screen_advice(self, text: str) -> str:
         from ko_tui.screens.frame.prompt.advice import screen_advice  # the first paint must not wait for it
@@ -216,7 +217,7 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
         """Send every cell again, because another program may have written to the terminal."""
         if isinstance(self.driver, KeyboardDriver):
             self.driver.shown.forget()
-        _repaint(self)
+        self.screen.refresh()
 
     def change_context(self, name: str) -> None:
         """Close the session, and open the cluster of another kubeconfig context."""
@@ -362,10 +363,3 @@ def _open_session(options: argparse.Namespace, context: str = "") -> Cluster:
     from ko_tui.screens.frame.app.session_opener import open_app_session
 
     return open_app_session(options, context)
-
-
-def _repaint(app: App[int]) -> None:
-    for screen in app.screen_stack:
-        screen.refresh(layout=True)
-        for widget in screen.walk_children():
-            widget.refresh()

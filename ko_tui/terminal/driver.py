@@ -15,6 +15,8 @@ from ko_tui.terminal.shown_cells import ShownCells
 from ko_tui.util.regex import regex
 from ko_tui.widgets.textual_compat import CompatDriver
 
+FRAME_START = "\x1b[?2026h"  # of a synchronized update
+FRAME_END = "\x1b[?2026l"
 _CURSOR_POSITION = regex(r"\x1b\[\d+;\d+H")  # Every frame begins with one.
 
 
@@ -22,7 +24,7 @@ class KeyboardDriver(CompatDriver):
     """Textual's driver, with a more tolerant reader and less output."""
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
-        self._pending_start = ""  # the start of a synchronized update that has no content yet
+        self._is_synchronized = False  # between the start and the end of such an update
         super().__init__(*args, **kwargs)
         self.shown = ShownCells()
 
@@ -31,17 +33,10 @@ class KeyboardDriver(CompatDriver):
 
     def write(self, data: str) -> None:
         """Write a frame, or a sequence that sets a mode of the terminal. An empty update is not sent."""
-        if data == self.FRAME_START:
-            self._pending_start = data
-            return
-        if data == self.FRAME_END and self._pending_start:
-            self._pending_start = ""
-            return
-        if _CURSOR_POSITION.match(data):
-            data = self.shown.changes(data)
-        if data:
-            super().write(self._pending_start + data)
-            self._pending_start = ""
+        if data in (FRAME_START, FRAME_END):
+            self._is_synchronized = data == FRAME_START
+        elif changes := self.shown.changes(data) if _CURSOR_POSITION.match(data) else data:
+            super().write(FRAME_START + changes + FRAME_END if self._is_synchronized else changes)
 
     def run_input_thread(self) -> None:
         """Read the terminal until the app exits or the terminal is closed."""

@@ -22,7 +22,7 @@ from textual.screen import Screen
 from textual.widgets import Input
 
 from ko_tui.terminal.key_reader import ESC
-from ko_tui.widgets.textual_compat import is_closing, is_exiting, top_screen
+from ko_tui.widgets.textual_compat import is_exiting
 
 WORD_MOVES = {"alt+b": "ctrl+left", "alt+f": "ctrl+right"}  # in a field, as readline has them
 
@@ -115,11 +115,9 @@ class KeyOrder:
         """Wait until no hold applies, and the current screen has its widgets and its focus."""
         while self._waiting and not is_exiting(self._app):
             self._changed.clear()
-            screen = top_screen(self._app)
+            screen = self._app.screen
             if self._is_held(self._waiting[0]):
                 await self._changed.wait()
-            elif screen is None:  # between two modes
-                await asyncio.sleep(0)
             elif screen is not self._screen():
                 self._screen = ref(screen)
                 await self._wait_for(screen, screen.call_after_refresh)
@@ -147,7 +145,7 @@ class KeyOrder:
         done = asyncio.Event()
         if not call(done.set):
             return
-        while not (done.is_set() or is_closing(pump) or is_exiting(self._app)):
+        while pump.is_attached and not (done.is_set() or is_exiting(self._app)):
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(done.wait(), CLOSE_POLL_SECONDS)
             if pump is self._screen() and pump is not self._app.screen:  # A hidden screen is not refreshed.

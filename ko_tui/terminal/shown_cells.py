@@ -13,7 +13,7 @@ from rich.cells import get_character_cell_size
 
 from ko_tui.util.regex import regex
 
-_PIECE = regex(r"\x1b\[(\d+);(\d+)H((?:\x1b\[[\d;]*m|[^\x1b])*)")
+_PIECE = regex(r"\x1b\[(\d+);(\d+)H((?:\x1b\[[\d;]*m|[^\x1b]++)*+)")
 _RUN = regex(r"(?:\x1b\[0m)?(\x1b\[[\d;]*m)?([^\x1b\n]*)")
 _RESET = "\x1b[0m"
 # A style as Rich writes it: attributes, then the colour of the text, then that of the background.
@@ -25,7 +25,7 @@ class ShownCells:
     """The style and character of each cell as they were last sent."""
 
     def __init__(self) -> None:
-        self._lines: dict[int, list[tuple[str, str]]] = {}
+        self._lines: dict[int, tuple[list[str], list[str]]] = {}  # the styles and the characters
         self._cursor = (0, 0)  # line and column, from 1
 
     def forget(self) -> None:
@@ -38,62 +38,49 @@ class ShownCells:
 
         In a frame a position precedes each piece of a line; the last position is that of the cursor.
         """
-        output = _Output(self._cursor)
+        output = []
+        current_style = ""
+        position = self._cursor
         for piece in _PIECE.finditer(frame):
-            line = int(piece[1])
-            column = int(piece[2])
-            self._cursor = (line, column)
+            position = line, column = int(piece[1]), int(piece[2])
             for style, text in _RUN.findall(piece[3]):
                 characters = _cells(text)
                 if changed := self._update(line, column, style, characters):
-                    start = changed.start - column
-                    output.write(line, changed, style, "".join(characters[start : start + len(changed)]))
+                    output += [
+                        self._move_to(line, changed.start, len(changed)),
+                        _switch(current_style, style),
+                    ]
+                    output += characters[changed.start - column : changed.stop - column]
+                    current_style = style
                 column += len(characters)
-        return output.finish(self._cursor)
+        return "".join([*output, _switch(current_style, ""), self._move_to(*position)])
+
+    def _move_to(self, line: int, column: int, cells: int = 0) -> str:
+        """Return what moves the cursor, unless it is there already. ``cells`` are then written."""
+        is_there = self._cursor == (line, column)
+        self._cursor = (line, column + cells)
+        return "" if is_there else f"\x1b[{line};{column}H"
 
     def _update(self, line: int, column: int, style: str, characters: list[str]) -> range:
         """Store a run of cells. Return the columns from the first to the last cell that differs."""
-        shown = self._lines.setdefault(line, [])
-        wanted = [(style, character) for character in characters]
-        end = column + len(wanted)
-        shown += [("", "")] * (end - len(shown))
-        differing = list(compress(count(column), map(ne, shown[column:end], wanted)))
-        if not differing:
+        styles, shown = self._lines.setdefault(line, ([], []))
+        end = column + len(characters)
+        wanted = [style] * len(characters), characters
+        if (styles[column:end], shown[column:end]) == wanted:
             return range(0)
-        shown[column:end] = wanted
-        first = differing[0]
-        last = differing[-1] + 1
+        differing: list[int] = []
+        for cells, new in zip((styles, shown), wanted, strict=True):
+            cells += ["unknown"] * (end - len(cells))
+            differing += compress(count(column), map(ne, cells[column:end], new))
+            cells[column:end] = new
+        first = min(differing)
+        last = max(differing) + 1
         # Include both cells of a wide character.
-        while not shown[first][1]:
+        while not shown[first]:
             first -= 1
-        while last < end and not shown[last][1]:
+        while last < end and not shown[last]:
             last += 1
         return range(first, last)
-
-
-class _Output:
-    """Text for the terminal, with only the necessary changes of position and style."""
-
-    def __init__(self, position: tuple[int, int]) -> None:
-        self._parts: list[str] = []
-        self._position = position
-        self._style = ""
-
-    def write(self, line: int, columns: range, style: str, text: str) -> None:
-        self._move_to((line, columns.start))
-        self._parts.append(_switch(self._style, style) + text)
-        self._style = style
-        self._position = (line, columns.stop)
-
-    def finish(self, cursor: tuple[int, int]) -> str:
-        """Return all text. It ends in the default style, with the cursor at ``cursor``."""
-        self._parts.append(_switch(self._style, ""))
-        self._move_to(cursor)
-        return "".join(self._parts)
-
-    def _move_to(self, position: tuple[int, int]) -> None:
-        if position != self._position:
-            self._parts.append(f"\x1b[{position[0]};{position[1]}H")
 
 
 @lru_cache(maxsize=1024)
@@ -110,6 +97,7 @@ def _switch(old: str, new: str) -> str:
     return f"\x1b[{';'.join(colours)}m"
 
 
+@lru_cache(maxsize=512)
 def _cells(text: str) -> list[str]:
     """Return the text of each cell: "" for the second cell of a wide character; a combining mark joins its base."""
     if text.isascii():

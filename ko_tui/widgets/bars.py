@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
+from typing import NamedTuple
 
 from rich.cells import cell_len, set_cell_size
 from textual.binding import Binding
-from textual.screen import Screen
-from textual.widgets import Footer, Static, Tab, Tabs
+from textual.events import MouseDown
+from textual.widgets import Static, Tab, Tabs
 
 from ko_tui.i18n import tr
 from ko_tui.render.folding import fold
@@ -26,9 +26,7 @@ MIN_CLUSTER_WIDTH = 12
 class Bar(Static):
     """One line that is drawn again only when its text changes."""
 
-    def __init__(self, *, id: str | None = None, classes: str | None = None) -> None:
-        super().__init__("", id=id, classes=classes, markup=False)
-        self.shown: Line = ()
+    shown: Line = ()
 
     @property
     def room(self) -> int:
@@ -36,25 +34,24 @@ class Bar(Static):
         return self.size.width or self.app.size.width
 
     def set_line(self, line: Line) -> None:
-        safe = _one_line(line)
-        if safe != self.shown:
+        if (safe := _one_line(line)) != self.shown:
             self.shown = safe
-            self.update(content([safe]), layout=False)
+            self.draw()
+
+    def draw(self) -> None:
+        self.update(content([self.shown]), layout=False)
 
 
 class SentenceBar(Bar):
     """A text below a list. It always has two lines, so that the list does not move."""
 
-    def set_line(self, line: Line) -> None:
-        if (safe := _one_line(line)) != self.shown:
-            self.shown = safe
-            self.on_resize()
-
-    def on_resize(self) -> None:
+    def draw(self) -> None:
         rows = list(fold(self.shown, self.room - 2, hanging=0))
         if len(rows) > 2:
             rows[1] = [*rows[1], (glyphs().ellipsis, "dim")]
         self.update(content(rows[:2]), layout=False)
+
+    on_resize = draw
 
 
 class FoldedBar(Bar):
@@ -62,33 +59,20 @@ class FoldedBar(Bar):
 
     MAX_LINES = 3
 
-    def __init__(self, *, id: str | None = None) -> None:
-        super().__init__(id=id)
-        self._rows = 1
-        self._folded_to = 0
-
     def has_room(self, line: Line) -> bool:
         """Return whether all of a text can be shown."""
         return len(fold(line, self.app.size.width - 1, hanging=1)) <= self.MAX_LINES
 
-    def set_line(self, line: Line) -> None:
-        safe = _one_line(line)
+    def draw(self) -> None:
         width = self.app.size.width
-        if safe == self.shown and width == self._folded_to:
-            return
-        self.shown = safe
-        self._folded_to = width
-        rows = fold(safe, width, hanging=1)
+        rows = fold(self.shown, width, hanging=1)
         if len(rows) > self.MAX_LINES:
             last = set_cell_size(plain(rows[self.MAX_LINES - 1]), width - 2).rstrip()
-            rows = [*rows[: self.MAX_LINES - 1], [(last + glyphs().ellipsis, safe[-1][1])]]
-        if len(rows) != self._rows:
-            self._rows = len(rows)
-            self.styles.height = len(rows)
+            rows = [*rows[: self.MAX_LINES - 1], [(last + glyphs().ellipsis, self.shown[-1][1])]]
+        self.styles.height = len(rows)
         self.update(content(rows), layout=False)
 
-    def on_resize(self) -> None:
-        self.set_line(self.shown)
+    on_resize = draw
 
 
 class ModeBar(Tabs, can_focus=False):
@@ -196,9 +180,6 @@ def _cut(text: str, width: int) -> str:
 class Banner(FoldedBar):
     """A problem that does not block the screen, and what happens next. Hidden if there is none."""
 
-    def on_mount(self) -> None:
-        self.display = False
-
     def show_message(self, line: Line) -> None:
         self.set_line(line)
         self.display = bool(line)
@@ -207,31 +188,39 @@ class Banner(FoldedBar):
 MAIN_KEYS = 8
 
 
-class KeyBar(Footer):
+class KeyHint(NamedTuple):
+    """An entry of the key bar. A click on it presses ``key``."""
+
+    key: str
+    line: Line
+
+
+class KeyBar(Bar):
     """The hints of the screen, and its keys that have a label, as many as fit.
 
-    Footer reads ``entries`` through the screen's ``active_bindings``. To draw them it lays out the whole screen, so it
-    does that only when they change.
+    Textual's Footer has a widget for each key, so every change of its keys would lay out the screen.
     """
 
-    entries: Sequence[Binding] = ()
+    ALLOW_SELECT = False
+    entries: Sequence[KeyHint] = ()
 
-    def bindings_changed(self, screen: Screen[Any]) -> None:
-        if self.is_attached and screen.is_active and (entries := self._entries()) != self.entries:
-            self.entries = entries
-            super().bindings_changed(screen)
-            if not self.app.app_focus:  # Footer skips this, but the terminal can still be visible
-                self.refresh(recompose=True)
+    def on_mount(self) -> None:
+        self.screen.bindings_updated_signal.subscribe(self, lambda _: self.lay_out())
 
     def lay_out(self) -> None:
         """Show the keys that apply now."""
-        if self.is_attached:
-            self.call_later(self.bindings_changed, self.screen)  # Footer needs its own message loop
+        if self.is_attached and self.screen.is_active:
+            self.entries = self._entries()
+            self.set_line([piece for entry in self.entries for piece in entry.line])
 
-    def on_resize(self) -> None:
-        self.lay_out()
+    on_resize = lay_out
 
-    def _entries(self) -> list[Binding]:
+    def on_mouse_down(self, event: MouseDown) -> None:
+        keys = [entry.key for entry in self.entries for _ in range(cell_len(plain(entry.line)))]
+        if event.x < len(keys):
+            self.app.simulate_key(keys[event.x])
+
+    def _entries(self) -> list[KeyHint]:
         # While the user types, all other keys are text.
         typing_hints: Sequence[tuple[str, str]] = getattr(self.screen, "typing_hints", tuple)()
         hints: Sequence[tuple[str, str]] = typing_hints or getattr(self.screen, "hints", tuple)()
@@ -241,21 +230,18 @@ class KeyBar(Footer):
             [labelled.pop("help")] if "help" in labelled else []
         )  # it lists the others, so it always has room
         for entry in self._chosen(labelled, len(entries) + len(last)):
-            texts = [other.action for other in (*entries, *last)]
-            if (
-                entry.action not in texts
-                and cell_len("  ".join([*texts, entry.action])) + 2 <= self.app.size.width
-            ):
+            texts = [plain(other.line) for other in (entry, *entries, *last)]
+            if texts[0] not in texts[1:] and cell_len("".join(texts)) <= self.app.size.width:
                 entries.append(entry)
         return [*entries, *last]
 
-    def _chosen(self, labelled: Mapping[str, Binding], used: int) -> Iterable[Binding]:
+    def _chosen(self, labelled: Mapping[str, KeyHint], used: int) -> Iterable[KeyHint]:
         """Return the entries for the screen's ``main_actions``, if it has such a list; else all."""
         actions: Sequence[str] = getattr(self.screen, "main_actions", tuple)()
         chosen = [labelled[action] for action in actions if action in labelled]
         return chosen[: MAIN_KEYS - used] if actions else labelled.values()
 
-    def _labelled_keys(self) -> dict[str, Binding]:
+    def _labelled_keys(self) -> dict[str, KeyHint]:
         """Return an entry for each action with a label: those of the screen, then of its widgets, then of the app."""
         own = [command.does for command in getattr(self.screen, "commands", ())]
         general = {command.shortcut.id for command in EVERYWHERE if command.shortcut}
@@ -264,7 +250,7 @@ class KeyBar(Footer):
         def rank(binding: Binding) -> tuple[bool, int]:
             return binding.id in general, [*own, binding.action].index(binding.action)
 
-        entries: dict[str, Binding] = {}
+        entries: dict[str, KeyHint] = {}
         for binding in sorted(
             (active.binding for active in self.screen.active_bindings.values() if active.enabled), key=rank
         ):
@@ -276,8 +262,8 @@ class KeyBar(Footer):
         return entries
 
 
-def _entry(key: str, shown_key: str, label: str) -> Binding:
-    """Return an entry of the key bar. Its action is its whole text, since Footer shows each action once."""
+def _entry(key: str, shown_key: str, label: str) -> KeyHint:
+    """Return an entry of the key bar."""
     shown_key = adapt_glyphs(shown_key) or " "
     label = adapt_glyphs(one_line(tr(label)))
     label = (
@@ -285,7 +271,7 @@ def _entry(key: str, shown_key: str, label: str) -> Binding:
         if label.startswith(shown_key) and not shown_key.isalnum()
         else f" {label}"
     )
-    return Binding(key, shown_key + label, label, key_display=shown_key, system=True)
+    return KeyHint(key, [(f" {shown_key}", "head"), (f"{label} ", "dim")])
 
 
 CLOCK_SKEW_SECONDS = 60.0

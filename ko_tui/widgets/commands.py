@@ -206,6 +206,7 @@ KINDS_BY_NAME = {
     "service": "svc",
     "vm": "vm",
 }
+FORM_WORDS = ("from", "to", "edit", "only")  # these only fill in the form of a trace
 BY_MODE = {screen_mode.mode: screen_mode for screen_mode in SCREEN_MODES}
 EVERYWHERE: tuple[Command, ...] = (
     *(screen_mode.command for screen_mode in SCREEN_MODES),

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from textual.content import Content
 from textual.visual import Visual
+from textual.widgets import Static
 
 from ko_tui.render.folding import fold, is_paragraph
 from ko_tui.render.glyphs import adapt_glyphs
@@ -72,6 +73,13 @@ class FoldedText(Visual):
 
     def get_height(self, rules: RulesMap, width: int) -> int:
         return self.within(width)[1] if width else 0
+
+
+def show_folded(widget: Static, lines: Sequence[Line]) -> None:
+    """Show lines in a widget that is as high as its text. Only another height lays out the screen."""
+    text = FoldedText(lines)
+    width, height = widget.size
+    widget.update(text, layout=not width or text.within(width)[1] != height)
 
 
 def _split_at_newlines(line: Line) -> list[Line]:

@@ -10,7 +10,9 @@ from textual.app import ComposeResult
 from textual.binding import Binding
 from textual.containers import Horizontal
 from textual.events import Hide, Key, Paste
+from textual.geometry import Size
 from textual.message import Message
+from textual.reactive import Reactive
 from textual.widgets import Input, Static
 
 from ko_tui.i18n import tr
@@ -26,6 +28,8 @@ SCREEN_KEYS = frozenset(
 
 class LineInput(Input):
     """One line of typing."""
+
+    virtual_size = Reactive(Size(0, 0), layout=False)  # its width does not depend on the text
 
     def validate_value(self, value: str) -> str:
         """Return the value with control characters made visible: names come from the cluster too."""
@@ -144,9 +148,9 @@ class Field(Horizontal):
         self._hint = hint
 
     def compose(self) -> ComposeResult:
-        yield Static(f"{padded(tr(self.label), LABEL)}[", markup=False, classes="label")
+        yield Static(f"{padded(tr(self.label), LABEL)}[", markup=False, classes="frame label")
         yield FieldInput(self._value, placeholder=tr(self._hint), compact=True)
-        yield Static("]", markup=False)
+        yield Static("]", markup=False, classes="frame")
 
     @property
     def input(self) -> FieldInput:

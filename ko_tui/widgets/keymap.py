@@ -5,12 +5,12 @@ from __future__ import annotations
 import unicodedata
 from collections.abc import Iterator, Mapping
 
+from textual.binding import Binding
 from textual.keys import KEY_TO_UNICODE_NAME, REPLACED_KEYS, Keys
 
 from ko_tui.i18n import N_, tr
 from ko_tui.util.suggestions import did_you_mean, most_similar
 from ko_tui.widgets.shortcuts import Shortcut
-from ko_tui.widgets.textual_compat import key_name
 
 RESERVED_KEYS = {
     "ctrl+a": N_("screen and readline"),
@@ -29,7 +29,9 @@ def textual_keymap(keys: Mapping[str, str]) -> dict[str, str]:
 
 def split_keys(text: str) -> list[str]:
     """Return the keys of a comma-separated list."""
-    return [key_name(key) if len(key) == 1 else key for key in map(str.strip, text.split(",")) if key]
+    return [
+        binding.key for binding in Binding.make_bindings((key, "") for key in text.split(",") if key.strip())
+    ]
 
 
 def keymap_problems(keys: Mapping[str, str]) -> list[str]:

@@ -15,7 +15,7 @@ from rich.cells import cell_len
 from rich.segment import Segment
 from rich.style import Style
 from textual import events
-from textual.geometry import Region, Size
+from textual.geometry import Size
 from textual.message import Message
 from textual.reactive import reactive
 from textual.scroll_view import ScrollView
@@ -25,10 +25,11 @@ from textual.widget import Widget
 from ko_tui.i18n import N_
 from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
-from ko_tui.render.lines import Line, plain
+from ko_tui.render.lines import Line, Tone, plain
 from ko_tui.util.escaping import one_line
 from ko_tui.util.filters import ALL, Filter, read_filter
 from ko_tui.widgets.commands import Command, bindings
+from ko_tui.widgets.content import STYLES
 from ko_tui.widgets.search import LineSearch
 from ko_tui.widgets.shortcuts import Shortcut
 
@@ -47,20 +48,6 @@ MOVES: tuple[Command, ...] = (
     Command("list.previous", Shortcut.PREVIOUS_MATCH, N_("Previous match"), action="match(-1)"),
     Command("list.choose", Shortcut.OPEN, N_("Open the selected line"), action="choose"),
 )
-_TONES = (
-    "dim",
-    "name",
-    "good",
-    "bad",
-    "warn",
-    "accent",
-    "head",
-    "strong",
-    "match",
-    "code",
-    "change",
-    "marked",
-)
 VERDICT_TONES = frozenset({"good", "bad", "warn", "change"})
 
 
@@ -71,8 +58,12 @@ class LineView(ScrollView, can_focus=True):
     BINDINGS = bindings(MOVES)
     ALLOW_SELECT = False
     COMPONENT_CLASSES: ClassVar[set[str]] = {
-        f"line--{name}" for name in (*_TONES, "cursor", "cursor-blurred", "title")
+        "line--dim",
+        "line--good",
+        "line--cursor",
+        "line--cursor-blurred",
     }
+
     header_rows = 0
     marks_cuts = False  # a line that is too long ends in an ellipsis
 
@@ -85,10 +76,6 @@ class LineView(ScrollView, can_focus=True):
         view: LineView
         index: int
 
-        @property
-        def control(self) -> LineView:
-            return self.view
-
     class Moved(LineMessage):
         """The cursor moved to the line."""
 
@@ -99,7 +86,6 @@ class LineView(ScrollView, can_focus=True):
         super().__init__(id=id, classes=classes)
         self.shift = 0
         self.load_error = ""  # shown in place of ``empty_text``
-        self._base_style: Style | None = None
         self.filter: Filter = ALL
         self.pattern: re.Pattern[str] | None = None  # of the filter, for marking
         self.line_search: LineSearch | None = None
@@ -160,7 +146,10 @@ class LineView(ScrollView, can_focus=True):
     def _set_height(self, height: int) -> None:
         """Set the number of rows, without a new layout of the screen unless the scroll bar appears or goes."""
         size = Size(0, height)
-        if self.size and self.show_vertical_scrollbar == (height > self.size.height):
+        keeps_bar = self.styles.overflow_y != "auto" or self.show_vertical_scrollbar == (
+            height > self.size.height
+        )
+        if self.size and keeps_bar:
             self.set_reactive(Widget.virtual_size, size)
             self.vertical_scrollbar.window_virtual_size = height
             self.scroll_to(y=min(self.scroll_y, self.max_scroll_y), animate=False, force=True)
@@ -171,27 +160,15 @@ class LineView(ScrollView, can_focus=True):
         self.keep_cursor_in_sight()
         _keep_text_visible(self)
 
-    def on_focus(self) -> None:
+    def watch_has_focus(self, _has_focus: bool) -> None:
+        """Repaint the cursor. No style depends on the focus."""
         self.refresh_lines(self.cursor + self.header_rows)
-
-    on_blur = on_focus
-
-    @property
-    def base_style(self) -> Style:
-        """``rich_style``, computed once for each frame: Textual combines it from all ancestors on every use."""
-        if self._base_style is None:
-            self._base_style = self.rich_style
-        return self._base_style
-
-    def render_lines(self, crop: Region) -> list[Strip]:
-        self._base_style = None
-        return super().render_lines(crop)
 
     def render_line(self, y: int) -> Strip:
         width = self.size.width
-        base = self.base_style
+        base = self.visual_style.rich_style
         if y < self.header_rows:
-            return paint_line(self, self.header(y), base + _style(self, "title"), marks_matches=False)
+            return paint_line(self, self.header(y), base + _style(self, "strong"), marks_matches=False)
         index = y - self.header_rows + round(self.scroll_y)
         if index >= self.line_count():
             return Strip.blank(width, base)
@@ -200,9 +177,11 @@ class LineView(ScrollView, can_focus=True):
     def row_strip(self, index: int, line: Line) -> Strip:
         """Return a line as it is painted for the row ``index``."""
         if index != self.cursor or not self.shows_cursor:
-            return paint_line(self, line, self.base_style)
-        cursor = _style(self, "cursor" if self.has_focus else "cursor-blurred")
-        return paint_line(self, line, self.base_style + cursor, is_cursor=True)
+            return paint_line(self, line, self.visual_style.rich_style)
+        cursor = self.get_component_rich_style(
+            "line--cursor" if self.has_focus else "line--cursor-blurred", partial=True
+        )
+        return paint_line(self, line, self.visual_style.rich_style + cursor, is_cursor=True)
 
     @property
     def shows_cursor(self) -> bool:
@@ -314,8 +293,11 @@ class LineView(ScrollView, can_focus=True):
         self.move_to(next(matches, self.cursor), step=step)
 
 
-def _style(view: LineView, name: str) -> Style:
-    return view.get_component_rich_style(f"line--{name}", partial=True)
+def _style(view: LineView, tone: Tone) -> Style:
+    """Return the style of a tone. The style sheet has those that depend on the terminal or the content's age."""
+    if f"line--{tone}" in view.COMPONENT_CLASSES:
+        return view.get_component_rich_style(f"line--{tone}", partial=True)
+    return view.app.stylesheet.parse_style(STYLES[tone]).rich_style
 
 
 def paint_line(

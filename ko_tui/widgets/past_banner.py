@@ -7,11 +7,10 @@ from datetime import datetime
 from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
-from rich.segment import Segment
-from textual.strip import Strip
-from textual.widget import Widget
 
 from ko_tui.i18n import tr
+from ko_tui.render.lines import sized_line
+from ko_tui.widgets.sized_text import SizedText
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
@@ -30,20 +29,11 @@ def past_text(time: datetime, width: int, *, can_return: bool) -> str:
     return when + note + " " * (room - cell_len(note)) + back
 
 
-class PastBanner(Widget):
-    """One line in the colour of the past."""
-
-    def __init__(self, time: datetime, *, can_return: bool) -> None:
-        super().__init__()
-        self.time = time
-        self.can_return = can_return
-
-    def render_line(self, y: int) -> Strip:
-        text = past_text(self.time, self.size.width, can_return=self.can_return)
-        return Strip([Segment(text, self.rich_style)]).adjust_cell_length(self.size.width)
-
-
-def past_banners(earlier: Cluster | None, *, can_return: bool) -> Iterator[PastBanner]:
+def past_banners(earlier: Cluster | None, *, can_return: bool) -> Iterator[SizedText]:
     """Yield the banner for a session on an earlier time; none for the present."""
     if earlier is not None:
-        yield PastBanner(datetime.fromisoformat(earlier.info.taken_at).astimezone(), can_return=can_return)
+        time = datetime.fromisoformat(earlier.info.taken_at).astimezone()
+        yield SizedText(
+            lambda size: [sized_line([(past_text(time, size.width, can_return=can_return), "")], size.width)],
+            id="past",
+        )

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from math import inf
 from typing import TYPE_CHECKING, ClassVar
 
@@ -10,15 +12,16 @@ from rich.cells import cell_len
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Horizontal
+from textual.geometry import Size
 from textual.message import Message
+from textual.reactive import Reactive
 
 from ko_tui.i18n import tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line
-from ko_tui.widgets.bars import FoldedBar, KeyBar
+from ko_tui.widgets.bars import FoldedBar
 from ko_tui.widgets.choice_list import MAX_CHOICES, ChoiceItem, ChoiceList, matches_title
 from ko_tui.widgets.input_history import HistoryCursor
-from ko_tui.widgets.textual_compat import event_clock
 
 if TYPE_CHECKING:
     from textual.widgets import Input
@@ -26,11 +29,23 @@ if TYPE_CHECKING:
     from ko_tui.widgets.form import LineInput
 
 
+CANDIDATE_ROWS = 7
 Completer = Callable[[str], Sequence[tuple[str, str]]]  # text -> (the completed text, its description)
 
 
 class Candidates(ChoiceList, can_focus=False):
     """The completions above the line; hidden when there are none."""
+
+    virtual_size = Reactive(Size(0, 0), layout=False)
+
+    def show(self, items: Sequence[ChoiceItem]) -> None:
+        """Show other completions. The list does not shrink, so that typing needs no layout."""
+        if items != self.items:
+            self.border_title = matches_title(items)
+        if min(len(items), CANDIDATE_ROWS) > self.size.height:
+            self.styles.height = min(len(items), CANDIDATE_ROWS) + 1
+        self.offer(items)
+        self.set_class(not items, "-empty")
 
     def on_option_list_option_selected(self, event: ChoiceList.OptionSelected) -> None:
         event.stop()
@@ -54,13 +69,12 @@ class PromptLine(Horizontal):
         Binding("shift+tab", "complete(-1)", show=False),
     ]
 
+    @dataclass
     class Typed(Message):
         """The input: ``sign`` is the prompt, such as / or :, and ``text`` is what follows it."""
 
-        def __init__(self, sign: str, text: str = "") -> None:
-            super().__init__()
-            self.sign = sign
-            self.text = text
+        sign: str
+        text: str = ""
 
     class Changed(Typed):
         """The text was edited."""
@@ -81,11 +95,12 @@ class PromptLine(Horizontal):
         self.history: list[str] = []
         self.completer: Completer | None = None
         self._history_cursor: HistoryCursor | None = None
-        self.candidates = Candidates()  # the screen mounts it
+        self.message_bar = FoldedBar(id="prompt-words")
+        self.candidates = Candidates(classes="-empty")  # the screen mounts it
         self._field: LineInput | None = None
 
     def compose(self) -> ComposeResult:
-        yield FoldedBar(id="prompt-words")
+        yield self.message_bar
 
     @property
     def field(self) -> LineInput:
@@ -93,19 +108,15 @@ class PromptLine(Horizontal):
         from ko_tui.widgets.form import LineInput
 
         if self._field is None:
-            self._field = LineInput(id="prompt-input", compact=True, select_on_focus=False)
+            self._field = LineInput(id="prompt-input", compact=True, select_on_focus=False, validate_on=())
             self._field.display = False
             self.mount(self._field)
         return self._field
 
-    @property
-    def message_bar(self) -> FoldedBar:
-        return self.query_one("#prompt-words", FoldedBar)
-
     def show_message(self, line: Line) -> None:
         """Show a message until the next one replaces it. Ignored while the user types."""
         if not self.sign:
-            self._message_at = event_clock()
+            self._message_at = time.monotonic()
             self._hidden_hint = None
             self.message_bar.set_line([(" ", ""), *line])
 
@@ -117,12 +128,9 @@ class PromptLine(Horizontal):
 
     def clear_feedback(self, at: float = inf) -> None:
         """Clear the feedback on a key if it was shown before the time ``at``. Hints and details stay."""
-        if at <= self._message_at:
-            return
-        for bar in self.query(FoldedBar):  # There is none while the screen is composed.
-            if _is_feedback(bar.shown):
-                bar.set_line(self._hidden_hint or ())
-                self._hidden_hint = None
+        if at > self._message_at and _is_feedback(self.message_bar.shown):
+            self.message_bar.set_line(self._hidden_hint or ())
+            self._hidden_hint = None
 
     def open(
         self,
@@ -137,7 +145,6 @@ class PromptLine(Horizontal):
         self.completer = completer
         self.problem = self._match_count = ""
         self._history_cursor = None
-        self.add_class("-typing")
         self.message_bar.set_line([(sign, "head")])
         self.message_bar.styles.width = cell_len(sign)
         field = self.field
@@ -155,11 +162,10 @@ class PromptLine(Horizontal):
         sign = self.sign
         text = self.field.value if text is None else text
         self.sign = ""
-        self.remove_class("-typing")
         self.field.display = False
         self.message_bar.styles.clear_rule("width")
         self.message_bar.set_line([])
-        self.candidates.display = False
+        self.candidates.add_class("-empty")
         if submitted:
             self.post_message(self.Submitted(sign, text))
         else:
@@ -170,10 +176,9 @@ class PromptLine(Horizontal):
 
     def show_filter_status(self, problem: str, match_count: str = "") -> None:
         """Show in the key bar why the typed filter is invalid ("" if it is valid), and its number of matches."""
-        if (problem, match_count) != (self.problem, self._match_count):
-            self.problem = problem
-            self._match_count = match_count
-            self.screen.query_one(KeyBar).lay_out()
+        self.problem = problem
+        self._match_count = match_count
+        self.refresh_bindings()
 
     def hints(self) -> Sequence[tuple[str, str]]:
         """Return the keys that work while a line is being typed; none otherwise."""
@@ -199,7 +204,8 @@ class PromptLine(Horizontal):
         if self.candidates.current or (cursor.is_at_end if step > 0 else not self.history):
             self._select(step)
         else:
-            self._set(cursor.older() if step < 0 else cursor.newer())
+            self.field.put(cursor.older() if step < 0 else cursor.newer())
+            self._offer(self.field.value)
 
     def action_complete(self, step: int) -> None:
         self._select(step)
@@ -211,10 +217,6 @@ class PromptLine(Horizontal):
         if choice := self.candidates.current:
             self.field.put(choice.value)
 
-    def _set(self, text: str) -> None:
-        self.field.put(text)
-        self._offer(text)
-
     def offer_again(self) -> None:
         """Refresh the completions, after more names were loaded."""
         if self.sign and not self.candidates.current:
@@ -222,11 +224,7 @@ class PromptLine(Horizontal):
 
     def _offer(self, text: str) -> None:
         completions = self.completer(text) if self.completer is not None else ()
-        self.candidates.offer(
-            [ChoiceItem(line, line, tr(about)) for line, about in completions[:MAX_CHOICES]]
-        )
-        self.candidates.border_title = matches_title(self.candidates.items)
-        self.candidates.display = bool(completions)
+        self.candidates.show([ChoiceItem(line, line, tr(about)) for line, about in completions[:MAX_CHOICES]])
 
     def on_input_changed(self, event: Input.Changed) -> None:
         event.stop()

@@ -3,22 +3,25 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from functools import partial
 from typing import Generic, TypeVar
 
 from textual.app import ComposeResult
 from textual.containers import Horizontal, Vertical
+from textual.geometry import Size
 
 from ko_tui.backend.model.flows.logical import DatapathInfo
 from ko_tui.backend.model.flows.pipeline import RuleTable
 from ko_tui.i18n import plural, tr
 from ko_tui.render.flows.rows import TableRows
 from ko_tui.render.flows.tables import RuleRenderer, dotted, table_details
+from ko_tui.render.folding import with_ellipsis
 from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import Line
 from ko_tui.render.trace.rail import table_name
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.panel import Panel
-from ko_tui.widgets.rule_lists import DetailLines, PaneList, RuleList, TableList
+from ko_tui.widgets.rule_lists import PaneList, RuleList, TableList
+from ko_tui.widgets.sized_text import SizedText
 
 R = TypeVar("R")
 
@@ -30,7 +33,7 @@ class RuleBrowser(Vertical, Generic[R]):
         super().__init__()
         self.tables = TableList(id="tables")
         self.rules = RuleList(renderer, id="rules")
-        self.details = DetailLines(id="details")
+        self.details = SizedText(self._detail_lines, id="details")
         self.followed = ""  # the reference that is marked in every rule that has it
         self._tables_panel = Panel(self.tables, title=tr("Tables"), id="tables-panel")
         self._rules_panel = Panel(self.rules, id="rules-panel")
@@ -118,7 +121,6 @@ class RuleBrowser(Vertical, Generic[R]):
         rule = self.rules.current
         if table is None:
             self._details_panel.set_titles("")
-            self.details.show(lambda _width, _height: ())
         elif rule is not None and self.in_rules:
             count = len(self.rules.selected)
             footer = tr("first of {count:,} rules", count=count) if count > 1 else ""
@@ -126,12 +128,19 @@ class RuleBrowser(Vertical, Generic[R]):
             self._details_panel.set_titles(
                 f"{row.when} {glyphs().arrow} {row.action}", dotted(footer, self.rules.renderer.heading(rule))
             )
-            self.details.show(
-                lambda width, height: self.rules.renderer.card(rule, width, height, self.marked)
-            )
         else:
             self._details_panel.set_titles(table_name(table.stage))
-            self.details.show(partial(table_details, table.stage))
+        self.details.redraw()
+
+    def _detail_lines(self, size: Size) -> Sequence[Line]:
+        """Return the details. An ellipsis marks what has no room."""
+        if self.in_rules and (rule := self.rules.current) is not None:
+            lines = list(self.rules.renderer.card(rule, *size, self.marked))
+        else:
+            lines = list(table_details(self.table.stage, *size)) if self.table else []
+        if len(lines) > size.height:
+            lines[size.height - 1] = with_ellipsis(lines[size.height - 1], size.width)
+        return lines
 
     def on_line_view_moved(self, event: LineView.Moved) -> None:
         if self.table is not self._listed:

@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import accumulate, groupby
 from typing import Any, Generic, TypeVar
 
 from msgspec.structs import replace
 from textual import events
-from textual.geometry import Size
 from textual.message import Message
 from textual.strip import Strip
-from textual.widget import Widget
 
 from ko_tui.backend.model.flows.logical import DatapathInfo
 from ko_tui.backend.model.flows.pipeline import RuleTable
@@ -21,7 +19,7 @@ from ko_tui.i18n import N_, tr
 from ko_tui.render.flows.layout import RuleLayout, rule_layout
 from ko_tui.render.flows.rows import Position, TableRows
 from ko_tui.render.flows.tables import RuleRenderer, counter_headings, table_row
-from ko_tui.render.folding import with_ellipsis, wrapped
+from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, cut
 from ko_tui.widgets.line_view import LineView
@@ -231,12 +229,6 @@ class RuleList(PaneList, Generic[R]):
     def on_resize(self, _: events.Resize) -> None:
         self.lines_changed()
 
-    def _set_height(self, height: int) -> None:
-        """Set how far the list scrolls, without a new layout: the scroll bar keeps its column."""
-        self.set_reactive(Widget.virtual_size, Size(0, height))
-        self.vertical_scrollbar.window_virtual_size = height
-        self.scroll_to(y=min(self.scroll_y, self.max_scroll_y), animate=False, force=True)
-
     def render_line(self, y: int) -> Strip:
         message = () if self._rows.groups else wrapped(tr(self._empty), self._width)
         return self.row_strip(-1, [(message[y], "dim")]) if y < len(message) else super().render_line(y)
@@ -247,38 +239,3 @@ class RuleList(PaneList, Generic[R]):
 
     def line_count(self) -> int:
         return self._starts[-1]
-
-
-class DetailLines(LineView, can_focus=False):
-    """Lines that follow the cursor of a list, drawn without a new layout. An ellipsis marks what has no room."""
-
-    def __init__(self, *, id: str) -> None:
-        super().__init__(id=id)
-        self._make: Callable[[int, int], Sequence[Line]] = lambda _width, _height: ()
-        self._lines: Sequence[Line] = ()
-
-    def show(self, make: Callable[[int, int], Sequence[Line]]) -> None:
-        """Show the lines that ``make`` returns for a width and height."""
-        self._make = make
-        width, height = self.size
-        lines = list(make(width, height)) if width else []
-        if len(lines) > height > 0:
-            lines[height - 1] = with_ellipsis(lines[height - 1], width)
-        self._lines = lines[:height]
-        self.refresh()
-
-    def on_resize(self, _: events.Resize) -> None:
-        self.show(self._make)
-
-    @property
-    def shows_cursor(self) -> bool:
-        return False
-
-    def on_click(self, event: events.Click) -> None:
-        event.prevent_default()
-
-    def line_count(self) -> int:
-        return len(self._lines)
-
-    def line(self, index: int) -> Line:
-        return self._lines[index]

@@ -3,19 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from textual.containers import VerticalScroll
 from textual.widgets import Static
 
 from ko_tui.render.lines import Line, plain
 from ko_tui.widgets.commands import Command, bindings
+from ko_tui.widgets.content import show_folded
 from ko_tui.widgets.line_view import MOVES
 from ko_tui.widgets.panel import border_label
-
-if TYPE_CHECKING:
-    pass
-from ko_tui.widgets.content import FoldedText
 
 SCROLLS = ("down", "up", "page-down", "page-up", "half-down", "half-up", "top", "bottom")
 
@@ -40,7 +37,7 @@ class SidePane(VerticalScroll, inherit_bindings=False):
 
     def show(self, lines: Sequence[Line], *, stay: bool = False) -> None:
         """Show new lines from the top. With ``stay``, keep the scroll position."""
-        self._text.update(FoldedText(lines))
+        show_folded(self._text, lines)
         if not stay:
             self.scroll_home(animate=False)
 

@@ -1,4 +1,7 @@
-"""Every private name of Textual that ko-tui uses. Check this module first when Textual is upgraded."""
+"""Every private name of Textual that ko-tui uses. Check this module first when Textual is upgraded.
+
+``docs/development.md`` names the test for each behaviour that it mends.
+"""
 
 from __future__ import annotations
 
@@ -6,22 +9,19 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from textual._ansi_sequences import SYNC_END, SYNC_START
 from textual._styles_cache import StylesCache
-from textual._time import get_time
 from textual._xterm_parser import XTermParser
 from textual.app import App, ScreenStackError
 from textual.await_complete import AwaitComplete
 from textual.command import CommandList, CommandPalette
 from textual.css.query import NoMatches
-from textual.dom import DOMNode, NoScreen
+from textual.dom import NoScreen
 from textual.driver import Driver
 from textual.drivers.linux_driver import LinuxDriver
 from textual.events import Key, Mount
-from textual.keys import _character_to_key
 from textual.message import Message
 from textual.screen import Screen
-from textual.widget import MountError, Widget
+from textual.widget import MountError
 from textual.worker import WorkerFailed
 
 MISSING_WIDGET_ERRORS = (NoMatches, NoScreen, ScreenStackError, MountError)
@@ -38,48 +38,13 @@ def ignore_missing_widgets(screen: Screen[Any]) -> Iterator[None]:
             raise
 
 
-def bound_actions(node: DOMNode, key: str) -> set[str]:
-    """Return the actions that a node binds to a key, including disabled ones."""
-    return {binding.action for binding in node._bindings.key_to_bindings.get(key, ())}
-
-
-def bind_key(node: DOMNode, key: str, action: str) -> None:
-    """Bind a key for this instance only."""
-    node._bindings.bind(key, action)
-
-
-def clear_rendered_lines(widget: Widget) -> None:
-    """Free the rendered lines that Textual caches for a widget."""
-    widget._styles_cache.clear()
-
-
 def release_removed_widgets() -> None:
     """Clear Textual's colour cache, whose keys keep up to 1,024 removed widgets and their rendered lines alive."""
     StylesCache.get_inner_outer.cache_clear()
 
 
-def event_clock() -> float:
-    """Return the current time on the clock of ``Message.time``, in seconds."""
-    return get_time()
-
-
-def key_name(character: str) -> str:
-    """Return Textual's name for the key of a character: ``question_mark`` for ``?``."""
-    return _character_to_key(character)
-
-
 def is_exiting(app: App[Any]) -> bool:
     return app._exit
-
-
-def is_closing(node: DOMNode) -> bool:
-    return node._closing
-
-
-def top_screen(app: App[Any]) -> Screen[Any] | None:
-    """Return the screen on top, or None while the app switches between two modes."""
-    stack = app._screen_stacks.get(app._current_mode)
-    return stack[-1] if stack else None
 
 
 class SequenceParser(XTermParser):
@@ -91,10 +56,7 @@ class SequenceParser(XTermParser):
 
 
 class CompatDriver(LinuxDriver):
-    """Textual's Linux driver with fixes for suspension, errors of the input thread, and size reports."""
-
-    FRAME_START = SYNC_START
-    FRAME_END = SYNC_END
+    """Textual's Linux driver with fixes for suspension and for errors of the input thread."""
 
     def screen_changed(self) -> None:
         """Handle that the terminal was taken over or resized, so that its content is unknown."""
@@ -113,9 +75,6 @@ class CompatDriver(LinuxDriver):
         """Take the terminal again after ``fg``. After a mere SIGSTOP, the app still has it."""
         if self._must_signal_resume:
             self.resume_application_mode()
-
-    def _query_in_band_window_resize(self) -> None:
-        """Do not enable size reports in the input: SIGWINCH is enough."""
 
 
 class CompatApp(App[int], inherit_bindings=False):
@@ -171,23 +130,13 @@ class CompatApp(App[int], inherit_bindings=False):
 
         Textual's own report prints the values of all variables, including tokens.
         """
-        if self.is_headless:
-            super().panic(*renderables)
-        else:
-            self._close_messages_no_wait()
+        self._close_messages_no_wait()
 
-    def _fatal_error(self) -> None:
-        if self.is_headless:
-            super()._fatal_error()
-        else:
-            self.panic()
+    _fatal_error = panic
 
 
 class CompatScreen(Screen[Any]):
     """A screen that is styled only once when it opens, and tolerates missing widgets while it closes."""
-
-    def registered(self) -> None:
-        """Prepare a screen that was added to the app, before it is composed."""
 
     def _post_register(self, app: App[Any]) -> None:
         super()._post_register(app)
@@ -195,17 +144,6 @@ class CompatScreen(Screen[Any]):
         # for it, and styles it once more when it receives its size.
         self._css_update_count = app._css_update_count
         self._classes |= self._get_breakpoint_classes(app.size.width, self.HORIZONTAL_BREAKPOINTS or [])
-        self.registered()
-
-    def _update_focus_styles(self, focused: Widget | None = None, blurred: Widget | None = None) -> None:
-        """Style only the widgets that the focus enters or leaves. Textual styles all others in their panel too."""
-        if focused is None or blurred is None:
-            super()._update_focus_styles(focused, blurred)
-            return
-        changed = set(focused.ancestors_with_self) ^ set(blurred.ancestors_with_self)
-        for node in changed:
-            if node.parent not in changed:
-                self.app.stylesheet.update(node, animate=True)
 
     async def _dispatch_message(self, message: Message) -> None:
         with ignore_missing_widgets(self):

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from textual.app import ComposeResult
 from textual.containers import Container, Vertical
 from textual.geometry import Size
-from textual.widget import Widget
 
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import Weight
@@ -19,14 +18,12 @@ from ko_tui.render.trace.packet import packet_strip, register_strip, state_lines
 from ko_tui.render.trace.rivals import rival_card
 from ko_tui.render.trace.stage_card import stage_card, stage_title
 from ko_tui.render.trace.whole_path import row_card
-from ko_tui.widgets.content import content
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.rail_view import RailView
 from ko_tui.widgets.rival_list import RivalList
+from ko_tui.widgets.sized_text import SizedText
 
 if TYPE_CHECKING:
-    from textual.content import Content
-
     from ko_tui.backend.paths.connection.rows import WholePath
     from ko_tui.ovn.explain.trace.rail import RailRow
 
@@ -35,17 +32,6 @@ FRAME_ROWS = 7  # around the view, as an estimate before the first layout
 TITLE_MARGIN = 6  # cells of a border that its title cannot use
 CARD_ROWS = (6, 16)  # the least and the most below the rail, with the rivals
 STATE_FROM = 30  # rows from which the packet and the registers have a panel of their own
-
-
-class SizedText(Widget):
-    """Lines that are made for the size of the widget, so that it never scrolls or changes the layout."""
-
-    def __init__(self, lines_for: Callable[[Size], Sequence[Line]], *, id: str) -> None:
-        super().__init__(id=id)
-        self._lines_for = lines_for
-
-    def render(self) -> Content:
-        return content(self._lines_for(self.size))
 
 
 class TraceView(Container):
@@ -83,23 +69,19 @@ class TraceView(Container):
         stage = view.current
         rival = self.rivals.current
         self.rivals.display = stage is not None and not view.current_step
-        self._path_panel.border_title = content([[(self._path_title(), "")]])
-        self._card.refresh()
-        self._state.refresh()
-        if stage is None:
-            return
-        self._card_panel.set_titles(
-            self.step_card()[0] if view.current_step else stage_title(rival.stage if rival else stage)
-        )
-        if self._state_panel.display or view.current_step:
-            self._path_panel.border_subtitle = self._card_panel.border_subtitle = None
-            return
-        packet = packet_strip(stage, self._path_panel.outer_size.width - TITLE_MARGIN)
-        width = self._card_panel.outer_size.width - TITLE_MARGIN
-        self._path_panel.border_subtitle = content([packet])
-        self._card_panel.border_subtitle = content(
-            [register_strip(view.rail.stages, view.current_number, width)]
-        )
+        self._card.redraw()
+        self._state.redraw()
+        packet: str | Line = ""
+        registers: str | Line = ""
+        if stage and not (self._state_panel.display or view.current_step):
+            packet = packet_strip(stage, self._path_panel.outer_size.width - TITLE_MARGIN)
+            registers = register_strip(
+                view.rail.stages, view.current_number, self._card_panel.outer_size.width - TITLE_MARGIN
+            )
+        self._path_panel.set_titles(self._path_title(), packet)
+        if stage:
+            title = self.step_card()[0] if view.current_step else stage_title(rival.stage if rival else stage)
+            self._card_panel.set_titles(title, registers)
 
     def step_card(self) -> tuple[str, list[Line]]:
         """Return the title and the text of the part outside of OVN under the cursor."""

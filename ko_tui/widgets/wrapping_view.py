@@ -35,10 +35,10 @@ class WrappingView(LineView):
         if not lines or number < 0:
             return super().render_line(y)
         if number >= len(lines):
-            return Strip.blank(self.size.width, self.base_style)
+            return Strip.blank(self.size.width, self.visual_style.rich_style)
         row, line = lines[number]
         if number and lines[number - 1][0] == row:  # the cursor marks one line, so that a key sends no more
-            return paint_line(self, line, self.base_style)
+            return paint_line(self, line, self.visual_style.rich_style)
         return self.row_strip(row, line)
 
     def refresh_lines(self, y_start: int, line_count: int = 1) -> None:

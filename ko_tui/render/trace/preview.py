@@ -2,29 +2,35 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
+from ko_tui.backend.paths.connection.rows import WholePath
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import Weight
-from ko_tui.ovn.explain.trace.rail import make_rail
 from ko_tui.render.lines import Line, text_lines
-from ko_tui.render.trace.rail import rail_lines
 from ko_tui.render.trace.verdict import outcome_line
+from ko_tui.render.trace.whole_path import path_line
 
 if TYPE_CHECKING:
     from ko_tui.backend.paths.connection.model import Connection
 
 
-def preview_lines(result: Connection | None, width: int, *, flows_alone: bool) -> list[Line]:
-    """Return the verdict, its cause and the path, for ``width`` cells; without a result, a note."""
+def preview_lines(
+    result: Connection | None, width: int, keys: Mapping[str, str], *, flows_alone: bool
+) -> list[Line]:
+    """Return the verdict, its cause and the path, for ``width`` cells; without a result, a note.
+
+    ``keys`` replace the options of the command line; they are by the id of their shortcut.
+    """
     if result is None:
         return text_lines(tr("No preview: the flows are not loaded. Press Enter to trace."), tone="dim")
-    explained = result.explained
+    path = WholePath(result)
     lines = [outcome_line(result)]
-    lines += text_lines(*explained.cause.splitlines())
+    lines += text_lines(*result.explained.cause.splitlines())
     if flows_alone:
         lines += text_lines(
             tr("Based on flows only. Enter also checks nodes, other endpoints and the reply."), tone="dim"
         )
-    lines += rail_lines(make_rail(explained), width, Weight.MAJOR)
+    lines += [path_line(path, row, width, keys) for row in path.request.rows(Weight.MAJOR)]
     return lines

@@ -13,7 +13,6 @@ from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.flows.tables import RuleRenderer
 from ko_tui.render.lines import Piece
 from ko_tui.screens.frame.base import BaseScreen
-from ko_tui.widgets.bars import KeyBar
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.rule_browser import RuleBrowser
@@ -156,7 +155,6 @@ class BrowserScreen(BaseScreen, Generic[R]):
         if self.focused in (self.browser.rules, self.browser.tables):
             self.in_rules = self.focused is self.browser.rules
             self._entered_rules = self._entered_rules and self.in_rules
-            self.query_one(KeyBar).lay_out()
             self.show_details()
 
     def activate_line(self) -> None:

@@ -7,8 +7,8 @@ from typing import Any, ClassVar
 
 from textual import events, on
 from textual.app import ComposeResult
-from textual.binding import ActiveBinding
 from textual.containers import Vertical
+from textual.reactive import Reactive
 from textual.widget import Widget
 
 from ko_tui.errors import KoError
@@ -32,7 +32,7 @@ from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.past_banner import past_banners
 from ko_tui.widgets.prompt import PromptLine
 from ko_tui.widgets.side_pane import SidePane
-from ko_tui.widgets.textual_compat import clear_rendered_lines, release_removed_widgets
+from ko_tui.widgets.textual_compat import release_removed_widgets
 
 # These keys work without content, so they do not wait for the first load.
 FREE_KEYS = frozenset("1234q") | {"colon", "slash", "question_mark", "escape", "ctrl+p"}
@@ -49,6 +49,7 @@ class BaseScreen(ContentScreen):
     commands: ClassVar[tuple[Command, ...]] = ()
     BINDINGS = bindings(EVERYWHERE)
     HORIZONTAL_BREAKPOINTS = [(0, "-narrow"), (110, "-wide")]
+    focused: Reactive[Widget | None] = Reactive(None, repaint=False)
     enter_hint = ""  # what Enter does on a line, for the key bar
     legend: ClassVar[Mapping[str, str]] = {}  # for help: the meaning of each Unicode sign, marked with N_
 
@@ -59,7 +60,6 @@ class BaseScreen(ContentScreen):
 
     def __init__(self) -> None:
         super().__init__()
-        self._key_bar = KeyBar(show_command_palette=False)
         self.title_line = TitleLine(self)
         self.error_banner = ErrorBanner(self)
         self.loader = Loader(self, self.error_banner)
@@ -90,12 +90,6 @@ class BaseScreen(ContentScreen):
         if isinstance(self.focused, SidePane):
             return (("j k", tr("scroll")), ("tab", tr("back to the list")))
         return (("enter", self.enter_hint),) if self.enter_hint else ()
-
-    @property
-    def active_bindings(self) -> dict[str, ActiveBinding]:
-        """The bindings by key, and the entries of the key bar, which Footer reads from here."""
-        entries = {entry.action: ActiveBinding(self, entry, enabled=True) for entry in self._key_bar.entries}
-        return super().active_bindings | entries
 
     def first_keys(self) -> dict[str, str]:
         """Return the first key of each active shortcut, by its id."""
@@ -156,10 +150,8 @@ class BaseScreen(ContentScreen):
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         return not (self.ko.dashboard and action in DISABLED_ON_DASHBOARD)
 
-    def registered(self) -> None:
-        self.ko.key_order.hold(self, FREE_KEYS)
-
     def compose(self) -> ComposeResult:
+        self.ko.key_order.hold(self, FREE_KEYS)
         if not self.ko.dashboard:
             yield ModeBar(self.mode)
         yield CrumbBar()
@@ -170,7 +162,7 @@ class BaseScreen(ContentScreen):
         prompt = PromptLine()
         yield prompt.candidates
         yield prompt
-        yield self._key_bar
+        yield KeyBar()
 
     def on_mount(self) -> None:
         self.set_class(glyphs().line == "-", "-ascii")
@@ -186,9 +178,21 @@ class BaseScreen(ContentScreen):
         if self.is_attached and self.app.screen_stack and self.app.screen is not self:
             self.app.screen.refresh()
 
+    def watch_focused(self, old: Widget | None, new: Widget | None) -> None:
+        """Mark the containers of the focus with ``-focused``. For ``:focus-within``, Textual styles all in them."""
+        entered = set(new.ancestors if new else ())
+        for node in entered.symmetric_difference(old.ancestors if old else ()):
+            node.set_class(node in entered, "-focused", update=False)
+            # With ``animate``, a widget whose styles stay the same is not repainted.
+            self.app.stylesheet.update_nodes([node, *node.query_children(".frame")], animate=True)
+
+    @on(events.ScreenResume)
+    def _keep_styles(self, event: events.ScreenResume) -> None:
+        event.refresh_styles = False  # a change of the theme reaches hidden screens too
+
     def on_screen_resume(self) -> None:
         self.update_title()
-        self.call_after_refresh(self._key_bar.lay_out)
+        self.call_after_refresh(self.refresh_bindings)
         if self.typing:  # the prompt was opened below a dialog
             self.set_focus(self.prompt.field)
         else:
@@ -200,7 +204,7 @@ class BaseScreen(ContentScreen):
         for prompt in self.query(PromptLine):
             prompt.clear_feedback()
         for view in self.query(LineView):
-            clear_rendered_lines(view)
+            view.refresh()  # frees its rendered lines
 
     def on_unmount(self) -> None:
         self.ko.key_order.release(self)

@@ -18,7 +18,6 @@ from ko_tui.render.lines import BLANK, Line
 from ko_tui.util.escaping import visible
 from ko_tui.widgets.content import FoldedText
 from ko_tui.widgets.panel import Panel
-from ko_tui.widgets.textual_compat import bind_key
 
 T = TypeVar("T")
 _FIXED_ROWS = 8  # of a window: its frame, a last line of up to two rows, and an input
@@ -76,9 +75,13 @@ class Window(Modal[bool]):
 
 
 class Choice(Window):
-    """A yes-or-no question, with a ``hint`` on its keys. ``accept_key`` works like Enter."""
+    """A yes-or-no question, with a ``hint`` on its keys."""
 
-    def __init__(self, question: str, hint: str, *, accept_key: str = "") -> None:
+    def __init__(self, question: str, hint: str) -> None:
         super().__init__([[(question, "strong")], BLANK, [(hint, "dim")]])
-        if accept_key:
-            bind_key(self, accept_key, "close(True)")
+
+
+class QuitChoice(Choice):
+    """The question before quitting. The key that opened it works like Enter."""
+
+    BINDINGS = [Binding("q", "close(True)")]

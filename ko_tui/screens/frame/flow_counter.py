@@ -25,6 +25,7 @@ class FlowCounter:
         self._screen = screen
         self._on_change = on_change
         self._flows: CountedFlows | None = None
+        self._recorded: dict[CountedFlows | None, FlowCounts] = {}  # of a snapshot, which does not change
         self._read_at = 0.0
         self._has_warned = False
         self.counts: FlowCounts | None = None  # None until the watched flows were read
@@ -38,9 +39,10 @@ class FlowCounter:
         """Count these flows from now on, or none. Flows that the cursor only passes are not read."""
         if flows != self._flows:
             self._flows = flows
-            self.counts = None
+            self.counts = self._recorded.get(flows)
             self._screen.cancel_task(_TOPIC)
-            self.read()
+            if self.counts is None:
+                self.read()
 
     def read(self) -> None:
         """Read the watched flows now."""
@@ -58,7 +60,9 @@ class FlowCounter:
         )
 
     def _show(self, counts: FlowCounts) -> None:
-        if counts.error and not self._has_warned and self._screen.session and self._screen.session.live:
+        if not (self._screen.session and self._screen.session.live):
+            self._recorded[self._flows] = counts
+        elif counts.error and not self._has_warned:
             self._has_warned = True
             self._screen.notices.warn(tr("Packets were not counted on every node: {why}", why=counts.error))
         self.counts = counts

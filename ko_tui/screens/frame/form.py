@@ -66,7 +66,7 @@ class FormScreen(BaseScreen):
 
     def on_screen_resume(self) -> None:
         """Make the focused field idle, so that the keys of the tabs work until editing begins."""
-        field = self.focused if self._was_shown else self.query(FieldInput).first()
+        field = self.focused if self._was_shown else next(iter(self.query(FieldInput)), None)
         self._was_shown = True
         if isinstance(field, FieldInput):
             field.idle = True

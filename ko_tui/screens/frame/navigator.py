@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
+
 from ko_tui.i18n import tr
 from ko_tui.screens.frame.content import ContentScreen
-from ko_tui.screens.frame.dialogs import Choice
+from ko_tui.screens.frame.dialogs import QuitChoice
 from ko_tui.screens.registry import make_screen
+from ko_tui.widgets.commands import FORM_WORDS
 
 
 class Navigator:
@@ -44,11 +48,12 @@ class Navigator:
         app = self._screen.app
         key_order = self._screen.ko.key_order
         origin = app.current_mode
-        if origin != mode or not args:
-            await self.action_go(mode)
         if not args:
+            await self.action_go(mode)
             return
-        await self._pop_to_first()
+        with self._passing(skips_form=args.partition(" ")[0] not in FORM_WORDS):
+            await self.action_go(mode)
+            await self._pop_to_first()
         target = app.screen
         if isinstance(target, ContentScreen):
             target.opened_by_command = origin != mode
@@ -56,6 +61,15 @@ class Navigator:
             key_order.hold(target)
             target.call_later(target.apply_args, args)  # another visit may still be building the screen
             target.call_later(target.release_keys)
+
+    @contextmanager
+    def _passing(self, *, skips_form: bool) -> Iterator[None]:
+        state = self._screen.ko
+        state.skips_form = skips_form
+        try:
+            yield
+        finally:
+            state.skips_form = False
 
     def begin_visit(self, mode: str, args: str) -> None:
         """Start a :meth:`visit` without waiting for it. Keys pressed from now on go to the new screen."""
@@ -93,7 +107,7 @@ class Navigator:
         elif screen.came_from:
             mode = screen.came_from
             screen.came_from = ""
-            with app.batch_update():
+            with app.batch_update(), self._passing(skips_form=mode != "trace"):
                 if screen.opened_by_command:
                     await self._pop_to_first()
                 await app.switch_mode(mode)
@@ -110,5 +124,5 @@ class Navigator:
             if confirmed:
                 app.exit(0)
 
-        dialog = Choice(tr("Quit ko-tui?"), tr("Enter or q: quit. Esc: cancel."), accept_key="q")
+        dialog = QuitChoice(tr("Quit ko-tui?"), tr("Enter or q: quit. Esc: cancel."))
         app.push_screen(dialog, quit_if)

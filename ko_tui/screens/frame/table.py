@@ -10,7 +10,6 @@ from textual.widget import Widget
 
 from ko_tui.i18n import N_, tr
 from ko_tui.screens.frame.base import BaseScreen
-from ko_tui.widgets.bars import KeyBar
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.panel import ListPanel
@@ -92,8 +91,7 @@ class DetailsScreen(TableScreen[R]):
         is_open = self.pane.display
         if is_open and not self._pane_was_open:  # an open pane does not move
             self.set_class(0 < len(self.table.order) <= self.size.height // 3, "-stacked")
-        if is_open != self._pane_was_open:
-            self.query_one(KeyBar).lay_out()
+        self.refresh_bindings()
         self._pane_was_open = is_open
         height = None
         if is_open and self.is_stacked:

@@ -29,9 +29,8 @@ from ko_tui.screens.trace.packet_form import PacketForm
 from ko_tui.screens.trace.preview import Previewer
 from ko_tui.screens.trace.recent import recent_traces, recorded_traces, remember_trace
 from ko_tui.screens.trace.result import TraceScreen
-from ko_tui.widgets.bars import KeyBar
 from ko_tui.widgets.choice_list import ChoiceItem, ChoiceList, matches_title
-from ko_tui.widgets.commands import Command
+from ko_tui.widgets.commands import FORM_WORDS, Command
 from ko_tui.widgets.form import Field, FieldInput
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.shortcuts import Shortcut
@@ -48,7 +47,10 @@ EMPTY_FORM_HINT = N_("Type a name, or press Enter first to type an address. The 
 
 
 class BuilderScreen(FormScreen):
-    """The form and its preview. With ``edited`` it opens over that trace, and Esc returns there."""
+    """The form and its preview. With ``edited`` it opens over that trace, and Esc returns there.
+
+    A complete packet is traced without the form: its widgets are mounted only when the user gets to see them.
+    """
 
     mode = "trace"
     activity = N_("listing pods")
@@ -83,7 +85,7 @@ class BuilderScreen(FormScreen):
     def __init__(self, edited: Connection | None = None) -> None:
         super().__init__()
         self.edited = edited
-        self.crumb = tr("new trace") if edited is None else tr("edit trace")
+        self._has_form = not self.ko.skips_form
         self.form = PacketForm(self, edited.plan.request if edited else None)
         self.engine = EngineChoice(self, self._update_preview)
         self.previewer = Previewer(self, self.engine)
@@ -92,14 +94,52 @@ class BuilderScreen(FormScreen):
         self._notice_is_on_field = False  # so the next edit clears it
         self._wants_first_source = False  # From becomes the first endpoint, once they are loaded
 
+    def crumbs(self) -> Sequence[str]:
+        return (tr("edit trace") if self.edited else tr("new trace"), "" if self._has_form else self.crumb)
+
+    def field(self, name: str) -> Field:
+        return self.form.fields[name]
+
     def body(self) -> Iterable[Widget]:
-        with Container(classes="panes"):
-            with Vertical(id="form"):
-                yield Panel(*self.form.grids(), title=tr("Packet"), id="fields-panel")
-                yield Panel(ChoiceList(id="choices"), id="choices-panel")
-            yield Panel(SidePane(id="packet"), title=tr("Preview"), id="preview-panel")
+        return [self._form_widgets()] if self._has_form else []
+
+    def _form_widgets(self) -> Widget:
+        fields = Panel(self.form.main, self.form.more, title=tr("Packet"), id="fields-panel")
+        choices = Panel(ChoiceList(id="choices"), id="choices-panel")
+        preview = Panel(SidePane(id="packet"), title=tr("Preview"), id="preview-panel")
+        return Container(Vertical(fields, choices, id="form"), preview, classes="panes")
+
+    def _return_to_form(self) -> None:
+        if (self._focus_before_trace or not self._has_form) and not self.ko.skips_form:
+            self.call_later(self._show_form_if_idle)
+
+    async def _show_form_if_idle(self) -> None:
+        """Give the form back to the user, unless a trace runs or its result covers it."""
+        if self.is_active and "trace" not in self.tasks:
+            await self._mount_form()
+            self.set_focus(self.focused or self._focus_before_trace)
+            self._focus_before_trace = None
+
+    async def _mount_form(self) -> None:
+        if not self._has_form:
+            await self.query_one("#body").mount(self._form_widgets())
+            self._has_form = True
+            self.field("source").input.idle = True
+            self.set_focus(self.focused if self.typing else self.field("source").input)
+            self._update_preview()
+            self.load()
+
+    def tasks_changed(self) -> None:
+        super().tasks_changed()
+        self._return_to_form()
+
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
+        return (self._has_form or action != "run_trace") and super().check_action(action, parameters)
 
     def set_up(self) -> None:
+        if not self._has_form:
+            self.load()  # the result has the names of the pods from it
+            return
         self.previewer.show_waiting(tr(EMPTY_FORM_HINT))
         self.set_focus(self.field("source").input)
         if self.edited is None:
@@ -111,6 +151,7 @@ class BuilderScreen(FormScreen):
         self.offer_choices()
 
     def on_screen_resume(self) -> None:
+        self._return_to_form()
         if self.matcher.endpoints and self.session is not None:
             self.load()  # pods may have been created since
         if "trace" not in self.tasks and self._focus_before_trace is not None:
@@ -134,8 +175,9 @@ class BuilderScreen(FormScreen):
 
     def load(self, *, fresh: bool = False) -> None:
         super().load(fresh=fresh)
-        self.run_task("engine", lambda session, _: propose_engine(session), self._use_proposal)
-        self.run_task("ports", lambda session, _: allowed_ports(session), self.form.set_allowed_ports)
+        if self._has_form:
+            self.run_task("engine", lambda session, _: propose_engine(session), self._use_proposal)
+            self.run_task("ports", lambda session, _: allowed_ports(session), self.form.set_allowed_ports)
 
     def _use_proposal(self, proposal: EngineProposal) -> None:
         self.engine.proposal = proposal
@@ -154,8 +196,9 @@ class BuilderScreen(FormScreen):
         self._update_preview()
 
     def show_load_error(self, paragraphs: Sequence[str]) -> bool:
-        self.previewer.show_lines(paragraph_lines(paragraphs))
-        return True
+        if self._has_form:
+            self.previewer.show_lines(paragraph_lines(paragraphs))
+        return self._has_form
 
     def apply_args(self, args: str) -> None:
         """Apply the arguments of ``:trace``. Other screens open the form with the same syntax.
@@ -166,6 +209,11 @@ class BuilderScreen(FormScreen):
         - ``from``: use the first endpoint as the source, once the endpoints are loaded.
         - ``only ARGS``: clear the form, then apply ARGS.
         """
+        if not self._has_form and args.partition(" ")[0] in FORM_WORDS:
+            self.call_next(self._mount_form)
+            self.call_next(self.apply_args, args)
+            return
+        self._return_to_form()  # for an invalid packet
         if args.startswith("only "):
             self.form.action_clear()
             args = args.removeprefix("only ")
@@ -218,6 +266,8 @@ class BuilderScreen(FormScreen):
         self._update_preview()
 
     def _update_preview(self) -> None:
+        if not self._has_form:
+            return
         previewer = self.previewer
         previewer.stop()
         values = self.form.values()
@@ -253,6 +303,8 @@ class BuilderScreen(FormScreen):
 
     def offer_choices(self) -> None:
         """List the endpoints that match the focused field, or else the recent traces."""
+        if not self._has_form:
+            return
         name = self.focused_field
         title, recent = self._known_traces()
         text = ""
@@ -272,7 +324,7 @@ class BuilderScreen(FormScreen):
             self.choices.offer(recent)
         self.query_one("#choices-panel", Panel).set_titles(title[:1].upper() + title[1:])
         self._set_layout("-no-choices", is_set=not self.choices.items)
-        self.query_one(KeyBar).lay_out()
+        self.refresh_bindings()
 
     def _set_layout(self, name: str, *, is_set: bool) -> None:
         """Set a class that resizes the panels. To style every field again would delay typing."""
@@ -281,7 +333,7 @@ class BuilderScreen(FormScreen):
             self.app.stylesheet.update_nodes(self.query("#form, #choices-panel, #choices, #preview-panel"))
 
     def on_option_list_option_highlighted(self) -> None:
-        self.query_one(KeyBar).lay_out()  # the hint for Enter depends on the selected choice
+        self.refresh_bindings()  # the hint for Enter depends on the selected choice
 
     def leave_field(self, field: Field, key: str) -> Widget | None:
         name = field.field_name
@@ -345,6 +397,7 @@ class BuilderScreen(FormScreen):
     def _start_trace(self, request: TraceRequest) -> None:
         preview = self.previewer.current
         plan = preview.plan if preview is not None and preview.plan.request == request else None
+        self.crumb = request.line()
         self.cancel_task("plan")
         self.notices.clear()
 
@@ -363,25 +416,10 @@ class BuilderScreen(FormScreen):
                 remember_trace(self, request, result.outcome)
                 self.navigator.forward_to(TraceScreen(result))
 
-        def show_error(error: KoError) -> None:
-            if self.focused is None:
-                self.set_focus(self._focus_before_trace)
-            self._focus_before_trace = None
-            self.notices.show_error(error)
-
-        self.run_task(
-            "trace", trace, open_result, label=tr("tracing"), on_error=show_error, opens_screen=True
-        )
+        self.run_task("trace", trace, open_result, label=tr("tracing"), opens_screen=True)
         if isinstance(self.focused, FieldInput):  # keys from now on are meant for the result
             self._focus_before_trace = self.focused
             self.set_focus(None)
-
-    def action_stop(self) -> None:
-        was_tracing = "trace" in self.tasks
-        super().action_stop()
-        if was_tracing:
-            self.set_focus(self._focus_before_trace or self.field("port").input)
-            self._focus_before_trace = None
 
     async def action_back(self) -> None:
         """Return to where the form was opened from; if there is nowhere to return to, stop editing."""
@@ -391,7 +429,7 @@ class BuilderScreen(FormScreen):
             await super().action_back()
 
     def focus_list(self) -> None:
-        self.set_focus(self.choices)
+        self.set_focus(self.choices if self._has_form else None)
 
     def copy_text(self) -> str:
         preview = self.previewer.current

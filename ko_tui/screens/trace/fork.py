@@ -31,7 +31,7 @@ from ko_tui.widgets.content import content
 from ko_tui.widgets.fork_view import ForkView
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.shortcuts import Shortcut
-from ko_tui.widgets.trace_view import SizedText
+from ko_tui.widgets.sized_text import SizedText
 
 COPY_WIDTH = 100  # cells
 
@@ -94,7 +94,7 @@ class ForkScreen(BaseScreen):
         )
 
     def show_details(self) -> None:
-        self._cards.refresh()
+        self._cards.redraw()
 
     def _card_lines(self, size: Size) -> Sequence[Line]:
         return pair_cards(pair, *size) if (pair := self.pairs.current) else ()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Container
 from typing import TYPE_CHECKING
 
 from textual.containers import Grid
@@ -19,7 +20,7 @@ from ko_tui.screens.trace.fields import (
     values_in_error,
     values_of,
 )
-from ko_tui.widgets.form import Field
+from ko_tui.widgets.form import Field, FieldInput
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.endpoints import Endpoint
@@ -31,17 +32,17 @@ class PacketForm:
 
     def __init__(self, screen: FormScreen, edited: TraceRequest | None) -> None:
         self._screen = screen
-        self._field = screen.field
+        self.fields = {
+            spec.name: Field(spec.name, spec.label, value=spec.default, hint=spec.hint, choices=spec.choices)
+            for spec in FIELDS
+        }
+        self.main = Grid(*(self.fields[spec.name] for spec in FIELDS if spec.main), id="main-fields")
+        self.more = Grid(*(self.fields[spec.name] for spec in FIELDS if not spec.main), id="more-fields")
+        self.more.display = False
         self._edited = edited
         self._port_is_for = ""  # the destination for which protocol and port were filled in
         self._port_is_old = False  # it is from the trace before a new source was filled in
         self._allowed_ports: AllowedPorts = {}
-
-    def grids(self) -> tuple[Grid, Grid]:
-        """Return new widgets for the main fields and for the others, which start hidden."""
-        more = Grid(*_make_fields(main=False), id="more-fields")
-        more.display = False
-        return Grid(*_make_fields(main=True), id="main-fields"), more
 
     @property
     def namespace(self) -> str:
@@ -51,46 +52,50 @@ class PacketForm:
 
     def values(self) -> dict[str, str]:
         """Return the text of each field, by name."""
-        return {spec.name: self._field(spec.name).value for spec in FIELDS}
+        return {spec.name: self.fields[spec.name].value for spec in FIELDS}
 
     def fill(self, request: TraceRequest) -> None:
         """Put a request into the fields, and show the hidden ones if it sets any of them."""
         values = values_of(request)
         for spec in FIELDS:
-            self._field(spec.name).value = values[spec.name]
+            self.fields[spec.name].value = values[spec.name]
         self._port_is_for = request.destination
         self._port_is_old = False
         if any(values[spec.name] not in ("", spec.default) for spec in FIELDS if not spec.main):
-            self._screen.query_one("#more-fields").display = True
+            self.more.display = True
 
     def fill_endpoint(self, name: str, args: str) -> None:
         """Put ``KEY [PROTOCOL PORT]`` into From or To, and focus the field that is to be filled next."""
         key, *service = args.split()
+        self.reset(
+            keep=(*ENDPOINT_FIELDS, "protocol", "port", "engine")
+        )  # the others were for the last packet
         self._port_is_old = name == "source" and not service
-        self._field(name).value = key
+        self.fields[name].value = key
         self.suggest_port(name)
         for field, value in zip(("protocol", "port"), service, strict=False):
-            self._field(field).value = value
+            self.fields[field].value = value
         other = "destination" if name == "source" else "source"
         self.focus(self.empty_endpoint() or ("port" if service else other))
 
     def choose(self, name: str, key: str) -> None:
         """Put a chosen endpoint into From or To, and focus the field that is to be filled next."""
-        self._field(name).value = key
+        self.fields[name].value = key
         self.suggest_port(name)
         self.focus(self.empty_endpoint() or ("destination" if name == "source" else "port"))
 
     def focus(self, name: str) -> None:
         """Start editing a field. New text replaces its value."""
-        self._field(name).input.focus().select_all()
+        for field in self.fields[name].query(FieldInput):
+            field.focus().select_all()
 
     def empty_endpoint(self) -> str:
         """Return the name of the first of From and To that is empty, or ""."""
-        return next((name for name in ENDPOINT_FIELDS if not self._field(name).value), "")
+        return next((name for name in ENDPOINT_FIELDS if not self.fields[name].value), "")
 
     def field_to_edit(self) -> str:
         """Return the name of the field that is most likely to be changed in a complete request."""
-        return "port" if self._field("port").value else "destination"
+        return "port" if self.fields["port"].value else "destination"
 
     def find(self, text: str) -> Endpoint | None:
         """Return the endpoint that has exactly this name."""
@@ -98,7 +103,7 @@ class PacketForm:
 
     def is_known(self, name: str) -> bool:
         """Return whether From or To holds a name that needs no completion, or its value in the edited trace."""
-        text = self._field(name).value
+        text = self.fields[name].value
         if self._edited is not None and text == getattr(self._edited, name):
             return True
         if (name == "destination" and is_address(text)) or self.find(text) is not None:
@@ -107,24 +112,24 @@ class PacketForm:
 
     def matches(self, name: str) -> list[Endpoint]:
         """Return the endpoints that match the text of From or To."""
-        return self._screen.matcher.matching(self._field(name).value, sources=name == "source")
+        return self._screen.matcher.matching(self.fields[name].value, sources=name == "source")
 
     def unknown_endpoint(self) -> FieldError | None:
         """Return an error for the first of From and To that is filled in but not known."""
         if not self._screen.matcher.endpoints:
             return None
         for name in ENDPOINT_FIELDS:
-            text = self._field(name).value
+            text = self.fields[name].value
             if text and not self.is_known(name):
                 return _unknown_endpoint_error(name, text, self.matches(name))
         return None
 
     def complete_name(self, name: str) -> None:
         """Replace a partial name in From or To by the full name, if a Service has it or only one endpoint matches."""
-        field = self._field(name)
+        field = self.fields[name]
         if name == "destination" and (values := values_in_error(field.value)):
             for each, value in values.items():
-                self._field(each).value = value
+                self.fields[each].value = value
             self.keep_port()
             return
         if name not in ENDPOINT_FIELDS or not field.value or self.is_known(name):
@@ -138,17 +143,17 @@ class PacketForm:
     def suggest_port(self, changed_field: str) -> None:
         """If To names a new destination, fill in its first port. A typed port stays if none is known."""
         previous = self._port_is_for
-        destination = self._field("destination").value
+        destination = self.fields["destination"].value
         if changed_field != "destination" or destination == previous or not self.is_known("destination"):
             return
         self._port_is_for = destination
-        port_field = self._field("port")
+        port_field = self.fields["port"]
         if port_field.value and self.find(previous) is None and previous in destination:
             return  # the name was only completed
         _, previous_port = self._first_port(previous)
         protocol, port = self._first_port(destination)
         if port or port_field.value in ("", previous_port):
-            self._field("protocol").value = protocol
+            self.fields["protocol"].value = protocol
             port_field.value = port
 
     def _first_port(self, name: str) -> tuple[str, str]:
@@ -159,16 +164,16 @@ class PacketForm:
 
     def keep_port(self) -> None:
         """Record that the port was typed for the current destination, so that no suggestion replaces it."""
-        self._port_is_for = self._field("destination").value
+        self._port_is_for = self.fields["destination"].value
         self._port_is_old = False
 
     def clear_old_port(self) -> None:
         """Clear the protocol and port of the previous trace once a new trace has another destination."""
-        if self._port_is_old and self._field("destination").value != self._port_is_for:
+        if self._port_is_old and self.fields["destination"].value != self._port_is_for:
             self._port_is_old = False
             self._port_is_for = ""
-            self._field("protocol").value = "auto"
-            self._field("port").value = ""
+            self.fields["protocol"].value = "auto"
+            self.fields["port"].value = ""
 
     def set_allowed_ports(self, allowed: AllowedPorts) -> None:
         """Use the ports that policies allow for suggestions."""
@@ -183,30 +188,26 @@ class PacketForm:
             self.suggest_port("destination")
 
     def action_more(self) -> None:
-        more = self._screen.query_one("#more-fields")
-        more.display = not more.display
-        self.focus("family" if more.display else "source")
+        self.more.display = not self.more.display
+        self.focus("family" if self.more.display else "source")
 
     def action_fields(self) -> None:
         self.focus(self.empty_endpoint() or "source")
 
     def action_swap(self) -> None:
-        source = self._field("source")
-        destination = self._field("destination")
+        source = self.fields["source"]
+        destination = self.fields["destination"]
         source.value, destination.value = destination.value, source.value
 
-    def action_clear(self) -> None:
+    def reset(self, keep: Container[str] = ()) -> None:
+        """Give the fields their defaults, except those named in ``keep``."""
         for spec in FIELDS:
-            self._field(spec.name).value = spec.default
+            if spec.name not in keep:
+                self.fields[spec.name].value = spec.default
+
+    def action_clear(self) -> None:
+        self.reset()
         self.action_fields()
-
-
-def _make_fields(*, main: bool) -> list[Field]:
-    return [
-        Field(spec.name, spec.label, value=spec.default, hint=spec.hint, choices=spec.choices)
-        for spec in FIELDS
-        if spec.main == main
-    ]
 
 
 def _unknown_endpoint_error(name: str, text: str, matches: list[Endpoint]) -> FieldError:

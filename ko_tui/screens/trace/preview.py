@@ -19,6 +19,7 @@ from ko_tui.i18n import tr
 from ko_tui.render.lines import BLANK, Line
 from ko_tui.render.trace.plan import plan_lines, problem_lines, waiting_lines
 from ko_tui.render.trace.preview import preview_lines
+from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
     from textual.timer import Timer
@@ -90,7 +91,9 @@ class Previewer:
         screen = self._screen
         screen.field("backend").choices = ("", *preview.backends)
         live = screen.session is not None and screen.session.live
-        verdict = preview_lines(preview.result, screen.pane.size.width - 1, flows_alone=live)
+        probe = screen.ko.settings.keys.get(Shortcut.PROBE.id, Shortcut.PROBE.keys)
+        keys = {Shortcut.PROBE.id: f"enter {probe}"}  # it is a key of the result
+        verdict = preview_lines(preview.result, screen.pane.size.width - 1, keys, flows_alone=live)
         request = preview.plan.request
         lines = plan_lines(
             preview.plan,

@@ -37,7 +37,6 @@ from ko_tui.screens.trace.rivals import StageRivals
 from ko_tui.screens.trace.saving import ConnectionExporter
 from ko_tui.screens.trace.verdict import VerdictScreen
 from ko_tui.screens.trace.watches import Watches
-from ko_tui.widgets.bars import KeyBar
 from ko_tui.widgets.commands import Command, logs_command, object_command
 from ko_tui.widgets.rail_view import RailView
 from ko_tui.widgets.shortcuts import Shortcut
@@ -327,7 +326,7 @@ class TraceScreen(VerdictScreen):
         self.trace_view.marked = self.watches.marked or ""
         self.rivals.show(self.watches.testing)
         self.trace_view.show_stage()
-        self.query_one(KeyBar).lay_out()
+        self.refresh_bindings()
 
     def on_rail_view_refitted(self) -> None:
         self.show_details()

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 
+from textual.timer import Timer
+
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.source import Cancel
@@ -31,6 +33,7 @@ from ko_tui.screens.trace.verdict import VerdictScreen
 from ko_tui.widgets.trace_view import TraceView
 
 _TOPIC = "rivals"
+_OWNERS = "rival owners"
 
 
 class StageRivals:
@@ -45,7 +48,8 @@ class StageRivals:
         )  # the id of the stage, and the name that its flows must test
         self._tables: dict[tuple[int, str | None], Sequence[TableFlows]] = {}
         self._northbound: NorthboundRows | None = None
-        self.counter = FlowCounter(screen, self._draw)
+        self._deadline: Timer | None = None  # for a complete list; until then the previous one stays
+        self.counter = FlowCounter(screen, self._draw_if_complete)
 
     def forget(self) -> None:
         """Drop what was found for the stages of an earlier trace."""
@@ -61,6 +65,7 @@ class StageRivals:
         if wanted == self._shown:
             return
         self._shown = wanted
+        self._stop_waiting()
         self._screen.cancel_task(_TOPIC)
         visit = find_visit(self._screen.result, stage) if stage else None
         if stage is None or visit is None:
@@ -70,16 +75,17 @@ class StageRivals:
         self.counter.match = stage.stage.match
         nodes = (stage.node,) if stage.node else ()
         self.counter.watch(CountedFlows(visit.step.datapath.uuid, (stage.pipeline, stage.stage.table), nodes))
-        if self._shown in self._tables:
-            self._draw()
-        else:
-            self._view.rivals.show((), "")
+        if self._shown not in self._tables:
             self._screen.run_task(
                 _TOPIC,
                 partial(self._list, visit, testing),
                 self._keep,
                 on_error=self._screen.notices.show_error,
             )
+        if self._is_complete() or self._view.rivals.shows_cursor:
+            self._draw()
+        else:
+            self._deadline = self._screen.set_timer(self._screen.ko.timing.partial_rivals, self._draw)
 
     def why_missing(self) -> str:
         """Return why the selected row has no rivals."""
@@ -96,27 +102,46 @@ class StageRivals:
         return list_rivals(visit, cached_names(session, plan.source, plan.destination), testing)
 
     def _keep(self, tables: Sequence[TableFlows]) -> None:
-        """Show the flows at once, and again with their owners, which may need an exec."""
+        """Keep the flows, and find their owners, which may need an exec."""
 
         def find_owners(session: Cluster, _: Cancel) -> None:
             self._northbound = self._northbound or NorthboundRows(session)
             name_owners(tables, self._northbound)
 
         self._tables[self._shown] = tables
-        self._draw()
-        self._screen.run_task("rival owners", find_owners, lambda _: self._draw())
+        self._screen.run_task(_OWNERS, find_owners, lambda _: self._draw_if_complete())
+        self._draw_if_complete()
+
+    def _is_complete(self) -> bool:
+        """Return whether no part is about to arrive. A live cluster is counted only once the cursor rests."""
+        session = self._screen.session
+        is_counted = self.counter.counts is not None or session is None or session.live
+        return is_counted and self._screen.tasks.keys().isdisjoint((_TOPIC, _OWNERS))
+
+    def _stop_waiting(self) -> None:
+        if self._deadline:
+            self._deadline.stop()
+        self._deadline = None
+
+    def _draw_if_complete(self) -> None:
+        if self._shown in self._tables and (self._deadline is None or self._is_complete()):
+            self._draw()
 
     def _draw(self) -> None:
-        if tables := self._tables.get(self._shown):
-            testing = self._shown[1]
-            title = tr("flows that test {name}", name=testing) if testing else lost_text(tables[0])
-            self._view.rivals.show(tables, title, self.counter.counts)
-            if self._view.rivals.current:
-                self._view.show_stage()
+        self._stop_waiting()
+        tables = self._tables.get(self._shown, ())
+        title = lost_text(tables[0]) if tables else ""
+        if testing := self._shown[1]:
+            title = tr("flows that test {name}", name=testing)
+        self._view.rivals.show(tables, title, self.counter.counts)
+        if self._view.rivals.current:
+            self._view.show_stage()
 
     def action_why_not(self) -> None:
         """Move the cursor between the path and the rivals."""
         view = self._view
+        if self._deadline:  # the rivals of the previous stage must not be selected
+            self._draw()
         if view.rivals.shows_cursor:
             self._screen.set_focus(view.rail_view)
         elif view.rivals.tables or _TOPIC in self._screen.tasks:

@@ -26,7 +26,7 @@ from ko_tui.screens.frame.screen_query import TaskFrontend
 from ko_tui.screens.trace.recent import remember_trace
 from ko_tui.util.clock import to_record
 from ko_tui.util.escaping import visible
-from ko_tui.widgets.content import FoldedText
+from ko_tui.widgets.content import show_folded
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
@@ -77,7 +77,7 @@ class VerdictScreen(BaseScreen):
         width, height = self.app.size
         rows = TALL_VERDICT_ROWS if height >= TALL_TERMINAL_ROWS else SHORT_VERDICT_ROWS
         lines = head_lines(self.result, width, rows, self.first_keys(), is_provisional=self.is_provisional)
-        self.query_one("#verdict", Static).update(FoldedText(lines))
+        show_folded(self.query_one("#verdict", Static), lines)
 
     def on_resize(self) -> None:
         if self.is_mounted:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import os
+import signal
 from pathlib import Path
 
 import pytest
 
-from tests.integration.e2e.pseudoterminal import Pseudoterminal
+from tests.integration.e2e.pseudoterminal import Pseudoterminal, set_size
 from tests.integration.e2e.random_input import defect
 from tests.integration.e2e.terminal import PROGRAM
 
@@ -66,3 +68,31 @@ def test_what_another_program_has_written_is_redrawn(tmp_path: Path) -> None:
         assert "Broadcast" in terminal.text()
         terminal.type(b"\x0c")
         terminal.until(lambda text: text.splitlines()[0].startswith(overwritten) and "Fault 1 of 5" in text)
+
+
+@pytest.mark.slow
+def test_sigcont_alone_does_not_set_up_the_terminal_again(tmp_path: Path) -> None:
+    with Pseudoterminal(tmp_path) as terminal:
+        terminal.until(lambda text: "Fault 1 of 5" in text)
+        os.kill(terminal.pid, signal.SIGCONT)
+        terminal.type(b"4")
+        terminal.until(lambda text: "› Flows" in text)
+        assert terminal.written.count(b"\x1b[?1049h") == 1
+
+
+@pytest.mark.slow
+def test_a_resized_terminal_gets_every_cell_again(tmp_path: Path) -> None:
+    with Pseudoterminal(tmp_path) as terminal:
+        terminal.until(lambda text: "Fault 1 of 5" in text)
+        before = len(terminal.written)
+        set_size(terminal._terminal, (80, 23))
+        terminal.until(lambda _: b"4 Flows" in terminal.written[before:])
+
+
+@pytest.mark.slow
+def test_mouse_reports_are_turned_off_and_on(tmp_path: Path) -> None:
+    with Pseudoterminal(tmp_path) as terminal:
+        terminal.until(lambda text: "Fault 1 of 5" in text)
+        before = len(terminal.written)
+        terminal.type(b":mouse\r:mouse\r")
+        terminal.until(lambda _: all(mode in terminal.written[before:] for mode in (b"[?1000l", b"[?1000h")))

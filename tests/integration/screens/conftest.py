@@ -158,12 +158,8 @@ class Driven:
         await self.until(self._shows_keys, "the key bar")
 
     def _shows_keys(self) -> bool:
-        """Return whether the key bar is up to date. Textual draws it one frame after the screen."""
-        return all(
-            bar.entries
-            and [key.action for key in bar.children if key.size] == [entry.action for entry in bar.entries]
-            for bar in self.app.screen.query(KeyBar)
-        )
+        """Return whether the key bar is drawn."""
+        return all(bar.entries and bar.size for bar in self.app.screen.query(KeyBar))
 
     async def opened(self, mode: str) -> None:
         """Wait until the screen of a mode has loaded."""

@@ -34,3 +34,10 @@ async def test_a_click_on_a_tab_opens_its_screen(running: Running) -> None:
             await driven.pilot.click(f"#tab-{mode}")
             await driven.opened(mode)
             assert [tab.id for tab in driven.app.screen.query("Tab.-active")] == [f"tab-{mode}"]
+
+
+async def test_a_click_in_the_key_bar_presses_its_key(running: Running) -> None:
+    async with running(open_session=open_model) as driven:
+        bar = (await driven.sees("? help")).splitlines()[-1]
+        await driven.pilot.click("KeyBar", offset=(bar.index("help"), 0))
+        await driven.sees("Keys and commands")

@@ -609,7 +609,10 @@ async def test_the_first_pod_and_diagnose_have_results_in_the_demo(running: Runn
 @pytest.mark.slow
 async def test_traces_that_were_left_do_not_pile_up_in_memory(running: Running) -> None:
     """The form may keep the first and the last: Textual runs its deferred calls in the context of the top screen."""
-    async with running(open_session=open_model) as driven:
+    timing = TIMING._replace(
+        counts_refresh=0.5
+    )  # asyncio keeps a cancelled timer, with its screen, until it is due
+    async with running(open_session=open_model, timing=timing) as driven:
         traces = []
         for _ in range(4):
             driven.app.screen.navigator.begin_visit("trace", "default/client default/web-0 tcp 80")

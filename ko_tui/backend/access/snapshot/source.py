@@ -422,5 +422,6 @@ def _table_flows(dump: str, condition: str) -> str | None:
     if terms is None:
         return None
     if terms[2]:  # parsing all flows takes much longer
-        dump = "\n".join(filter(re.compile(rf"{terms[2]}\b.*actions=").search, dump.splitlines()))
+        table = "" if terms[1] in (None, "table=0") else rf"{terms[1]}\b.*"  # 0 is not always printed
+        dump = "\n".join(filter(re.compile(rf"{table}{terms[2]}\b.*actions=").search, dump.splitlines()))
     return "".join(f"{flow.raw}\n" for flow in parse_dump(dump) if terms[1] in (None, f"table={flow.table}"))

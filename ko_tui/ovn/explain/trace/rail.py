@@ -166,7 +166,8 @@ class Rail(Struct, frozen=True):
             and self.stages[index].effect.kind == "rewrite"
             and not self._is_overruled(index)
         )
-        return next(rewrites, max(self.path, key=self._weight, default=0))
+        first = next(rewrites, None)
+        return max(self.path, key=self._weight, default=0) if first is None else first
 
     def _is_overruled(self, index: int) -> bool:
         """Return whether a later stage of the same router replaces the next hop that a stage chose."""

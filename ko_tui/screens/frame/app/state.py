@@ -22,6 +22,7 @@ class AppState(Protocol):
     settings: Settings
     timing: Timing
     dashboard: bool
+    skips_form: bool
     session_holder: SessionHolder
     key_order: KeyOrder
     last_key_at: float

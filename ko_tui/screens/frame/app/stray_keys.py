@@ -6,9 +6,10 @@ from textual.events import Key
 
 from ko_tui.i18n import tr
 from ko_tui.screens.frame.worker import WorkerScreen
+from ko_tui.screens.registry import commands_here
 from ko_tui.widgets.commands import SCREEN_MODES
+from ko_tui.widgets.keymap import split_keys
 from ko_tui.widgets.prompt import PromptLine
-from ko_tui.widgets.textual_compat import bound_actions
 
 
 def handle_stray_key(screen: WorkerScreen, event: Key) -> bool:
@@ -16,7 +17,7 @@ def handle_stray_key(screen: WorkerScreen, event: Key) -> bool:
 
     If the prompt is closed, show why the key has no effect.
     """
-    prompt = next(iter(screen.query(PromptLine)), None)
+    prompt = screen.query_one_optional(PromptLine)
     if prompt is None:  # the screen is not composed yet
         return False
     if not prompt.sign:
@@ -38,7 +39,8 @@ def _why_no_effect(screen: WorkerScreen, event: Key) -> str:
     key = event.character or ""
     if not event.is_printable or key.isspace() or event.key in screen.active_bindings:
         return ""
-    if bound_actions(screen, event.key) and screen.ko.dashboard:
+    shortcuts = (command.shortcut for _, command in commands_here(screen) if command.shortcut)
+    if screen.ko.dashboard and any(event.key in split_keys(shortcut.keys) for shortcut in shortcuts):
         return tr("{key} is turned off on the dashboard. Start ko-tui without --dashboard.", key=key)
     if key.isdecimal():
         return tr(

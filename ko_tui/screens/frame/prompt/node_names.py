@@ -13,7 +13,8 @@ from ko_tui.backend.model.names.lookup import find_destination
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.trace.request import connection_words
 from ko_tui.query_parser import ParsedCommand
-from ko_tui.screens.frame.prompt.command_routes import FORM_WORDS, qualified
+from ko_tui.screens.frame.prompt.command_routes import qualified
+from ko_tui.widgets.commands import FORM_WORDS
 
 
 def with_node_keys(cluster: Cluster, command: ParsedCommand) -> ParsedCommand:
