@@ -44,7 +44,7 @@ _NAMES = """\
 | `db.prod` | A headless Service stands for all its ready endpoints, and an ExternalName for its target. |
 | `example.com` | Any other name needs `trace --probe`, which looks it up in the source pod. |
 | `web.default:80`, `http://web.default/health` | A destination with its port: UDP for 53, otherwise TCP. |
-| `node/worker`, `node//worker` | A node. |
+| `node/worker`, `node//worker` | A node. The second form is that of `kubectl ko`. |
 | `10.16.0.11`, `[fd00::5]:80` | An address. |"""
 
 _JSON = f"""\

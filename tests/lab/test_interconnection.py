@@ -13,7 +13,7 @@ from tests.support.lab.topology import WORKER
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 SERVER = "10.16.0.11"
-NODE = f"node//{WORKER}"
+NODE = f"node/{WORKER}"
 NEIGHBOR = "default/client"
 
 

@@ -91,7 +91,7 @@ def test_a_node_port(running_lab: RunningLab, session: Cluster) -> None:
     change(30080)
     result = traced(session, "192.0.2.7 172.18.0.3 tcp 30080")
     change(None)
-    assert result.plan.source.key == "node//kube-ovn-worker" and result.plan.packet.dst_port == 8080
+    assert result.plan.source.key == "node/kube-ovn-worker" and result.plan.packet.dst_port == 8080
     assert result.explained.verdict is Verdict.DELIVERED
     assert any("kube-proxy on kube-ovn-worker" in reason.why for reason in result.plan.reasons)
 

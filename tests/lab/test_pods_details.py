@@ -87,6 +87,6 @@ def test_the_interface_on_a_real_node(running_lab: RunningLab) -> None:
         assert row["ofport"] > 0 and row["link_state"] == "up" and "rx_packets" in row["statistics"]
         (nic,) = [e for e in opened.inventory().endpoints if e.kind == "attachment" and e.name == "multi"]
         assert len(interface_of(opened, nic)) == 1
-        assert len(interface_of(opened, endpoint(opened, "node//kube-ovn-worker"))) == 1
+        assert len(interface_of(opened, endpoint(opened, "node/kube-ovn-worker"))) == 1
     finally:
         opened.close()

@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import Annotated
 
 from msgspec import Meta, Struct
+from msgspec.structs import force_setattr
 
 from ko_tui.ovn.packet import split_port
 
@@ -95,6 +96,10 @@ class ConnectionKey(Struct, frozen=True):
     source_port: _Port = 0
     backend: _Word = ""
     receiver: _Word = ""  # the pod that was named, if the address may lead to another
+
+    def __post_init__(self) -> None:
+        for field in ("client", "receiver"):  # 0.3.0 saved a node as node//NAME
+            force_setattr(self, field, getattr(self, field).replace("node//", "node/"))
 
     def line(self) -> str:
         """Return the words with which ``trace`` replays it."""

@@ -60,7 +60,7 @@ class EndpointProblems:
         problems = [*self._by_name.get(endpoint.key, ()), *self._by_name.get(endpoint.lsp, ())]
         problems += (item for item in self._by_object.get(("Pod", endpoint.pod_key), ()) if item.brief)
         if endpoint.host_network:
-            problems += (item for item in self._by_name.get(f"node//{endpoint.node}", ()) if item.brief)
+            problems += (item for item in self._by_name.get(f"node/{endpoint.node}", ()) if item.brief)
         return problems
 
     def inherited(self, endpoint: Endpoint) -> Sequence[Problem]:

@@ -19,8 +19,8 @@ DEFAULT_ANSWER = 2_000  # characters
 MAX_ANSWER = 50_000
 
 _DESCRIPTIONS = {
-    "source": "the sender: NAMESPACE/POD, node//NAME or an address",
-    "destination": "NAMESPACE/POD, svc/NAMESPACE/NAME, node//NAME or an address",
+    "source": "the sender: NAMESPACE/POD, node/NAME or an address",
+    "destination": "NAMESPACE/POD, svc/NAMESPACE/NAME, node/NAME or an address",
     "protocol": "tcp, udp or sctp with a port (default: tcp); icmp without one",
     "port": "the destination's port, for tcp and udp",
     "text": "what to explain or to look for",

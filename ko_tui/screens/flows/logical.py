@@ -120,7 +120,7 @@ class FlowsScreen(BrowserScreen[Twins]):
         return (*super().hints(), (follow, tr("register")))
 
     def crumbs(self) -> Sequence[str]:
-        pods = [endpoint.short_key for endpoint in self.subjects.endpoints]
+        pods = [endpoint.display_key for endpoint in self.subjects.endpoints]
         return (self.datapath.name, named(pods, 1) if pods != [self.text] else "")
 
     def facts(self) -> list[Piece]:

@@ -35,7 +35,7 @@ class EndpointMatcher:
 
     def find(self, text: str, namespace: str = "default") -> Endpoint | None:
         """Return the endpoint that has exactly this name, with or without its namespace."""
-        text = text.strip().removeprefix("pod/")
+        text = text.strip().removeprefix("pod/").replace("node//", "node/")
         if text.startswith(("svc/", "service/")):
             name = text.partition("/")[2]
             return self._by_key.get(f"svc/{name}" if "/" in name else f"svc/{namespace}/{name}")

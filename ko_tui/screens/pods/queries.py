@@ -65,7 +65,7 @@ def find_closest_rows(
     if cancel.wait(TYPING_PAUSE):
         return ClosestRows()
     if indexes := [index for index, row in enumerate(rows) if text in (row.uid, row.mac)]:
-        return ClosestRows(indexes, rows[indexes[0]].short_key)
+        return ClosestRows(indexes, rows[indexes[0]].display_key)
     with suppress(KoError):  # the owner is an optional extra; similar rows are offered without it
         if parse_resource(text, ""):
             is_selected = pod_filter(session, text, "")

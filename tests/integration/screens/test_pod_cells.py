@@ -60,7 +60,7 @@ async def test_groups_fold_and_keep_the_cursor(running: Running) -> None:
 async def test_names_open_their_pods_and_escape_returns(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         table = driven.app.screen.table
-        table.select("node//kube-ovn-worker")
+        table.select("node/kube-ovn-worker")
         await driven.press("enter")
         assert {row.node for row in table.shown()} == {"kube-ovn-worker"}
         table.select("vpc2/tenant-a")
@@ -70,7 +70,7 @@ async def test_names_open_their_pods_and_escape_returns(running: Running) -> Non
         await driven.press("enter")
         await driven.until(lambda: [row.name for row in table.shown()] == ["tenant-a", "tenant-b"])
         await driven.press("escape", "escape", "escape")
-        assert table.current.key == "node//kube-ovn-worker" and not table.narrowed
+        assert table.current.key == "node/kube-ovn-worker" and not table.narrowed
         await driven.command("sg")
         await opens(driven, "GroupsScreen")
         driven.app.screen.filter_changed("sg1")

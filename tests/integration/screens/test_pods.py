@@ -117,7 +117,7 @@ async def test_a_narrow_list_has_whole_states_and_counts_items(
         assert count in lines[1]
         ended = next(line for line in lines if " completed " in line)
         assert "worker" in ended and "Succeeded" in ended
-        for key in ("prod/db-0", "svc/default/web", "node//kube-ovn-worker2"):
+        for key in ("prod/db-0", "svc/default/web", "node/kube-ovn-worker2"):
             screen_of(driven).filter_changed(key)
             assert [end.key for end in screen_of(driven).table.shown()] == [key]
 
@@ -474,7 +474,7 @@ async def test_filters_by_namespace_labels_and_kind_as_kubectl_has_them(running:
         await driven.sees("/-l role=client", "1 of 52")
         await shows("pods -n default -l 'app in (web)' web", "default/web-0", "default/web-1")
         await shows("svc -n default kube", "svc/default/kubernetes")
-        await shows("no worker2", "node//kube-ovn-worker2")
+        await shows("no worker2", "node/kube-ovn-worker2")
         await shows("clients", "default/client")
         await driven.press("escape")
         assert len(table.shown()) == 52

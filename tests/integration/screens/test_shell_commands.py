@@ -68,7 +68,7 @@ async def test_names_and_tables_are_as_in_a_shell(running: Running) -> None:
         assert driven.app.screen.view.texts[0].endswith("NOTE")
         await driven.command("trace -n prod default/client worker2 icmp")
         await driven.until(lambda: type(driven.app.screen).__name__ == "TraceScreen")
-        assert driven.app.screen.result.plan.destination.key == "node//kube-ovn-worker2"
+        assert driven.app.screen.result.plan.destination.key == "node/kube-ovn-worker2"
         await driven.command("openflow kube-ovn")
         await driven.sees("Node 'kube-ovn' not found")
         assert "is not running" not in driven.text()

@@ -79,7 +79,7 @@ def connected(lab: Lab, probes: Sequence[Probe], seconds: float = SECONDS) -> di
         for probe in probes:
             family = socket.AF_INET6 if ":" in probe.address else socket.AF_INET
             kind = socket.SOCK_STREAM if probe.protocol == "TCP" else socket.SOCK_DGRAM
-            namespace = NETNS / lab.netns(probe.source.removeprefix("node//"))
+            namespace = NETNS / lab.netns(probe.source.removeprefix("node/"))
             own = stack.enter_context(sockets.inside(namespace, lambda f=family, k=kind: socket.socket(f, k)))  # type: ignore[misc]
             own.setblocking(False)
             with contextlib.suppress(OSError):

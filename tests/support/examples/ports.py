@@ -23,7 +23,7 @@ _SECOND_NIC = (
     "default/multi@net1.default.ovn default/multi-peer@net1.default.ovn tcp 8080",
 )
 _BACKEND = ("default/web-1", "web-1.default", "default/server svc/default/web tcp 80")
-_NODE = (f"node//{NODE}", f"node-{NODE}", f"default/server node//{NODE} tcp 22")
+_NODE = (f"node/{NODE}", f"node-{NODE}", f"default/server node/{NODE} tcp 22")
 _PODS = (_POD, _SECOND_NIC, _BACKEND)
 _ALL = (*_PODS, _NODE)
 _VM = "default/web-1"

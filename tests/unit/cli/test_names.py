@@ -51,7 +51,7 @@ def demo() -> Iterator[Cluster]:
         ("pod/server", "default/server", "icmp 0"),
         ("po/prod/db-0", "prod/db-0", "icmp 0"),
         ("serv", "default/server", "icmp 0"),
-        ("node/kube-ovn-worker", "node//kube-ovn-worker", "icmp 0"),
+        ("node/kube-ovn-worker", "node/kube-ovn-worker", "icmp 0"),
     ],
 )
 def test_a_destination(demo: Cluster, typed: str, key: str, packet: str) -> None:

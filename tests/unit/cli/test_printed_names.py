@@ -5,9 +5,11 @@ from __future__ import annotations
 import json
 import shlex
 
+import msgspec
 import pytest
 
 from ko_tui.backend.access.cluster.tool_calls import prepare_call
+from ko_tui.backend.access.recorded import ConnectionKey
 from ko_tui.backend.access.source import UnknownNameError
 from ko_tui.backend.commands.explain.query import Explain
 from ko_tui.backend.commands.ko.tools.run import container_of
@@ -88,14 +90,19 @@ def test_explain_suggests_a_check_of_the_destination() -> None:
 @pytest.mark.parametrize(
     ("text", "key"),
     [
-        *((name, "node//kube-ovn-worker2") for name in ("worker2", "…worker2", "..worker2", "node/worker2")),
-        ("worker", "node//kube-ovn-worker"),
+        *((name, "node/kube-ovn-worker2") for name in ("worker2", "…worker2", "..worker2", "node/worker2")),
+        *((name, "node/kube-ovn-worker") for name in ("worker", "node//kube-ovn-worker", "node//…worker")),
         *((name, "prod/api-6b9f7") for name in ("api-6b9f7", "ap…9f7", "prod/a…9f7")),
         ("kube-dns", "svc/kube-system/kube-dns"),
     ],
 )
 def test_a_printed_name(text: str, key: str) -> None:
     assert find_destination(open_model(), text, "default").key == key
+
+
+def test_a_node_in_an_older_recording_gets_its_current_key() -> None:
+    saved = '{"client": "node//a", "target": "10.0.0.1", "protocol": "icmp", "receiver": "node//b"}'
+    assert msgspec.json.decode(saved, type=ConnectionKey).line() == "node/a node/b icmp"
 
 
 def test_a_host_without_its_domain() -> None:

@@ -57,8 +57,8 @@ def traced(session: Cluster, line: str) -> Connection:
         ("vm1.default", "default/client default/vm1 tcp 22", "default/virt-launcher-vm1-x7k2p"),
         (
             "node-kube-ovn-worker",
-            "default/client node//kube-ovn-worker tcp 22",
-            "node//kube-ovn-worker",
+            "default/client node/kube-ovn-worker tcp 22",
+            "node/kube-ovn-worker",
         ),
         (GATEWAY, "default/web-0 8.8.8.8 icmp", GATEWAY),
     ],

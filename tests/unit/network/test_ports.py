@@ -64,7 +64,7 @@ def test_mac_address_in_capitals_is_the_same(cluster: ChangedCluster) -> None:
     assert traced(cluster, TO_POD) == traced(cluster, FROM_POD) == (Verdict.DELIVERED, "")
 
 
-@pytest.mark.parametrize(("key", "owner"), [(POD, ("Pod", POD)), (f"node//{NODE}", ("Node", NODE))])
+@pytest.mark.parametrize(("key", "owner"), [(POD, ("Pod", POD)), (f"node/{NODE}", ("Node", NODE))])
 def test_disabled_port_names_its_owner(cluster: ChangedCluster, key: str, owner: tuple[str, str]) -> None:
     nic = nic_of(cluster, key)
     cluster.set("Logical_Switch_Port", nic.port, enabled=False)

@@ -11,7 +11,7 @@ from ko_tui.util.clock import now
 from tests.support.pod_states import summary
 from tests.support.saved import open_model
 
-VISIBLE = {"default/web-0", "prod/db-0", "default/multi", "svc/default/empty", "node//kube-ovn-worker"}
+VISIBLE = {"default/web-0", "prod/db-0", "default/multi", "svc/default/empty", "node/kube-ovn-worker"}
 
 
 def test_they_are_checked_once_and_agree_with_all_rows(monkeypatch: pytest.MonkeyPatch) -> None:

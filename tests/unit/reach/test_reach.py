@@ -133,7 +133,7 @@ def test_every_endpoint_of_a_service_counts(model: Cluster) -> None:
     partly = found["default/dhcp-pod"]
     assert partly.partly and partly.missed == ("10.16.0.12:8080",), "its answers leave by a floating address"
     assert "Reply lost" in partly.why
-    assert not any(key.startswith("node//") for key in found)
+    assert not any(key.startswith("node/") for key in found)
 
 
 def test_a_source_without_a_port_does_not_end_the_others() -> None:

@@ -44,7 +44,7 @@ def test_a_service_without_a_protocol_brings_its_first_port(session: Cluster) ->
     ("named", "meant"),
     [
         ("kube-system/kube-dns", "svc/kube-system/kube-dns"),
-        ("kube-ovn-worker2", "node//kube-ovn-worker2"),
+        ("kube-ovn-worker2", "node/kube-ovn-worker2"),
     ],
 )
 def test_a_service_or_node_needs_no_kind(session: Cluster, named: str, meant: str) -> None:

@@ -76,9 +76,9 @@ class Endpoint(Struct, frozen=True):
 
     @property
     def key(self) -> str:
-        """The name that a user types: ``default/client``, ``node//worker``, ``svc/kube-system/kube-dns``."""
+        """The name that a user types: ``default/client``, ``node/worker``, ``svc/kube-system/kube-dns``."""
         if self.kind == "node":
-            return f"node//{self.name}"
+            return f"node/{self.name}"
         if self.kind == "service":
             return f"svc/{self.namespace}/{self.name}"
         if self.kind == "address":
@@ -106,14 +106,9 @@ class Endpoint(Struct, frozen=True):
         return self.vm if self.kind == "vm" else self.name
 
     @property
-    def short_key(self) -> str:
+    def display_key(self) -> str:
         """The key with the short name, which a trace also accepts."""
         return f"{self.namespace}/{self.short_name}" if self.kind in ("vm", "attachment") else self.key
-
-    @property
-    def display_key(self) -> str:
-        """The short key for a reader. A node is ``node/NAME`` as in kubectl, which commands also accept."""
-        return f"node/{self.name}" if self.kind == "node" else self.short_key
 
     @property
     def title(self) -> str:

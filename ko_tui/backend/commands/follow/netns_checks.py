@@ -121,7 +121,7 @@ def check_addresses(stacks: Stacks, name: str, address: str) -> Finding | None:
     """Return a finding if a pod or node lacks the IP or MAC address that Kube-OVN assigned to it."""
     endpoints = stacks.cluster.inventory().endpoints if name in stacks else ()
     endpoint = next(
-        (end for end in endpoints if end.key in (name, f"node//{name}") and address in end.ips), None
+        (end for end in endpoints if end.key in (name, f"node/{name}") and address in end.ips), None
     )
     if endpoint is not None and not endpoint.vm:  # a VM has its addresses inside the guest
         with stacks.reading(name):

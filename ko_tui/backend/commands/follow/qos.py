@@ -73,7 +73,7 @@ def _check_annotations(
 
 
 def _endpoint_at(cluster: Cluster, point: CapturePoint) -> Endpoint | None:
-    key = f"node//{point.node}" if point.kind == "node" else point.name
+    key = f"node/{point.node}" if point.kind == "node" else point.name
     endpoints = (nic for endpoint in cluster.inventory().endpoints for nic in (endpoint, *endpoint.attached))
     return next((endpoint for endpoint in endpoints if endpoint.key == key), None)
 

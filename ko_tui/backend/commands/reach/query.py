@@ -160,7 +160,7 @@ class ReachQuery(Query[ReachResult], frozen=True):
             for nic in filter(is_source, cluster.inventory().endpoints)
             if has_own_port(nic) and nic.kind != "node"
         ]
-        pods = [nic for nic in nics if self.sources in (nic.key, nic.short_key)] or nics
+        pods = [nic for nic in nics if self.sources in (nic.key, nic.display_key)] or nics
         if len(set(map(workload_key, pods))) != 1:
             return None
         if (count := len({pod.name for pod in pods})) > 1:
@@ -192,7 +192,7 @@ class ReachQuery(Query[ReachResult], frozen=True):
             frontend.note(
                 tr(
                     "its other NICs are not included: {names}",
-                    names=[nic.short_key for nic in subject.attached],
+                    names=[nic.display_key for nic in subject.attached],
                 )
             )
         return ReachResult(

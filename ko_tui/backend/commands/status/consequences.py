@@ -104,7 +104,7 @@ def _problem_of_rule(failure: FailedPodConnection, problems: Sequence[Problem]) 
     """Return a problem of the object that drops the packets. That of a policy must affect one of the ends."""
     if not failure.is_intended:
         return min(problems, key=lambda problem: RANK[problem.severity], default=None)
-    names = {name for end in failure.ends for name in (end.key, end.short_key, end.lsp)}
+    names = {name for end in failure.ends for name in (end.key, end.display_key, end.lsp)}
     faults = (item for item in differences_in(problems) if item.is_fault)
     return next((item for item in faults if not names.isdisjoint(item.affected)), None)
 

@@ -274,14 +274,16 @@ def find_endpoint(cluster: Cluster, text: str, namespace: str, *, prefer_service
     if is_address(text):
         address = str(ipaddress.ip_address(text.strip("[]")))
         return Endpoint("address", address, ips=(address,))
-    if is_shortened(text) and not text.startswith("node//"):
-        text = unshortened_key(cluster, text)
-    if text.startswith("node//"):
+    if text.startswith("node//"):  # as in kubectl ko
         return _node(cluster, text.removeprefix("node//"))
+    if is_shortened(text):
+        text = unshortened_key(cluster, text)
     if text.startswith(_SERVICE_PREFIXES):
         return _service(cluster, text.partition("/")[2], namespace)
     given, _, name = text.rpartition("/")
     try:
+        if given == "node" and (node := _get(cluster, NODES, "", name)):  # else it can be a namespace
+            return node_endpoint(node)
         pod = None if "/" in given else pod_by_name(cluster, given or namespace, name)
     except NotInSnapshotError:
         return _bound_endpoint(cluster, text.removeprefix("pod/"), namespace)
@@ -296,6 +298,8 @@ def find_nic(cluster: Cluster, text: str, namespace: str) -> Endpoint:
 def _by_other_name(cluster: Cluster, text: str, namespace: str, prefer_service: bool) -> Endpoint:
     """Return the endpoint for a text that is not the exact name of a pod."""
     given, _, name = text.rpartition("/")
+    if given == "node":
+        return _node(cluster, name)
     if not namespace:
         raise UnknownNameError(
             tr("Pod {name!r} not found in namespace {namespace!r}.", name=name, namespace=given)
@@ -436,7 +440,7 @@ def _services_that_may_have(cluster: Cluster, address: str) -> Iterator[KubeObje
 def _bound_endpoint(cluster: Cluster, text: str, namespace: str) -> Endpoint:
     """Return the endpoint of a port in a southbound database without Kubernetes objects, also by the port's name."""
     ports = cluster.inventory().endpoints
-    keys = (text, f"{namespace}/{text}", f"node//{text.removeprefix('node/')}")
+    keys = (text, f"{namespace}/{text}", f"node/{text.removeprefix('node/')}")
     endpoints = [port for port in ports if port.key in keys or port.lsp == text]
     if not endpoints and namespace:
         given, _, prefix = text.rpartition("/")
@@ -458,7 +462,7 @@ def _node(cluster: Cluster, name: str) -> Endpoint:
     try:
         return node_endpoint(cluster.source.get(NODES, "", name))
     except NotInSnapshotError:
-        return _bound_endpoint(cluster, f"node//{name}", "")
+        return _bound_endpoint(cluster, f"node/{name}", "")
     except NotFoundError as error:
         if (whole := whole_name(cluster, NODES, name)) != name:
             return _node(cluster, whole)

@@ -43,7 +43,7 @@ def unshortened_key(cluster: Cluster, text: str) -> str:
 def key_elsewhere(cluster: Cluster, name: str) -> str:
     """Return the key for a short name of a node, or without -n for a pod or Service of any namespace; else ""."""
     nodes = matching_names(name, (node.name for node in read_or((), cluster.objects, NODES)))
-    keys = [f"node//{node}" for node in nodes]
+    keys = [f"node/{node}" for node in nodes]
     if not cluster.options.namespace and "." not in name:
         selector = f"metadata.name={name}"
         keys += (pod.key for pod in read_or((), cluster.objects, PODS, field_selector=selector))

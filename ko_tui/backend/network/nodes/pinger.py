@@ -197,7 +197,7 @@ def _selecting_policy(model: Model, key: str) -> str:
 
 
 def _problem_of(model: Model, node: NodeSubject, pod: str, target: PingTarget) -> Problem | None:
-    own_port = f"node//{node.name}"
+    own_port = f"node/{node.name}"
     if target.kind == "pod":
         return PodUnreached(node, pod, target.address, (target.node, target.pod), target.node)
     if target.kind == "api":
@@ -206,7 +206,7 @@ def _problem_of(model: Model, node: NodeSubject, pod: str, target: PingTarget) -
         return DnsFails(node, pod, _cluster_ip(model, DNS_SERVICE), (*_dns_servers(model), DNS_SERVICE))
     if model.object(Node, target.node) is None:
         return None
-    involved = target.node, f"node//{target.node}", own_port
+    involved = target.node, f"node/{target.node}", own_port
     return NodeUnreached(node, pod, target.address, involved, target.node)
 
 

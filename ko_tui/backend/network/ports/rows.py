@@ -40,7 +40,11 @@ class Missing(PortProblem, frozen=True):
 
     @property
     def awaits_address(self) -> str:
-        return self.subject.name.removeprefix("node//")
+        return (
+            self.subject.name.removeprefix("node/")
+            if self.owner and self.owner.kind == "Node"
+            else self.subject.name
+        )
 
     def affects(self, path: PacketPath) -> bool:
         return True

@@ -66,10 +66,6 @@ class Nic(Port, frozen=True, cache_hash=True):
         return map(cls.of, filter(needs_port, all_endpoints(model)))
 
     @property
-    def title(self) -> str:
-        return self.endpoint.display_key if self.endpoint.kind == "node" else self.name
-
-    @property
     def owner(self) -> ObjectRef:
         kind = "Node" if self.endpoint.kind == "node" else "Pod"
         return ObjectRef(kind, self.endpoint.name, namespace=self.endpoint.namespace)

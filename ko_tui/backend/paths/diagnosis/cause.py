@@ -342,7 +342,7 @@ class _CauseSearch(Struct, frozen=True):
         address = packet.get(f"ip{self.trace.packet.family}.{side}", "")
         owner = self._owner(self.trace.source if direction == "ingress" else self.trace.destination, address)
         peer = Peer(
-            owner.key.replace("//", "/") if owner else address,
+            owner.key if owner else address,
             address,
             protocol=protocol.upper(),
             port=packet.get(f"{protocol}.dst", ""),

@@ -171,7 +171,7 @@ def _external_addresses(before: NetworkState, after: NetworkState, effects: Iter
 def _pairs(changed: Iterable[tuple[Endpoint, Sequence[Change]]], roster: Roster) -> Iterator[tuple[str, str]]:
     for destination, changes in changed:
         for sources in {change.sources & ~roster.bit(destination) for change in changes}:
-            yield from ((source.short_key, destination.short_key) for source in roster.members(sources))
+            yield from ((source.display_key, destination.display_key) for source in roster.members(sources))
 
 
 _PortChange = tuple[PortRange, Outcomes]

@@ -39,8 +39,8 @@ def trace_past_proxy(result: Leg, trace: TraceLeg) -> Leg | None:
     if proxied is None or name is None or plan.request.ct:
         return None
     cluster = result.model.cluster
-    key = f"node//{name}"
-    node = known_port(cluster, key.replace("node//", NODE_PORT))
+    key = f"node/{name}"
+    node = known_port(cluster, NODE_PORT + name)
     node = node or endpoint_with_key(cluster, key)
     request = replace(
         plan.request,

@@ -1,7 +1,7 @@
 """A request for a trace, and its form in one line, which extends that of kubectl ko trace.
 
 Examples: ``default/client 10.96.0.10 udp 53``, ``default/client 10.16.0.9 00:00:00:1b:3e:8b tcp 80``,
-``node//worker 10.16.0.1 arp request``, ``default/client -> svc/web:80 tcp``. Other fields of the packet are set by
+``node/worker 10.16.0.1 arp request``, ``default/client -> svc/web:80 tcp``. Other fields of the packet are set by
 name: ``default/client svc/web tcp 80 ttl=1 tcp-flags=syn,ack``.
 """
 
@@ -56,8 +56,8 @@ _PROTOCOL_ALIASES = {"icmp6": "icmp", "ping": "icmp", "nd": "nd-ns", "nd_ns": "n
 class TraceRequest(Struct, frozen=True):
     """A packet to trace. The plan chooses a value for each field that is empty.
 
-    ``source``: ``ns/pod``, ``ns/pod@provider``, ``node//name``. ``destination``: an address, ``ns/pod``,
-    ``svc/ns/name``, ``node//name``. ``backend`` is ``ip[:port]``, one of a Service's endpoints.
+    ``source``: ``ns/pod``, ``ns/pod@provider``, ``node/name``. ``destination``: an address, ``ns/pod``,
+    ``svc/ns/name``, ``node/name``. ``backend`` is ``ip[:port]``, one of a Service's endpoints.
     """
 
     source: str
