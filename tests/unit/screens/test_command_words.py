@@ -38,6 +38,7 @@ def parse(line: str) -> ParsedCommand:
         ("kubectl ko nb status", ("status", "")),
         ("changes web --since 2026-12-22 14:00", ("changes", "web --since '2026-12-22 14:00'")),
         ("changes --since='2026-12-22 14:00'", ("changes", "--since '2026-12-22 14:00'")),
+        ("trace -n prod node/a 10.0.0.1:80", ("trace", "node/a 10.0.0.1:80")),
         ("trace -n prod node//a 10.0.0.1:80", ("trace", "node//a 10.0.0.1:80")),
         ("trace a dial tcp 10.0.0.1:80: i/o timeout", ("trace", "a tcp://10.0.0.1:80")),
         ("status -o json", None),

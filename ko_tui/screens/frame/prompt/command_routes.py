@@ -94,6 +94,7 @@ def qualified(endpoint: str, namespace: str) -> str:
         or is_address(split_port(endpoint)[0])
         or is_dns_name
         or kind not in ("", *KINDS_BY_ALIAS)
+        or KINDS_BY_ALIAS.get(kind) == "Node"
     ):
         return endpoint
     return f"{kind}/{namespace}/{name}".removeprefix("/")
