@@ -44,6 +44,13 @@ def test_links_and_paths_exist() -> None:
     assert [path for path in paths if not path.exists()] == []
 
 
+def test_links_to_sections_exist() -> None:
+    for page in (*PAGES, ROOT / "CONTRIBUTING.md", ROOT / "SECURITY.md"):
+        for path, anchor in re.findall(r"\]\(([\w./-]+\.md)#([\w-]+)\)", page.read_text()):
+            headings = re.findall(r"(?m)^#+ (.*)", (page.parent / path).read_text().lower())
+            assert anchor in [re.sub(r"[^\w-]", "", text.replace(" ", "-")) for text in headings], page
+
+
 def test_the_readme_needs_no_other_program(
     run_on_demo: Callable[[DocCommand], None], monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -18,8 +18,8 @@ from ko_tui.i18n import N_, tr
 from ko_tui.util.escaping import utc_time
 from ko_tui.util.regex import regex
 
-WARNING_SECONDS = 30 * 86400
-MIN_WARNING_SECONDS = 14 * 86400
+WARNING_SECONDS = 30 * 86400  # before the expiry, or a quarter of the lifetime if that is less
+MIN_WARNING_SECONDS = 14 * 86400  # unless the lifetime is below SHORT_LIFETIME
 SHORT_LIFETIME = 7 * 86400  # a shorter one implies automatic renewal
 TIMEOUT = 8.0  # seconds
 RENEW = N_(

@@ -16,7 +16,7 @@ from ko_tui.ovn.explain.logs.messages import LogMessage, parse_messages
 from ko_tui.util.regex import regex
 
 TAIL = 400  # lines of each log in one read
-MAX_PODS = 3
+MAX_PODS = 3  # whose logs are read for one component
 TIMEOUT = 8.0  # seconds
 LOG_FILES = {
     "ovs-vswitchd": "/var/log/openvswitch/ovs-vswitchd.log",

@@ -17,7 +17,7 @@ from ko_tui.i18n import N_
 from ko_tui.util.regex import regex
 
 MIN_FREE_MIB = 512  # a compaction writes a second copy of a file
-FULL_PERCENT = 95
+FULL_PERCENT = 95  # a disk is reported from this use on, if it also has less than MIN_FREE_MIB
 _SPACE = regex(r"(?m)^ *(\d{1,15}) +(\d{1,3})%$")
 
 

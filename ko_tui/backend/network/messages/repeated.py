@@ -23,7 +23,7 @@ from ko_tui.ovn.explain.logs.messages import denial_in, is_passing, kube_ovn_mes
 RECENT_SECONDS = 600.0  # an error that was last logged before that is over
 QUIET_SECONDS = 90.0  # the same for a short burst; OVN limits most messages to one a minute
 LASTING_SECONDS = 120  # for which an error must repeat
-MIN_REPEATS = 3
+MIN_REPEATS = 3  # occurrences of a log message before it is reported
 MAX_ERRORS = 10  # of one log
 MAX_RESOURCES = 3  # that a title names
 
