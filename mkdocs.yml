@@ -35,4 +35,5 @@ nav:
       - reference/commands.md
       - json.md
       - ovn-for-humans.md
+  - architecture.md
   - development.md

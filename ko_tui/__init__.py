@@ -1,4 +1,7 @@
-"""ko-tui: a keyboard-driven flow explorer for Kube-OVN clusters."""
+"""ko-tui: a keyboard-driven flow explorer for Kube-OVN clusters.
+
+May import ``cli`` and the layers below it. docs/architecture.md shows their order.
+"""
 
 __version__ = "0.3.0"
 

@@ -38,7 +38,7 @@ def violations(package: Path) -> Iterator[str]:
             continue
         names = set(map(_forbidden_name, ast.walk(ast.parse(path.read_bytes()))))
         for name in sorted(names - {""}):
-            yield f"{module} uses {name}. Read a fact instead: see One cache in docs/development.md."
+            yield f"{module} uses {name}. Read a fact instead: see One cache in docs/architecture.md."
 
 
 if __name__ == "__main__":

@@ -2,6 +2,8 @@
 
 Exit status: 0 yes (for a trace: delivered), 1 no (dropped, unhealthy), 2 invalid or refused, 3 unknown, 70 a defect of
 ko-tui, 128 + the number of a signal, 141 the reader closed the pipe.
+
+May import ``screens`` and the layers below it.
 """
 
 from ko_tui.cli.entry import main

@@ -16,4 +16,6 @@ read, assumed, or observed with real packets. Data flows once through five steps
 
 To add a kind of hop in or around OVN, see ``diagnosis.places``. For one in a kernel, call ``PathRecord.add`` in
 ``connection.kernel``. ``reach`` walks one example for each set of connections that end alike.
+
+May import ``network`` and the layers below it.
 """

@@ -1,1 +1,4 @@
-"""Plain-language explanations of OVN's flows, traces, state and history."""
+"""Plain-language explanations of OVN's flows, traces, state and history.
+
+May import ``ovn`` in the order that pyproject.toml sets, and ``util``.
+"""

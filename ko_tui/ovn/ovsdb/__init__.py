@@ -1,0 +1,4 @@
+"""OVSDB files: their schemas, rows, queries and history.
+
+May import ``ovn`` in the order that pyproject.toml sets, and ``util``.
+"""

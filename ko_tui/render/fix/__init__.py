@@ -1,0 +1,4 @@
+"""Renderers for ``fix``: repairs and their edits.
+
+May import ``render`` and the layers below it, but not Textual.
+"""

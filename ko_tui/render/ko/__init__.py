@@ -1,0 +1,4 @@
+"""Renderers for the commands of ``kubectl ko``.
+
+May import ``render`` and the layers below it, but not Textual.
+"""

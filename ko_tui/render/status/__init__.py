@@ -1,1 +1,4 @@
-"""Renderers for ``ko-tui status`` and the parts of the Status screen."""
+"""Renderers for ``ko-tui status`` and the parts of the Status screen.
+
+May import ``render`` and the layers below it, but not Textual.
+"""

@@ -1,1 +1,4 @@
-"""The kinds of Kubernetes objects. Sources: the Kubernetes API reference, and kube-ovn pkg/apis/kubeovn/v1."""
+"""The kinds of Kubernetes objects. Sources: the Kubernetes API reference, and kube-ovn pkg/apis/kubeovn/v1.
+
+May import ``access`` and the layers below it.
+"""

@@ -1,1 +1,4 @@
-"""Read a saved cluster."""
+"""Read a saved cluster.
+
+May import ``access`` and the layers below it.
+"""

@@ -1,1 +1,4 @@
-"""The commands of ``kubectl ko``, except ``trace``."""
+"""The commands of ``kubectl ko``, except ``trace``.
+
+May import ``commands`` in the order that pyproject.toml sets, and the layers below them.
+"""

@@ -1,1 +1,4 @@
-"""Find the objects behind names, addresses and rows."""
+"""Find the objects behind names, addresses and rows.
+
+May import ``model`` and the layers below it.
+"""

@@ -1,1 +1,4 @@
-"""Capture and decode real packets, for ``tcpdump`` and ``follow``."""
+"""Capture and decode real packets, for ``tcpdump`` and ``follow``.
+
+May import ``model`` and the layers below it.
+"""

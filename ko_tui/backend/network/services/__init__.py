@@ -1,1 +1,4 @@
-"""Services: their backends, and how OVN or a proxy reaches them."""
+"""Services: their backends, and how OVN or a proxy reaches them.
+
+May import ``network`` and the layers below it.
+"""

@@ -6,5 +6,7 @@
 2. ``readers``: the address, route, MTU or column that it should give was read;
 3. ``rows``: the writers give northbound rows for it, and these were looked up.
 
-Without an answer, it is not checked. This package may import the rest of ``network``.
+Without an answer, it is not checked.
+
+May import ``network`` and the layers below it.
 """

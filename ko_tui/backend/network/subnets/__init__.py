@@ -1,1 +1,4 @@
-"""Subnets and their addresses."""
+"""Subnets and their addresses.
+
+May import ``network`` and the layers below it.
+"""

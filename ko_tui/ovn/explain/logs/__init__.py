@@ -1,0 +1,4 @@
+"""Recognize, explain and summarize log messages.
+
+May import ``ovn`` in the order that pyproject.toml sets, and ``util``.
+"""

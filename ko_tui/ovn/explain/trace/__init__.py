@@ -1,0 +1,4 @@
+"""Explain a logical trace: its stages, the packet after each, and the verdict.
+
+May import ``ovn`` in the order that pyproject.toml sets, and ``util``.
+"""

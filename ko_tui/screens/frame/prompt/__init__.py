@@ -1,1 +1,4 @@
-"""The ``:`` line."""
+"""The ``:`` line.
+
+May import ``screens`` and the layers below it, but not the steps of a query that pyproject.toml lists.
+"""

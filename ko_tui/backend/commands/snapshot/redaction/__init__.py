@@ -2,4 +2,6 @@
 
 ``copy`` reads one archive and writes another. ``objects``, ``databases`` and ``outputs`` leave out unknown fields and
 ``free_text``. They pass the rest to ``text``, which replaces ``addresses`` and the words outside the ``vocabulary``.
+
+May import ``commands`` in the order that pyproject.toml sets, and the layers below them.
 """

@@ -1,1 +1,4 @@
-"""Compare switches and routers with the Vpcs, Subnets, Nodes, gateways and NAT rules that own their rows."""
+"""Compare switches and routers with the Vpcs, Subnets, Nodes, gateways and NAT rules that own their rows.
+
+May import ``network`` and the layers below it.
+"""
