@@ -76,7 +76,7 @@ COMMON_OPTIONS = (
     GlobalOption("--demo", N_("read the built-in demo snapshot")),
     GlobalOption(
         "--allow-write",
-        N_("allow commands that change the cluster; each asks for confirmation"),
+        N_("allow commands that change the cluster; each needs confirmation"),
         group=_WRITE,
     ),
     GlobalOption(
@@ -142,7 +142,7 @@ SCREEN_OPTIONS = (
     *COMMON_OPTIONS,
     AT,
     GlobalOption(
-        "--command", N_("run this : command at the start, such as 'why prod/api'"), "COMMAND", _DISPLAY
+        "--command", N_("open the UI with this command, such as 'why prod/api'"), "COMMAND", _DISPLAY
     ),
     GlobalOption("--dashboard", N_("show only Status, for a wall display"), group=_DISPLAY),
     GlobalOption(

@@ -30,7 +30,7 @@ class Group(StrEnum):
     """The headings of ``ko-tui --help``."""
 
     CAUSE = N_("Find the cause")
-    LOOK = N_("Look around")
+    LOOK = N_("Inspect the network")
     CHANGE = N_("Test a change")
     KUBECTL_KO = N_("From kubectl ko")
     ADMINISTRATION = N_("Administration")
@@ -165,7 +165,7 @@ QUERIES: dict[str, CommandEntry] = {
     ),
     "explain": CommandEntry(
         Group.CAUSE,
-        N_("explain a term of OVN, or pasted logs and output"),
+        N_("explain an OVN term, or pasted logs and output"),
         query="ko_tui.backend.commands.explain.query:Explain",
         renderer="ko_tui.render.explain.command:render_explain",
         examples={
@@ -206,8 +206,8 @@ QUERIES: dict[str, CommandEntry] = {
         lists={"Endpoints": ""},
         examples={
             "prod/api tcp 80": N_("Show which pods can connect to a pod"),
-            "prod/api": N_("Show all open ports of a pod, and for whom"),
-            "--from prod/api": N_("Show all that a pod can connect to"),
+            "prod/api": N_("Show all open ports of a pod, and their allowed sources"),
+            "--from prod/api": N_("Show every destination that a pod can reach"),
             "-n kube-system": N_("Show a table for all Services of a namespace"),
         },
         all_namespaces=True,
@@ -402,7 +402,7 @@ QUERIES: dict[str, CommandEntry] = {
     ),
     "acl-sample": CommandEntry(
         Group.KUBECTL_KO,
-        N_("show the NetworkPolicy behind an ACL sample of OVN"),
+        N_("show the NetworkPolicy behind an OVN ACL sample"),
         query="ko_tui.backend.commands.ko.acl_sample:AclSample",
         renderer="ko_tui.render.ko.acl_sample:render_acl_sample",
         examples={"decode 0x640abcde000000c8": "", "listen --node kube-ovn-worker": ""},

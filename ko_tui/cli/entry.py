@@ -55,7 +55,7 @@ def _dispatch(args: list[str]) -> int:
         return _complete(args)
     if aliases := group_help(args):
         print(
-            tr("These aliases run the commands beside them. Add --help to one for details."),
+            tr("Each alias runs the command next to it. For details, add --help."),
             aliases,
             sep="\n",
         )

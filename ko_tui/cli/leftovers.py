@@ -24,7 +24,7 @@ def _note_objects() -> None:
     for journal in read_journals()[0]:
         note(
             tr(
-                "{operation} of {started} was killed before it removed what it had made in {context}, namespace "
+                "{operation} (started {started}) was killed and left objects in {context}, namespace "
                 "{namespace}: {names}.\n  Remove them: ko-tui --context {target} --allow-write cleanup",
                 operation=journal.operation,
                 started=journal.started,
@@ -40,7 +40,7 @@ def _note_restores() -> None:
     for journal in unfinished_restores():
         note(
             tr(
-                "the restore of {context}, begun {time}, stopped at {following!r}.\n  {journal}",
+                "the restore of {context}, started {time}, stopped at {following!r}.\n  {journal}",
                 context=journal.context,
                 time=journal.events[0].time,
                 following=journal.following,

@@ -116,5 +116,5 @@ def confirm(effect: str, *, target: str, given: str = "") -> None:
 
 def confirm_large_read(size: int, pod: str) -> bool:
     """Return whether the user agrees to read a log of ``size`` bytes; False without a terminal."""
-    answer = ask(tr("The log on {pod} has {size:.0f} MB. Read it? [y/N]", pod=pod, size=size / 1e6) + " ")
+    answer = ask(tr("The log on {pod} is {size:.0f} MB. Read it? [y/N]", pod=pod, size=size / 1e6) + " ")
     return (answer or "").lower() in ("y", "yes")

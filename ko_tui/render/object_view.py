@@ -94,7 +94,7 @@ def message_lines(view: ObjectView, *, is_unfolded: bool) -> list[Line]:
     hidden = len(view.messages) - len(shown)
     notes = [plural(hidden, "{count} more message.", "{count} more messages.")] if hidden else []
     if not view.messages:
-        notes.append(tr("No message names it."))
+        notes.append(tr("No event or log line mentions it."))
     return [
         *lines,
         *text_lines(

@@ -83,7 +83,7 @@ def comparison_lines(
     if entries:
         lines.append([(_summary(entries), "strong")])
     elif comparison.findings:
-        lines.append([(tr("No connection changes in what could be compared."), "warn")])
+        lines.append([(tr("No changes in the connections that could be compared."), "warn")])
     else:
         lines.append([(tr("No connection changes."), "good")])
     lines += text_lines(*comparison.selected)

@@ -232,7 +232,7 @@ EVERYWHERE: tuple[Command, ...] = (
     Command(
         "app.explain",
         None,
-        N_("Explain a term of OVN, a file or pasted text"),
+        N_("Explain an OVN term, a file or pasted text"),
         colon=("explain",),
         usage="FILE|TERM",
         complete="file",

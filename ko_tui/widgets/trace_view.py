@@ -126,9 +126,7 @@ class TraceView(Container):
         if folded:
             stages = tr("{count} stages, {folded} folded", count=count, folded=folded)
         hint = (
-            tr("packets: requests, replies")
-            if self.rail_view.rail.result.counts
-            else tr("enter explains one")
+            tr("packets: requests, replies") if self.rail_view.rail.result.counts else tr("[enter] explain")
         )
         return f" {glyphs().dot} ".join((tr("Path"), stages, hint))
 

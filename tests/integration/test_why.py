@@ -25,7 +25,7 @@ from tests.support.saved import MODEL_COMMAND, ON_MODEL
         ("vpc2/tenant-b", 1, "no working interface on kube-ovn-worker2\n"),
         ("default/web-0", 1, "a static route sends its traffic to 203.0.113.1"),
         ("default/web-0", 1, f"{MODEL_COMMAND} nbctl list Logical_Router_Static_Route"),
-        ("vpc2/tenant-b", 1, " CRITICAL The port of"),
+        ("vpc2/tenant-b", 1, " CRITICAL vpc2/tenant-b"),
         ("vpc2/tenant-b", 1, "ovn-controller released the port at 2026-12-23 01:07:41"),
         ("vpc2/tenant-b", 1, "add port request for pod vpc2/tenant-b"),
     ],

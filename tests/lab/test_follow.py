@@ -290,7 +290,7 @@ FAULTS = (
     Fault(wrong_gateway, f"default/dhcp-pod {OUTSIDE} icmp", "Interface eth1 of node kube-ovn-worker is down"),
     Fault(stale_mac, f"default/dhcp-pod {OUTSIDE} icmp", "for the MAC address 0a:00:00:00:00:99, which no host"),
     Fault(shared_address, "default/client default/web-0 tcp 8080", "10.16.0.12 is assigned to several ports"),
-    Fault(unbound_port, "default/client default/web-0 tcp 8080", "is not bound"),
+    Fault(unbound_port, "default/client default/web-0 tcp 8080", "no working interface"),
     Fault(unbound_port, "default/web-0 default/client icmp", "default/web-0 has no interface in br-int on"),
     Fault(no_forwarding, "default/client 172.18.0.1 icmp", "forwarding is off: net.ipv4.conf.ovn0.forwarding is 0"),
     Fault(rule_against_answers, "vpc2/tenant-a vpc2/tenant-b icmp", "kube-ovn-worker2 drops them: denied by an ACL"),

@@ -64,7 +64,7 @@ class ToolParameter(NamedTuple):
         if not value or not is_valid:
             raise UsageError(
                 tr("The parameter {name} cannot be {value!r}.", name=self.name, value=value[:MAX_TEXT]),
-                tr("Give it as: {meaning}", meaning=self.description),
+                tr("Expected: {meaning}", meaning=self.description),
             )
 
 

@@ -90,9 +90,7 @@ def repair_lines(
         trace = tr("To see the path: {command}", command=add_cluster_flags(f"ko-tui trace {packet}"))
         return [
             *lines,
-            *text_lines(
-                tr("No change to a Kubernetes object was found that repairs it."), *result.next_steps, trace
-            ),
+            *text_lines(tr("No repair was found in the Kubernetes objects."), *result.next_steps, trace),
         ]
     repairs = list(enumerate(result.repairs, 1))
     lines = [*(summary_line(number, repair) for number, repair in repairs), BLANK, *lines]
@@ -126,8 +124,8 @@ def _worst_side_effect(repair: Repair) -> Piece:
     if repair.overrides:
         return tr("Overrides {names}.", names=list(repair.overrides)), "warn"
     if repair.opened_pairs or repair.selects:
-        return tr("Breaks nothing, but also allows other traffic."), ""
-    return tr("Breaks nothing."), ""
+        return tr("Breaks no connections, but also allows other traffic."), ""
+    return tr("Breaks no connections."), ""
 
 
 def repair_heading(number: int, repair: Repair) -> str:

@@ -52,9 +52,9 @@ def open_ports_title(result: OpenPorts) -> str:
 def open_ports_scope(result: OpenPorts) -> str:
     """Return what was evaluated."""
     if result.direction == "egress":
-        peers = tr("A Service counts if one endpoint does.")
+        peers = tr("A Service is listed if one endpoint is allowed.")
     else:
-        peers = tr("Only its own IPs; external clients only via a node.")
+        peers = tr("Covers its own IPs, and external clients via a node.")
     return join(" ", (tr(ALL_PORTS_SCOPE), peers, tr("Nodes were not checked.")))
 
 

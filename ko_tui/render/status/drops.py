@@ -78,7 +78,7 @@ def _rule_text(drops: RuleDrops) -> str:
 def _novelty_text(trend: DropTrend) -> str:
     if trend.novelty == "new":
         return tr("new {time}", time=clock_time(trend.since)) if trend.since else tr("new")
-    return {"high": tr("rising"), "usual": tr("as usual")}.get(trend.novelty, "")
+    return {"high": tr("rising"), "usual": tr("typical")}.get(trend.novelty, "")
 
 
 def no_drops_line(drops: CurrentDrops) -> Line:

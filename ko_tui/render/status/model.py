@@ -104,7 +104,7 @@ class StatusModel:
         listed = len(self.entries)
         parts = [tr("{count:,} entries", count=listed)] if overflows else []
         if notes := len(self.assessment.entries) - listed:
-            parts.append(plural(notes, "{count:,} note: d shows it", "{count:,} notes: d shows them"))
+            parts.append(plural(notes, "[d] show {count:,} note", "[d] show {count:,} notes"))
         return join(", ", parts)
 
     def headline(self) -> Headline:

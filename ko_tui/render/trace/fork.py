@@ -159,7 +159,7 @@ def _folded_line(pairs: Sequence[StagePair], width: int, *, is_first: bool) -> L
             for count in counts
         )
         return side_by_side(left, right, width)[0]
-    text = plural(len(pairs), "1 stage alike", "{count} stages alike")
+    text = plural(len(pairs), "1 equivalent stage", "{count} equivalent stages")
     if is_first and (fields := differing_fields(list(filter(None, (pairs[0].a, pairs[0].b))))):
         text += tr("; ") + tr("the packets differ in {fields}", fields=abbreviate(fields, MAX_FIELDS))
     return cut_line([(f"{glyphs().alike} {text}", "dim")], width)

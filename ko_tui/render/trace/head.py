@@ -94,19 +94,19 @@ def _advice_to_open(cause: ObjectRef, keys: Mapping[str, str]) -> str:
     key = keys["object"]
     if "_" in cause.kind:  # a northbound row, which has no name of its own
         return tr(
-            "Press {press} to open {name}.",
+            "[{press}] open {name}",
             press=key,
             name=tr(_ROW_NAMES.get(cause.kind, N_("its database row"))),
         )
     name = f"{cause.kind} {cause.path}".strip()
     if "fix" in keys:
         return tr(
-            "Press {press} to open {name}, {fix} to see which change would allow it.",
+            "[{press}] open {name}  [{fix}] suggest a fix",
             press=key,
             name=name,
             fix=keys["fix"],
         )
-    return tr("Press {press} to open {name}.", press=key, name=name)
+    return tr("[{press}] open {name}", press=key, name=name)
 
 
 def _endpoint_lines(result: Connection, width: int) -> list[Line]:

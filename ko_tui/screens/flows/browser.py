@@ -48,7 +48,7 @@ class BrowserScreen(BaseScreen, Generic[R]):
         "▸ ▾": N_("folded, unfolded"),
         "├": N_("one of several similar flows"),
         "▲": N_("not from OVN"),
-        "-": N_("on none of the nodes that were read"),
+        "-": N_("not on any node that was read"),
     }
     stage_of_drops = ""  # the table to select when only drops are shown
     is_jump = False  # a cross reference opened it with its filter, so Esc returns at once

@@ -268,7 +268,7 @@ class FlowsScreen(BrowserScreen[Twins]):
         if use.example:
             open_trace(self, replace(use.example, engine="local"))
         else:
-            self.notices.explain_key(tr("This rule decides no connection that was evaluated."))
+            self.notices.explain_key(tr("This rule does not apply to any evaluated connection."))
 
     @property
     def _counts_all_tables(self) -> bool:

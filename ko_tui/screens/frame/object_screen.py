@@ -37,7 +37,7 @@ class ObjectScreen(OutputScreen):
     """Runs ``why``. A result that is not about one object has only the first pane."""
 
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("object.unfold", Shortcut.UNFOLD, N_("Show or hide what has passed"), N_("unfold")),
+        Command("object.unfold", Shortcut.UNFOLD, N_("Show or hide passed checks"), N_("unfold")),
         Command("object.object", Shortcut.OBJECT, N_("Show the object as YAML"), "YAML"),
         Command("object.pods", Shortcut.DETAILS, N_("List its pods"), N_("pods")),
         Command("object.trace", Shortcut.TRACE, N_("Trace from this endpoint"), N_("trace")),

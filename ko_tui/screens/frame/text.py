@@ -64,7 +64,7 @@ class TextScreen(BaseScreen):
         """Return the keys for reading long lines, if any line is cut off."""
         texts = (text for view in self.query(TextView) for text in view.texts[:SCANNED_LINES])
         is_cut = any(len(text) > self.app.size.width - FRAME for text in texts)
-        return (("h l", tr("sideways")), ("y", tr("copy the line"))) if is_cut else ()
+        return (("h l", tr("scroll")), ("y", tr("copy the line"))) if is_cut else ()
 
     def load(self, *, fresh: bool = False) -> None:
         if self.topic:

@@ -77,7 +77,7 @@ class PoliciesScreen(DetailsScreen["Owner"]):
 
     def show_result(self, result: list[Owner]) -> None:
         self.table.empty = (
-            tr("None among the objects that could be read.") if self.caveats else tr("The cluster has none.")
+            tr("None found. Some objects could not be read.") if self.caveats else tr("The cluster has none.")
         )
         if self._only and not self.caveats:
             self.table.empty = tr("{name} does not exist.", name=self._only.path)

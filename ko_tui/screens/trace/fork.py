@@ -59,11 +59,11 @@ class ForkScreen(BaseScreen):
         "◆": N_("fork of two traces"),
         "✖": N_("the outcomes diverge"),
         "▶": N_("the chosen rival"),
-        "═": N_("alike in both"),
-        "├": N_("a pipeline begins"),
+        "═": N_("same in both"),
+        "├": N_("start of a pipeline"),
     }
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("fork.unfold", Shortcut.UNFOLD, N_("Unfold or fold the stages that are alike"), N_("unfold")),
+        Command("fork.unfold", Shortcut.UNFOLD, N_("Unfold or fold the equivalent stages"), N_("unfold")),
         Command("fork.path", Shortcut.FORK, N_("Show only the path of B"), N_("only B")),
         Command("fork.edit", Shortcut.EDIT, N_("Edit the packet and trace again"), N_("edit B")),
     )

@@ -58,8 +58,8 @@ class TraceScreen(VerdictScreen):
     """
 
     legend = {
-        "● ○": N_("an end: reached, or not"),
-        "├": N_("a pipeline begins"),
+        "● ○": N_("end: reached, unreached"),
+        "├": N_("start of a pipeline"),
         "╎": N_("tunnel, or assumed"),
         "∆": N_("changed here"),
         "✖": N_("dropped; rival fails"),
@@ -69,7 +69,7 @@ class TraceScreen(VerdictScreen):
         "○ ═": N_("rival: outranked, tied"),
         "▲": N_("rival: ignored by OVN"),
         "● ◀": N_("watch: set, read"),
-        "◁": N_("watch: in lost flows"),
+        "◁": N_("watch: tested by rival"),
     }
     commands: ClassVar[tuple[Command, ...]] = (
         Command(
@@ -196,7 +196,7 @@ class TraceScreen(VerdictScreen):
 
     def hints(self) -> Sequence[tuple[str, str]]:
         in_rivals = self.trace_view.rivals.shows_cursor
-        return (("enter", tr("trace a packet that takes it")), ("esc", tr("path"))) if in_rivals else ()
+        return (("enter", tr("trace a matching packet")), ("esc", tr("path"))) if in_rivals else ()
 
     def main_actions(self) -> Sequence[str]:
         """Return the actions for the footer that suit the selected row, the most useful first."""

@@ -71,7 +71,7 @@ class ConnectionExporter(Exporter):
             self.report_saved(path)
             if not saved.ok:
                 self._notices.warn(
-                    tr("Saved in part. See: ko-tui snapshot show {path}", path=short_path(path))
+                    tr("Partially saved. See: ko-tui snapshot show {path}", path=short_path(path))
                 )
 
         self._trace.run_task("snapshot", save, report, label=tr("saving the snapshot"))

@@ -208,7 +208,7 @@ async def test_a_pod_without_network_tells_the_missing_step(running: Running) ->
         await driven.press("escape")
         screen.table.move_to([end.key for end in screen.table.shown()].index("vpc2/tenant-b"))
         await driven.press("w")
-        await driven.sees("why vpc2/tenant-b", "tenant-b is not bound")
+        await driven.sees("why vpc2/tenant-b", "tenant-b has no network")
         await driven.go(BY_MODE["status"])
         await driven.sees("d tables", "1 problem")
         await driven.press("enter")

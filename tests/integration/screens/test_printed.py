@@ -20,7 +20,7 @@ async def test_their_lines_are_shown(running: Running) -> None:
         await driven.sees("10.16.0.250 is not allocated")
         await driven.press("escape")
         await driven.command("compare default/server")
-        await driven.sees(":compare works on this view: trace result")
+        await driven.sees(":compare is available only in: trace result")
 
 
 README_LINES = re.findall(

@@ -569,7 +569,7 @@ async def test_the_demo_leads_to_five_faults_in_few_keys_each(running: Running) 
         await driven.press("colon", "up", "enter")
         await driven.sees("Policy route ip4.src == 10.16.0.12", "203.0.113.1", "Fault 3 of 5")
         await driven.press("1")
-        await driven.sees("The port of vpc2/tenant-b is not bound", "why vpc2/tenant-b")
+        await driven.sees("vpc2/tenant-b has no network", "why vpc2/tenant-b")
         await driven.press("enter")
         await driven.sees("Fault 4 of 5")
         await driven.command("changes")
@@ -602,7 +602,7 @@ async def test_the_first_pod_and_diagnose_have_results_in_the_demo(running: Runn
         await driven.until(lambda: "loading" not in driven.text(), "all parts")
         assert "Not in this snapshot" not in driven.text()
         await driven.command("diagnose")
-        await driven.sees("2 warning", "vpc2/tenant-b", "not bound", "web-0 cannot reach DNS")
+        await driven.sees("2 warning", "vpc2/tenant-b", "has no network", "web-0 cannot reach DNS")
         assert "UNKNOWN" not in driven.text() and "Partial" not in driven.text()
 
 

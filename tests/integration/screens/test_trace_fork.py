@@ -18,12 +18,12 @@ async def test_fork_opens_where_another_flow_decides(running: Running) -> None:
         await driven.press("equals_sign")
         await driven.paste("client")
         await driven.press("enter")
-        await driven.sees("✔ Delivered", "15 stages alike")
+        await driven.sees("✔ Delivered", "15 equivalent stages")
         screen = driven.app.screen
         assert isinstance(screen, ForkScreen)
         await driven.press("z")
         assert screen.pairs.current is screen.fork.comparison.fork
-        assert "stages alike" not in driven.text()
+        assert "equivalent stages" not in driven.text()
         screen.caveats = ["DNS was not checked."]
         await driven.press("equals_sign")
         await driven.sees("DNS was not checked.", "Path ·", "◆  6 ls_out_acl_eval")

@@ -283,7 +283,7 @@ FAULTS = (
         report="kubernetes/kubernetes#74940",
     ),
     Fault(
-        "an interface has lost its iface-id", "default/client default/web-0 tcp 8080", "", "is not bound",
+        "an interface has lost its iface-id", "default/client default/web-0 tcp 8080", "", "no working interface",
         [f"{WORKER2}: ovs-vsctl set interface {VETH.format('web-0.default')} external_ids:iface-id=lost"],
         [f"{WORKER2}: ovs-vsctl set interface {VETH.format('lost')} external_ids:iface-id=web-0.default"],
         report="kubeovn/kube-ovn#6420",

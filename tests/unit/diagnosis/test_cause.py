@@ -57,8 +57,8 @@ def session() -> Iterator[Cluster]:
         ),
         (
             "default/web-0 svc/kube-system/kube-dns udp 53",
-            "Static route src-ip 10.16.0.12/32 → 203.0.113.1 on ovn-cluster diverts "
-            "the packet from its destination in the cluster.",
+            "Static route src-ip 10.16.0.12/32 on ovn-cluster sends "
+            "this cluster-internal packet to 203.0.113.1.",
         ),
         ("default/client prod/api tcp 80", ""),
         (

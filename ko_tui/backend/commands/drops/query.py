@@ -60,10 +60,11 @@ class DropsResult(Result, frozen=True):
 
 
 class Drops(Query[DropsResult], frozen=True):
-    """Count dropped packets on the nodes, with the rule and the object that drop them. The kernel's drops in
+    """Count dropped packets on the nodes, with the rule that drops them and its owner. The kernel's drops in
     conntrack, devices and qdiscs are included. Routine drops, such as copies of multicast packets, are not. It prints
-    the totals of up to 32 nodes once; --for and --watch add rates. Exit status 0: no drops;
-    1: drops; 3: a node could not be read."""
+    the totals of up to 32 nodes once; --for and --watch add rates. Exit status 0: no drops; 1: drops; 3: a node could
+    not be read.
+    """
 
     watch: Annotated[bool, option("refresh every --interval seconds until Ctrl-C", "-w")] = False
     duration: Annotated[

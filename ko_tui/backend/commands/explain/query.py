@@ -31,7 +31,7 @@ _TRACES = N_("traces")
 
 
 class Explain(Query[ExplainResult], frozen=True):
-    """Explain a term of OVN, or the traces, flows, lists and logs of Kube-OVN, OVN and Open vSwitch. Also explains
+    """Explain an OVN term, or the traces, flows, lists and logs of Kube-OVN, OVN and Open vSwitch. Also explains
     Kubernetes events, errors, and the output of conntrack. Works offline. With --context or a snapshot, a table,
     register, field or action is explained for that cluster's release."""
 

@@ -70,8 +70,9 @@ class DecodedSample(Result, frozen=True):
 
 
 class AclSample(Query[DecodedSample | Result], frozen=True):
-    """Show which ACL and NetworkPolicy a sample comes from (decode), or list the samples of a node as they come
-    (listen). OVN takes samples where Kube-OVN runs with --enable-acl-sampling."""
+    """Show which ACL and NetworkPolicy a sample comes from (decode), or stream the samples of a node (listen). OVN
+    takes samples only if Kube-OVN runs with --enable-acl-sampling.
+    """
 
     action: Annotated[Literal["decode", "listen"], argument("")]
     number: Annotated[str, argument("for decode: 0x640abcde000000c8", metavar="COOKIE|METADATA")] = ""

@@ -75,11 +75,10 @@ class ReachResult(Result, frozen=True):
 class ReachQuery(Query[ReachResult], frozen=True):
     """Trace the same packet from every pod, VM and node, and show which sources cannot connect, and why. For a
     Service every endpoint is tried. Exit status 0: all sources can connect; 1: some cannot; 3: some are unknown.
-    Sources marked n/a, such as those in a separate VPC, count only if there are no others.
-    For a pod, VM or node without a protocol and port: all open ports, and for whom. With only --from, for one pod or
-    workload: all that it can connect to; add --by pod for the table of Services.
-    Without a destination: a table of all Services and how many pods of each namespace can connect. These exit
-    with 0 unless something is unknown.
+    Sources marked n/a, such as those in a separate VPC, count only if there are no others. For a pod, VM or node
+    without a protocol and port: all open ports, and their allowed sources. With only --from, for one pod or workload:
+    every destination that it can reach; add --by pod for the table of Services. Without a destination: a table of all
+    Services and how many pods of each namespace can connect. These exit with 0 unless something is unknown.
     """
 
     cluster_options = ("--namespace", "--at")

@@ -21,7 +21,7 @@ from ko_tui.ovn.packet import Protocol
 
 Target = Literal["gateway", "dns", "api"]
 TARGET_NAMES: Mapping[Target, str] = {"gateway": N_("Gateway"), "dns": "DNS", "api": N_("API server")}
-STEP_NAMES: Mapping[str, str] = dict([*TARGET_NAMES.items(), ("outside", N_("Way out"))])  # in ``why``
+STEP_NAMES: Mapping[str, str] = dict([*TARGET_NAMES.items(), ("outside", N_("External"))])  # in ``why``
 TARGET_PHRASES: Mapping[Target, str] = {
     "gateway": N_("the gateway"),
     "dns": "DNS",

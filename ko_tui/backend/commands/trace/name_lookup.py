@@ -66,7 +66,7 @@ def add_name_lookup(
     if is_beyond_cluster or not any(hop.part == "socket" for hop in result.path.hops):
         frontend.note(tr(DNS_NOT_CHECKED))
         return result.depending_on(Hop("dns", client, basis=Basis.ASSUMED))
-    title = tr("The DNS lookup was not read to its end. The address is reachable.")
+    title = tr("The path of the DNS lookup was only partly read. The address is reachable.")
     text = lookup.diagnosis.headline if lookup else tr("not read up to the name server")
     return result.depending_on(
         Hop.unread("dns", client, verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title), text)

@@ -199,7 +199,7 @@ class _Probe:
             self._limits.append(tr("Another host with this address replied to the probe."))
             return None
         if result.diagnosis.of_packet.facts.get("is_after_syn"):
-            self._limits.append(tr("The probe does not notice a reset after the handshake."))
+            self._limits.append(tr("The probe does not detect a reset after the handshake."))
             return None
         failing = {address for address, path in result.endpoints.items() if path.end.is_loss}
         misses_loss = failing.intersection(self._missed_endpoints()) and len(failing) < len(result.paths)
@@ -268,7 +268,7 @@ class _Probe:
         if is_silent and (loss is None or (record and record.ends_outside)):
             if result.works is not False:
                 self._limits.append(
-                    tr("UDP was silent, which proves nothing: most servers ignore an empty datagram.")
+                    tr("No UDP reply. This is inconclusive: most servers ignore an empty datagram.")
                 )
             return None
         verdict = Verdict.DROPPED if is_total else Verdict.PARTLY

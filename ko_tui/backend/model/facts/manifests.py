@@ -68,7 +68,7 @@ def _northbound_row(cluster: Cluster, reference: ObjectRef) -> Any:
     if not reference.uuid:
         raise ClusterError(
             tr("Unsupported kind of object: {kind}.", kind=reference.kind),
-            tr("See the Console."),
+            tr("Type :console to query it."),
             title=title,
         )
     rows = cluster.rows("nb", reference.kind, record=reference.uuid).value

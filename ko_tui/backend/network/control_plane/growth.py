@@ -45,7 +45,7 @@ class ManyFlows(Problem, frozen=True):
     title = N_("{number} logical flows")
     evidence = N_("more than {limit}")
     effect = N_("ovn-northd and ovn-controller are slow to process each change.")
-    advice = N_("See which datapaths have the most on the pipeline screen.")
+    advice = N_("To see the number for each datapath, open Flows (press 4 in the UI).")
     number: int
     limit: int
 
@@ -60,7 +60,9 @@ class ManyFlowsEstimated(ManyFlows, frozen=True):
 class Growth(Problem, frozen=True):
     evidence = N_("rose from {first:.0f} to {last:.0f}")
     effect = N_("Each change goes to every node; ovn-northd and ovn-controller fall behind.")
-    advice = N_("See which datapath is growing on the pipeline screen, and what was deployed since.")
+    advice = N_(
+        "To find the datapath that is growing, open Flows (press 4 in the UI). Then check recent deployments."
+    )
     first: float
     last: float
     more: float

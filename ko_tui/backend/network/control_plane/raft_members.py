@@ -167,8 +167,8 @@ def _advice_for_server(
 ) -> str:
     if not silent:
         return tr(
-            "If its node or file is lost for good, remove it ({interrupts_member}): ko-tui --allow-write "
-            "{database} kick {nick}",
+            "If its node or file is permanently lost, remove it ({interrupts_member}): ko-tui "
+            "--allow-write {database} kick {nick}",
             database=raft.database,
             nick=server.nick,
         )

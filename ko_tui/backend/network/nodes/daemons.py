@@ -93,8 +93,8 @@ class UserspaceSwitchStopped(SwitchStopped, frozen=True):
 class DatabaseUnreachable(SwitchSilent, frozen=True):
     """Without its database, ovs-vswitchd stops responding to OpenFlow (seen with Open vSwitch 3.1)."""
 
-    title = N_("The Open vSwitch database on {node} accepts no connection")
-    many = N_("The Open vSwitch database on {count} nodes accepts no connection")
+    title = N_("The Open vSwitch database on {node} does not accept connections")
+    many = N_("The Open vSwitch database on {count} nodes does not accept connections")
 
 
 class NoFlows(DaemonProblem, frozen=True):

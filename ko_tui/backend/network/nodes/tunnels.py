@@ -122,8 +122,8 @@ class DeviceFailed(DeviceDown, frozen=True):
 class OtherTunnelType(TunnelProblem, frozen=True):
     key = "chassis.tunnel_type"
     title = N_("Node {node} has the tunnel type {own}, and other nodes have {usual}")
-    many = N_("{count} nodes have another tunnel type than {usual}")
-    brief = N_("its node has another tunnel type")
+    many = N_("{count} nodes have a tunnel type other than {usual}")
+    brief = N_("its node has a different tunnel type")
     effect = N_("OVN creates no tunnel between them.")
     advice = N_(
         "Set the same type on all nodes: ko-tui --allow-write vsctl {node} set Open_vSwitch . "

@@ -51,7 +51,7 @@ class Unexplained(Unbound, frozen=True):
 
 
 class Unplugged(Unbound, frozen=True):
-    title = N_("The port of {name} is not bound: it has no working interface on {node}")
+    title = N_("{name} has no network: no working interface on {node}")
     brief = N_("no interface on the node")
     evidence = "{error}"
     advice = Unexplained.advice

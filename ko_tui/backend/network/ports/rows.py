@@ -72,7 +72,7 @@ class WrongMac(PortProblem, frozen=True):
     delay = CONTROLLER_DELAY
     title = N_("{name} has the MAC address {own}, but its port {port} has {mac} in OVN")
     many = N_("The ports of {count} pods have the wrong MAC address")
-    brief = N_("its port has another MAC address")
+    brief = N_("its port has a different MAC address")
     advice = N_("See how to correct the port: ko-tui why {name}")
     own: str
     mac: str

@@ -93,7 +93,7 @@ def _next_steps(connection: ConnectionData, hop: Hop) -> list[NextStep]:
         path.next_steps if hop is path.end and hop.passes and path.next_steps is not None else hop.next_steps
     )
     if connection.offers_probe and not (hop.passes or hop.is_loss):
-        steps = (NextStep(OFFER_PROBE, tr("Try it for real with --probe.")), *steps)
+        steps = (NextStep(OFFER_PROBE, tr("Use --probe to test it with real packets.")), *steps)
     with suppress(SkippedError):  # a preview has no cluster
         add_options = connection.leg.model.cluster.options.add_cluster_flags_to_advice
         return [NextStep(step.key, add_options(step.text)) for step in steps]

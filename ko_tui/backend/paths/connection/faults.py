@@ -118,7 +118,7 @@ WRONG_NEIGHBOUR = Fault(
 WRONG_MAC = Fault(
     "kernel.wrong_mac",
     "device",
-    N_("{device} has another MAC address"),
+    N_("{device} has a different MAC address"),
     N_("OVN sends the packet to the MAC address {mac}, but {device} of {place} has {expected}."),
     DEVICE_DOWN.advice,
 )

@@ -35,8 +35,8 @@ def checked_replay(result: Connection, recording: RecordedConnection) -> Connect
         )
     elif result.works not in (None, recording.works):
         title = tr(
-            "The recording gives another result than the live cluster did. Redaction, a failed read or a change "
-            "while saving can cause that."
+            "The result of the recording differs from that of the live cluster. Redaction, a failed "
+            "read or a change while saving can cause that."
         )
         doubt = Hop.of("recording", "", verdict_finding(RECORDED_DIFFERS, Verdict.UNKNOWN, title))
         return replace(result, paths=(Path(result.path.legs, (doubt,)),), shown=0)
@@ -60,7 +60,7 @@ def unless_outdated(
     if (is_same_path or agrees) and not result.diagnosis.find({RECORDED_DIFFERS}):
         return replayed
     title = tr(
-        "The packets of {time} are ignored: the path had another result then.",
+        "The packets of {time} are ignored: the path had a different result then.",
         time=time_text(replayed.recorded_at),
     )
     return result.noting(warning_note(RECORDED_OUTDATED, title), replacing={RECORDED, RECORDED_OUTDATED})

@@ -54,7 +54,7 @@ def check_switches(cluster: Cluster, walks: Sequence[Walk]) -> None:
                 Hop.unread(
                     "openflow",
                     "",
-                    verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, tr("The path was not read to its end.")),
+                    verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, tr("The path was only partly read.")),
                 )
             )
         return

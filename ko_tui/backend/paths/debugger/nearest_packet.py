@@ -146,10 +146,8 @@ class _Search:
             )
         why = nearest.reasons(names)[0]
         if self._ends_before:
-            return tr(
-                "it {needs}, and the packets that were tried for that do not reach this table", needs=why
-            )
-        return tr("it {needs}, and no edit that was tried gives that", needs=why)
+            return tr("it {needs}, and the tested packets do not reach this table", needs=why)
+        return tr("it {needs}, and none of the tested packets matches", needs=why)
 
     def _edits(self, rival: Rival) -> list[Edit]:
         """Return the edits for the failed clauses. A flow that matches needs a packet that avoids the winner."""

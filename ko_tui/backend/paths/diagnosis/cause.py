@@ -393,8 +393,7 @@ class _CauseSearch(Struct, frozen=True):
             )
         if is_misrouted or self.trace.destination.kind not in ("address", "node"):
             return tr(
-                "Static route src-ip {prefix} → {hop} on {router} diverts the packet from its "
-                "destination in the cluster.",
+                "Static route src-ip {prefix} on {router} sends this cluster-internal packet to {hop}.",
                 prefix=prefix,
                 hop=hop,
                 router=router,
@@ -468,8 +467,7 @@ def _labels(cluster: Cluster, pod: Endpoint, detail: CauseDetail) -> Mapping[str
 def _describe_policy_route(stage: Stage, router: str, hop: str, *, is_misrouted: bool) -> str:
     if is_misrouted:
         return tr(
-            "Policy route {match} → {hop} on {router} diverts the packet from its destination in the "
-            "cluster.",
+            "Policy route {match} on {router} sends this cluster-internal packet to {hop}.",
             router=router,
             match=stage.match,
             hop=hop,

@@ -98,7 +98,7 @@ def unintended_way(trace: TracedPacket, diagnosis: Diagnosis, difference: Findin
         return Hop.of("router", fault.object, replace(fault, title=title, verdict=Verdict.UNKNOWN))
     if trace.has_undefined_path and (hop.passes or not is_of_problem(diagnosis.deciding)):
         fault = difference or warning_note(
-            "undefined_path", tr("Rules of equal priority give it different results.")
+            "undefined_path", tr("Rules of equal priority have different results.")
         )
         return Hop.of("router", fault.object, replace(fault, verdict=Verdict.UNKNOWN))
     may_differ = any("difference" in note.facts or note.key == "unread" for note in diagnosis.findings)

@@ -101,7 +101,7 @@ class Diagnosis(Struct, frozen=True):
 
 def unconfirmed_drop(why: str, advice: str) -> Finding:
     """Return the verdict on a packet that is lost according to the databases, but perhaps not on the nodes."""
-    title = tr("The logical flows lose the packet, but the nodes may differ. {why}", why=why)
+    title = tr("The logical flows do not deliver the packet, but the nodes may differ. {why}", why=why)
     return verdict_finding(UNCONFIRMED, Verdict.UNKNOWN, title, advice)
 
 

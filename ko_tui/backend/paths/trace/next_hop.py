@@ -189,13 +189,13 @@ def _neighbour_mac(cluster: Cluster, source: Endpoint, destination: Endpoint, ad
                 address=address,
                 switch=switch,
             ),
-            tr("Try it for real with --probe."),
+            tr("Use --probe to test it with real packets."),
         )
     error = _unowned_address(cluster, source, destination, address)
     if is_resolved is None and may_be_second_address(destination, address):
         advice = error.next_step
         if cluster.live:
-            advice = join(" ", (tr("Try it for real with --probe."), advice))
+            advice = join(" ", (tr("Use --probe to test it with real packets."), advice))
         raise UnlistedAddressError(join(" ", (error.what, tr(SECOND_ADDRESS))), advice)
     raise error
 

@@ -19,7 +19,8 @@ def notify_of_leftovers(app: App[int]) -> None:
     for restore in unfinished_restores():
         text = tr(
             "The restore of {context}, started {time}, was interrupted at {following!r}. To resume or "
-            "undo it: ko-tui --context {context} --allow-write nb restore --resume, or --abort. Details: Status.",
+            "undo it: ko-tui --context {context} --allow-write nb restore --resume, or --abort. Press 1"
+            " for details.",
             context=restore.context,
             time=restore.events[0].time,
             following=restore.following,

@@ -108,7 +108,7 @@ def _run_other(screen: CommandHost, typed: TypedCommand) -> None:
     elif not typed.name:
         _run_query(screen, typed, "status")
     elif view := next((view for view, command in every_command() if typed.name in command.colon), ""):
-        screen.notices.show(tr(":{name} works on this view: {place}", name=typed.name, place=view), "bad")
+        screen.notices.show(tr(":{name} is available only in: {place}", name=typed.name, place=view), "bad")
     elif line := line_for_kind(typed.name, typed.args):
         screen.run_line(f"{shlex.join(typed.before)} {line}")
     else:

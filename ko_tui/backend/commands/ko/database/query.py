@@ -91,8 +91,9 @@ class DatabaseQuery(Query[DatabaseResult], frozen=True):
     action: Annotated[
         Literal["status", "kick", "backup", "dbstatus", "restore"],
         argument(
-            "status: every member of this database; dbstatus: both databases; kick SERVER: remove a member that is "
-            "gone for good; backup [FILE]: as a standalone database, verified; restore [FILE]: nb only, step by step"
+            "status: every member of this database; dbstatus: both databases; kick SERVER: remove a "
+            "member that is permanently lost; backup [FILE]: as a standalone database, verified; "
+            "restore [FILE]: nb only, step by step"
         ),
     ]
     target: Annotated[
@@ -184,7 +185,7 @@ class NorthboundQuery(DatabaseQuery, frozen=True):
     status: Annotated[
         bool, option("show the progress of the last restore; works offline", group=_RESTORE)
     ] = False
-    seconds: Annotated[float, option("time limit of each step", group=_RESTORE)] = 300.0
+    seconds: Annotated[float, option("time limit for each step", group=_RESTORE)] = 300.0
 
     database: ClassVar[DatabaseName] = "nb"
 
@@ -219,8 +220,8 @@ class SouthboundQuery(DatabaseQuery, frozen=True):
     action: Annotated[
         Literal["status", "kick", "backup", "dbstatus"],
         argument(
-            "status: every member of this database; dbstatus: both databases; kick SERVER: remove a member that is "
-            "gone for good; backup [FILE]: as a standalone database, verified"
+            "status: every member of this database; dbstatus: both databases; kick SERVER: remove a "
+            "member that is permanently lost; backup [FILE]: as a standalone database, verified"
         ),
     ]
     target: Annotated[

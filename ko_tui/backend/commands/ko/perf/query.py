@@ -45,17 +45,16 @@ class PerfOutcome(Result, frozen=True):
 
 
 class Perf(Query[PerfOutcome], frozen=True):
-    """Measure latency and throughput between two nodes. Creates pods and a Service, and removes them afterwards.
-    The network between the nodes is busy meanwhile. --kill-leaders also deletes the leader pods. Nothing starts before
-    you confirm the plan."""
+    """Measure latency and throughput between two nodes. Creates pods and a Service, and removes them afterwards. The
+    test saturates the network between the nodes. --kill-leaders also deletes the leader pods. It starts only after
+    you confirm the plan.
+    """
 
-    image: Annotated[str, argument("image with qperf, iperf3 and iperf (default: the one of kubectl ko)")] = (
-        ""
-    )
+    image: Annotated[str, argument("image with qperf, iperf3 and iperf (default: as in kubectl ko)")] = ""
     client: Annotated[str, option("the node that sends", metavar="NODE")] = ""
     server: Annotated[str, option("the node that receives", metavar="NODE")] = ""
     parts: Annotated[
-        str, option("some of pod,host,service,multicast,host-multicast, or none (default: all)")
+        str, option("one or more of pod,host,service,multicast,host-multicast, or none (default: all)")
     ] = ""
     sizes: Annotated[str, option("message sizes in bytes, such as 64,1k,4k", group=_MEASUREMENTS)] = ""
     seconds: Annotated[int, option("duration of each measurement", group=_MEASUREMENTS)] = SECONDS

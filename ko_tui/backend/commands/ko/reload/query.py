@@ -21,7 +21,7 @@ class ReloadResult(Result, frozen=True):
 class Reload(Query[ReloadResult], frozen=True):
     """Restart the components of Kube-OVN in order. Stops at the first that does not become ready."""
 
-    seconds: Annotated[float, option("time limit of each component")] = 300.0
+    seconds: Annotated[float, option("time limit for each component")] = 300.0
 
     output_formats: ClassVar = ()
 

@@ -48,9 +48,10 @@ class ListedPacket(Struct, frozen=True):
 
 
 class Tcpdump(Query[Result], frozen=True):
-    """Capture the packets of a pod, VM, node or attachment NIC. Only headers are kept unless -s is given.
-    Words after the endpoint are a pcap-filter(7). --also adds endpoints; packets are shown in order of time.
-    Options after tcpdump have the meaning they have there: -nne -c5 -i net1 -w -; -n is not the namespace."""
+    """Capture the packets of a pod, VM, node or attachment NIC. Only headers are kept unless -s is given. Words after
+    the endpoint are a pcap-filter(7). --also adds endpoints; packets are shown in chronological order. Options after
+    the command work as in tcpdump: -nne -c5 -i net1 -w -; -n is not the namespace.
+    """
 
     endpoint: Annotated[
         str, argument("[NAMESPACE/]POD[@NETWORK], deploy/NAME or node/NAME", metavar="ENDPOINT")

@@ -103,7 +103,7 @@ def remove_module(cluster: Cluster, action: str, *, on_text: OnText = quiet) -> 
             run = cluster.run(container, ("rm", "-f", *files), writes=True)
             if run.exit_code != 0:
                 problems.append(f"{pod.name}: {run.stderr.strip()}")
-        on_text(tr("{name}: {files}", name=pod.name, files=", ".join(files) or tr("nothing to remove")))
+        on_text(tr("{name}: {files}", name=pod.name, files=", ".join(files) or tr("no files to remove")))
     return problems
 
 
