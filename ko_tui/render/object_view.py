@@ -28,6 +28,7 @@ MAX_UNCHECKED = 3  # fields that have a row each
 _STATES = {
     FieldEffect.DIFFERS: "warning",
     FieldEffect.NONE: "warning",
+    FieldEffect.READ_FAILED: "unknown",
     FieldEffect.NOT_CHECKED: "unknown",
     FieldEffect.IN_EFFECT: "ok",
 }
@@ -86,10 +87,10 @@ def _rows(setting: Setting, label: str, column: int, width: int) -> Iterator[Lin
         ]
 
 
-def message_lines(view: ObjectView, *, is_unfolded: bool) -> list[Line]:
-    """Return the latest errors and other messages, or all if the list ``is_unfolded``, and then what was read."""
+def message_lines(view: ObjectView, *, is_unfolded: bool, others: int = MAX_OTHERS) -> list[Line]:
+    """Return the latest errors or else some ``others``, or all if the list ``is_unfolded``, and what was read."""
     errors = [message for message in view.messages if message.is_error]
-    shown = view.messages if is_unfolded else errors[:MAX_ERRORS] or view.messages[:MAX_OTHERS]
+    shown = view.messages if is_unfolded else errors[:MAX_ERRORS] or view.messages[:others]
     lines = [line for message in shown for line in _message_rows(message, view.read_at, is_whole=is_unfolded)]
     hidden = len(view.messages) - len(shown)
     notes = [plural(hidden, "{count} more message.", "{count} more messages.")] if hidden else []

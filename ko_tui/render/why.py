@@ -12,7 +12,7 @@ from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.whois.query import WhoisResult
 from ko_tui.backend.commands.why.connections import PATH_NOT_CHECKED
 from ko_tui.backend.commands.why.doubts import is_only_allowed
-from ko_tui.backend.commands.why.objects import ObjectReport, ServiceReport
+from ko_tui.backend.commands.why.objects import VIEW_KEYS, ObjectReport, ServiceReport
 from ko_tui.backend.commands.why.query import Why, WhyResult
 from ko_tui.backend.model.finding import PASSED, RANK, Finding, Severity
 from ko_tui.backend.model.findings import is_of_problem
@@ -50,7 +50,9 @@ def _checks(result: WhyResult, query: Why, page: Page) -> Iterable[Block]:
             return [_verdict(result), *_steps(result if query.all else _with_setup_folded(result), page)]
         case ReachResult():
             causes = [
-                finding for finding in result.findings if is_of_problem(finding) or finding.key == "unread"
+                finding
+                for finding in result.findings
+                if is_of_problem(finding) or finding.key in ("unread", *VIEW_KEYS)
             ]
             sources = render_reach(result, ReachQuery(words, all=query.all), page)
             cause_lines = report_lines(causes, page.text_width, show_passed=True)[1:]  # the first is empty

@@ -30,6 +30,7 @@ from ko_tui.widgets.text_view import TextView
 if TYPE_CHECKING:
     from ko_tui.screens.frame.links import ObjectLookup
 
+_SMALL_HEIGHT = 24  # rows up to which routine messages leave their room to the checks
 _BORDERS = 2  # rows of a panel
 
 
@@ -81,7 +82,11 @@ class ObjectScreen(OutputScreen):
         texts = (
             [*self._output.notes, *filter(plain, block_lines(blocks, self.notices.warn))],
             setting_lines(self.report.view, width, is_unfolded=self._is_unfolded),
-            message_lines(self.report.view, is_unfolded=self._is_unfolded),
+            message_lines(
+                self.report.view,
+                is_unfolded=self._is_unfolded,
+                others=max(self.size.height - _SMALL_HEIGHT, 0) // 2,
+            ),
         )
         room = self.query_one("#body").size.height - _BORDERS * len(texts)
         heights = share_rows([len(folded(lines, width)) for lines in texts], room)
@@ -94,6 +99,15 @@ class ObjectScreen(OutputScreen):
     def action_unfold(self) -> None:
         self._is_unfolded = not self._is_unfolded
         self._draw()
+
+    async def action_trace(self) -> None:
+        shown = self.report.view.object if self.report else None
+        if shown is None or self._output.source:
+            await super().action_trace()
+        elif shown.kind == "Node":
+            await self.navigator.visit("trace", f"from node/{shown.name}")
+        else:
+            self.notices.explain_key(tr("A trace starts at a running pod, a VM or a node."))
 
     def action_pods(self) -> None:
         shown = self.report.view.object if self.report else None

@@ -64,8 +64,7 @@ async def test_enter_opens_what_a_line_names_and_escape_returns(running: Running
         await driven.press("escape", "down", "enter")
         await driven.sees("Choose an object")
         await driven.press("G", "enter")
-        await driven.sees("api-6b9f7")
-        assert "kube-ovn-worker2" in driven.app.screen.filter_text()
+        await driven.sees("Diagnosis of node kube-ovn-worker2", "Set and found")
         await driven.press("escape", "escape")
         await driven.until(lambda: driven.app.screen is output)
 

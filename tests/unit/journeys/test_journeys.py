@@ -34,7 +34,7 @@ DROPPED = ":trace default/server prod/api-6b9f7 tcp 80"
 JOURNEYS = {
     "status": Journey(("1", "down"), "StatusScreen"),
     "status-tables": Journey(("1", "up", "enter"), "StatusTablesScreen"),
-    "node-pods": Journey(("1", "up", "right", "right", "enter", "enter"), "PodsScreen"),
+    "node-pods": Journey(("1", "up", "right", "right", "enter", "enter", "d"), "PodsScreen"),
     "pods": Journey(("2", "down"), "PodsScreen"),
     "pod-groups": Journey(("B",), "PodsScreen"),
     "trace": Journey(("3",), "BuilderScreen"),

@@ -30,8 +30,8 @@ def test_it_enters_by_the_rules_of_the_pod() -> None:
     request = parse_line(f"198.51.100.5 {ADDRESS} tcp 80")
     cluster.edit_output(NODE, "nsenter.* addr", lambda _: LINK)
     cluster.edit_output(NODE, "nsenter.*-save", lambda _: RULES)
-    packet = make_plan(cluster.session, request).packet
-    assert (packet.inport, packet.ip_dst) == (PORT, "10.96.0.10")
+    plan = make_plan(cluster.session, request)
+    assert (plan.packet.inport, plan.packet.ip_dst, plan.destination.kind) == (PORT, "10.96.0.10", "service")
 
     cluster.edit_output(NODE, "nsenter.*-save", lambda _: "")
     with pytest.raises(LostAtGatewayError, match="DNAT"):

@@ -4,18 +4,20 @@ from pathlib import Path
 
 import pytest
 
+from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.access.source import MAX_LOG_BYTES
-from ko_tui.backend.commands.why.objects import ObjectReport
+from ko_tui.backend.commands.why.objects import FAILED_READ, ObjectReport
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.facts.daemon_logs import LogLine, read_log
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.messages.collect import ObjectMessage
 from ko_tui.backend.network.messages.entries import log_entries
-from ko_tui.backend.network.messages.mentions import mention_pattern
+from ko_tui.backend.network.messages.mentions import is_about_namesake, mention_pattern
 from ko_tui.backend.network.messages.repeated import ObjectError
 from ko_tui.backend.network.nodes.logs import NodeLogs, check_logs
+from ko_tui.errors import ClusterError
 from ko_tui.ovn.explain.logs.summary import explain_log
 from tests.support.changed_rows import ChangedCluster
 from tests.support.saved import uncached
@@ -36,6 +38,8 @@ def test_an_error_with_only_the_address_of_a_pod() -> None:
     assert "invalid port/service" in first.lines[0]
     (problem,) = check_logs(Model(cluster.session), NodeLogs("kube-ovn-worker2", "kube-ovn-worker2"))
     assert (problem.key, problem.about) == (ObjectError.key, "tenant-b/checker")
+    result = Why("tenant-b/checker").run(cluster.session)
+    assert (result.ok, result.findings[0].key) == (False, ObjectError.key)
 
 
 def test_multus_on_the_node_is_not_ready() -> None:
@@ -80,3 +84,40 @@ def test_a_log_that_reaches_the_limit_is_read_again_with_fewer_lines(monkeypatch
         uncached(cluster), "logs", lambda _, tail, **__: b"".join(lines[-tail:])[:MAX_LOG_BYTES]
     )
     assert read_log(cluster, cluster.cni("kube-ovn-worker"))[-1].text.startswith("399 ")
+
+
+@pytest.mark.parametrize(
+    ("text", "is_named"),
+    [
+        ("pod web-1 failed", True),
+        ("to [fd00::6]:80", True),
+        ("other/web-1", False),
+        ("web-1.other", False),
+        ("fd00::6:1", False),
+    ],
+)
+def test_a_similar_name_or_address(text: str, is_named: bool) -> None:
+    pod = Pod(KubeObject(Metadata("web-1", "demo", annotations={"ovn.kubernetes.io/ip_address": "fd00::6"})))
+    assert bool(mention_pattern(pod).search(text)) is is_named
+
+
+@pytest.mark.parametrize(
+    ("queue", "is_other"), [("add/update vpc", True), ("update status of subnet", False)]
+)
+def test_an_object_of_another_kind_with_the_same_name(queue: str, is_other: bool) -> None:
+    assert is_about_namesake(Subnet(KubeObject(Metadata("a"))), f'error syncing {queue} "a": x') is is_other
+
+
+def test_errors_about_two_pods_are_not_joined() -> None:
+    lines = [LogLine("", "", f"E0112 07:00:30.000000 7 a.go:1] pod demo/{name} failed") for name in "aab"]
+    assert [len(entry.texts) for entry in log_entries(lines)] == [2, 1]
+
+
+def test_an_object_does_not_pass_if_its_logs_cannot_be_read(monkeypatch: pytest.MonkeyPatch) -> None:
+    def fail(*_: object, **__: object) -> bytes:
+        raise ClusterError("No response.")
+
+    cluster = ChangedCluster().session
+    monkeypatch.setattr(uncached(cluster), "logs", fail)
+    result = Why("vpc/ovn-cluster").run(cluster)
+    assert (result.ok, result.findings[0].key) == (None, FAILED_READ)

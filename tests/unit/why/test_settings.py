@@ -13,16 +13,18 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.query import to_json
 from ko_tui.backend.commands.trace.path_settings import UNMET_SETTING
 from ko_tui.backend.commands.trace.query import TraceQuery
-from ko_tui.backend.commands.why.objects import DIFFERING_FIELD
+from ko_tui.backend.commands.why.objects import DIFFERING_FIELD, ObjectReport
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.names.kinds import LAST_APPLIED
 from ko_tui.backend.network.settings.effects import object_settings
 from ko_tui.backend.network.settings.fields import FieldEffect
+from ko_tui.errors import ClusterError
 from ko_tui.util.escaping import utc_time
 from tests.support.changed_rows import ChangedCluster
 from tests.support.saved import uncached
+from tests.unit.network.questions import fail_commands
 
 FOLDER = Path(__file__).parents[2] / "fixtures/features"
 
@@ -69,6 +71,7 @@ def test_every_field_that_works_is_listed_and_not_blamed(cluster: ChangedCluster
         ("basic", "allowSubnets", ["10.0.0.0/8"], FieldEffect.NONE),
         ("basic", "gatewayNode", "kube-ovn-worker", FieldEffect.NONE),
         ("a-main", "natOutgoing", True, FieldEffect.NONE),
+        ("basic", "namespaces", ["bound", "absent"], FieldEffect.NONE),
         ("basic", "vlan", "absent", FieldEffect.NONE),
         ("basic", "private", True, FieldEffect.DIFFERS),
         ("basic", "enableDHCP", True, FieldEffect.DIFFERS),
@@ -88,6 +91,7 @@ def test_a_field_of_a_subnet(
     [
         ("ovn.kubernetes.io/of_a_later_release", "1", FieldEffect.NOT_CHECKED),
         ("ovn.kubernetes.io/routes", "[1", FieldEffect.NOT_CHECKED),
+        ("ovn.kubernetes.io/port_vips", "10.35.0.99", FieldEffect.NOT_CHECKED),
         ("ovn.kubernetes.io/ingress_rate", "10M", FieldEffect.NONE),
         ("net9.default.ovn.kubernetes.io/port_security", "true", FieldEffect.NONE),
         ("ovn.kubernetes.io/port_security", "true", FieldEffect.DIFFERS),
@@ -120,7 +124,16 @@ def test_the_applied_manifest_shows_what_the_object_has_lost(cluster: ChangedClu
 
 def test_a_password_is_not_shown() -> None:
     cluster = ChangedCluster()
-    cluster.patch_object("VpcNatGateway", "gw1", spec={"bgpSpeaker": {"password": "hunter2"}})
+    cluster.patch_object(
+        "VpcNatGateway",
+        "gw1",
+        spec={
+            "bgpSpeaker": {
+                "password": "hunter2",
+                "extraArgs": ["--auth-password=hunter2", "--auth-password", "hunter2"],
+            }
+        },
+    )
     shown = json.dumps(to_json(Why("gw1").run(cluster.session)))
     assert "spec.bgpSpeaker" in shown and "hunter2" not in shown
 
@@ -143,3 +156,64 @@ def test_a_trace_notes_the_fields_on_its_path(words: str, field: str) -> None:
 def test_a_pod_with_another_mtu_does_not_pass() -> None:
     result = Why("shop/sized").run(ChangedCluster(str(FOLDER / "second-external-subnet.kosnap")).session)
     assert (result.ok, result.findings[0].key) == (False, DIFFERING_FIELD)
+
+
+@pytest.fixture
+def gateways() -> ChangedCluster:
+    return ChangedCluster(str(FOLDER / "second-external-subnet.kosnap"))
+
+
+@pytest.mark.parametrize(
+    ("hop", "effect"), [("10.50.0.1", FieldEffect.IN_EFFECT), ("10.50.0.7", FieldEffect.DIFFERS)]
+)
+def test_the_next_hop_is_compared(gateways: ChangedCluster, hop: str, effect: FieldEffect) -> None:
+    key = "k8s.v1.cni.cncf.io/networks"
+    gateways.add_object("NetworkAttachmentDefinition", {"metadata": {"name": "extra", "namespace": "shop"}})
+    gateways.patch_object(
+        "Pod",
+        "shop/sized",
+        metadata={"annotations": {key: '[{"name": "extra", "default-route": ["10.50.0.1"]}]'}},
+    )
+    gateways.edit_output(
+        "kube-ovn-worker",
+        "-4 route show",
+        lambda _: f"default via {hop} dev eth0\n10.200.0.0/24 via {hop} dev eth0\n",
+    )
+    assert effects(gateways, "VpcNatGateway", "gw-a")["spec.routes[0]"] is effect
+    assert effects(gateways, "Pod", "shop/sized")[key] is effect
+
+
+def test_an_address_on_two_interfaces(gateways: ChangedCluster) -> None:
+    gateways.edit_output("kube-ovn-worker", " addr", lambda text: text + text.replace("eth0", "net2"))
+    assert effects(gateways, "VpcNatGateway", "gw-a")["spec.lanIp"] is FieldEffect.DIFFERS
+
+
+def test_a_failed_read_is_told_from_an_unknown_field(gateways: ChangedCluster) -> None:
+    fail_commands(gateways, "route show", ClusterError("No response."))
+    assert effects(gateways, "VpcNatGateway", "gw-a")["spec.routes[0]"] is FieldEffect.READ_FAILED
+
+
+def test_an_eip_is_not_blamed_for_the_route_of_its_gateway(gateways: ChangedCluster) -> None:
+    findings = Why("second").run(gateways.session).findings
+    assert [each.cause.name for each in findings if each.key == DIFFERING_FIELD and each.cause] == ["second"]
+
+
+def test_an_annotation_of_the_workload_has_no_effect(cluster: ChangedCluster) -> None:
+    cluster.add_object(
+        "StatefulSet",
+        {
+            "metadata": {
+                "name": "db",
+                "namespace": "default",
+                "annotations": {"ovn.kubernetes.io/ip_pool": "a"},
+            }
+        },
+    )
+    cluster.patch_object(
+        "Pod",
+        "default/in-mtu",
+        metadata={"ownerReferences": [{"kind": "StatefulSet", "name": "db", "controller": True}]},
+    )
+    result = Why("default/in-mtu").run(cluster.session)
+    assert isinstance(result, ObjectReport)
+    assert [each.owner.name for each in result.view.settings if each.effect is FieldEffect.NONE] == ["db"]

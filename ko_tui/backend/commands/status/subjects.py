@@ -115,8 +115,10 @@ def check_scope(model: Model, scope: StatusScope) -> CheckResult:
 
 
 def _is_out_of_scope(problem: Problem, nodes: Collection[str], subnet: str) -> bool:
-    """Return whether a problem concerns only another node, or another subnet."""
+    """Return whether a problem concerns only another node, or not the subnet."""
     subject = problem.subject
+    if subnet and problem.key.startswith("service."):  # the connections of its pods show a loss of DNS
+        return True
     if isinstance(problem, OmitsNode):
         return problem.node not in nodes
     if isinstance(problem, PortDifference):

@@ -95,7 +95,9 @@ def connection_steps(
 
 def _with_probe_advice(step: Finding) -> Finding:
     return (
-        replace(step, next_step=tr("Try it for real with --probe.")) if step.key == PATH_NOT_CHECKED else step
+        replace(step, next_step=tr("Use --probe to test it with real packets."))
+        if step.key == PATH_NOT_CHECKED
+        else step
     )
 
 

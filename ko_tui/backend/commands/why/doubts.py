@@ -47,7 +47,7 @@ def coverage_notes(needed: NeededConnection, result: Connection, *, probe: bool)
     elif result.leg.model.cluster.live and not result.explained.steps:
         yield tr("only the logical flows were read")
     elif _has_untested_wire(result) and not _doubt_between_nodes(result):
-        yield tr("tunnels as of the pinger's last round")
+        yield tr("tunnels confirmed by the last ping")
 
 
 def _doubt_outside(needed: NeededConnection, result: Connection) -> str:

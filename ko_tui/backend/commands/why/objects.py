@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from msgspec.structs import asdict, replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.base import TypedObject
+from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.commands.reach.query import ReachResult
-from ko_tui.backend.commands.report_result import ReportResult
+from ko_tui.backend.commands.report_result import ReportResult, report_result
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.current import current_model
-from ko_tui.backend.model.finding import Finding, Report, Severity, causes_first
+from ko_tui.backend.model.facts.logged_errors import quoted
+from ko_tui.backend.model.finding import RANK, Finding, Report, Severity, causes_first
 from ko_tui.backend.model.findings import add_unread, cluster_findings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.syntax import kind_of
@@ -25,16 +27,19 @@ from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.gateways.nat import NatGatewayPod
 from ko_tui.backend.network.gateways.pods import NAT_GATEWAY, running_gateway_pods
 from ko_tui.backend.network.gateways.routes import LogicalRouter
+from ko_tui.backend.network.messages.repeated import ObjectError
 from ko_tui.backend.network.object_view import ObjectView, read_view
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS, ObjectStatus, Outlier
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy
 from ko_tui.backend.network.policies.summary import describe_subject, summarize_rules
-from ko_tui.backend.network.settings.fields import FieldEffect
+from ko_tui.backend.network.settings.fields import MAX_LISTED, FieldEffect
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
+from ko_tui.i18n import abbreviate, join, tr
 from ko_tui.util.short_names import is_shortened, matching_names
 
 DIFFERING_FIELD = "setting.differs"
+FAILED_READ = "object.unread"
+VIEW_KEYS = (DIFFERING_FIELD, ObjectError.key, FAILED_READ)
 
 
 class ObjectReport(ReportResult, frozen=True, kw_only=True):
@@ -113,16 +118,53 @@ def _description(item: TypedObject) -> Iterator[Finding]:
 def with_view(
     model: Model, item: TypedObject, result: ReportResult | ReachResult
 ) -> ObjectReport | ServiceReport:
-    """Return a result with the view of its object. It does not pass if a field differs from what was read."""
+    """Return a result with the view of its object. A field that differs, a lasting error and a failed read count."""
     view = read_view(model, item)
-    differing = [
-        Finding(Severity.WARNING, DIFFERING_FIELD, setting.sentence, cause=setting.owner)
-        for setting in view.settings
-        if setting.effect is FieldEffect.DIFFERS
-    ]
-    if differing and result.ok is not False:
-        result = replace(result, ok=False, findings=[*differing, *result.findings])
-        if isinstance(result, ReportResult):
-            result = replace(result, title=differing[0].title, worst=Severity.WARNING)
-    report = ObjectReport if isinstance(result, ReportResult) else ServiceReport
-    return report(**asdict(result), view=view)
+    keys = {finding.key for finding in result.findings}
+    findings = [finding for finding in _view_findings(view) if finding.key not in keys]
+    if isinstance(result, ReportResult):
+        return ObjectReport(**asdict(_with_findings(item, result, findings, view)), view=view)
+    if findings:
+        ok = False if result.ok is False or findings[0].severity is Severity.WARNING else None
+        result = replace(result, ok=ok, findings=[*findings, *result.findings])
+    return ServiceReport(**asdict(result), view=view)
+
+
+def _view_findings(view: ObjectView) -> Iterator[Finding]:
+    """Yield the most serious first. The fields of another object count only between a pod and its owner or Subnet."""
+    shown = view.object
+    for setting in view.settings:
+        if setting.effect is FieldEffect.DIFFERS and (
+            setting.owner == shown or "Pod" in (shown.kind, setting.owner.kind)
+        ):
+            yield Finding(Severity.WARNING, DIFFERING_FIELD, setting.sentence, cause=setting.owner)
+    for message in [message for message in view.messages if message.is_lasting][:1]:
+        title = tr(ObjectError.title, daemon=message.source, kind=shown.kind, path=shown.path)
+        yield Finding(Severity.WARNING, ObjectError.key, title, quoted(message.lines[0]))
+    failed = [setting.field for setting in view.settings if setting.effect is FieldEffect.READ_FAILED]
+    failed += (source.name for source in view.sources if source.has_failed)
+    if failed:
+        yield Finding(
+            Severity.UNKNOWN,
+            FAILED_READ,
+            tr("Reads have failed for {names}.", names=abbreviate(failed, MAX_LISTED)),
+        )
+
+
+def _with_findings(
+    item: TypedObject, result: ReportResult, findings: Sequence[Finding], view: ObjectView
+) -> ReportResult:
+    """Above a list of steps, the view can only change the headline: it shows the details itself."""
+    both = report_result(Report(result.title, [*findings, *result.checks]))
+    if not result.has_steps:
+        return both
+    if RANK[both.worst] < RANK[result.worst]:
+        title = findings[0].title
+        if isinstance(item, Pod) and not item.is_ready:
+            title = join(" ", (tr("{pod} is not ready.", pod=item.key), title))
+        return replace(result, ok=both.ok, worst=both.worst, findings=both.findings, title=title)
+    unproven = [setting for setting in view.settings if setting.effect is not FieldEffect.IN_EFFECT]
+    if unproven and result.ok and not isinstance(item, Pod):
+        is_unmet = unproven[0].is_unmet and unproven[0].owner == view.object
+        return replace(result, worst=Severity.INFO, title=unproven[0].sentence if is_unmet else result.title)
+    return result

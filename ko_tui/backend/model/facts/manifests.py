@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
+from itertools import pairwise
 from typing import Any
 
 import msgspec
@@ -42,7 +44,7 @@ def _safe_to_show(item: KubeObject) -> KubeObject:
     annotations = {
         key: value
         for key, value in item.annotations.items()
-        if key != LAST_APPLIED or '"password"' not in value
+        if key != LAST_APPLIED or "password" not in value.lower()
     }
     return replace(
         item, metadata=replace(item.metadata, annotations=annotations), spec=without_passwords(item.spec)
@@ -50,9 +52,14 @@ def _safe_to_show(item: KubeObject) -> KubeObject:
 
 
 def without_passwords(value: Any) -> Any:
-    """Return a part of a spec with asterisks in place of BGP passwords."""
+    """Return a part of a spec, or a log line, with asterisks in place of BGP passwords."""
+    if isinstance(value, str):
+        return re.sub(r"(-password[= ]|\bPassword:)\S+", r"\1***", value)
     if isinstance(value, list):
-        return [without_passwords(child) for child in value]
+        return [
+            "***" if before == "--auth-password" else without_passwords(child)
+            for before, child in pairwise([None, *value])
+        ]
     if not isinstance(value, dict):
         return value
     if value.get("name") == "BGP_PASSWORD" and value.get("value"):  # in the pod of an egress gateway

@@ -20,15 +20,16 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.source import EVENTS, PODS
 from ko_tui.backend.model.facts.clock import cluster_now
-from ko_tui.backend.model.facts.daemon_logs import MAX_PODS, read_log
+from ko_tui.backend.model.facts.daemon_logs import MAX_PODS, LogLine, read_log
 from ko_tui.backend.model.facts.logged_errors import WRITE_CONFLICT, describe_pod
 from ko_tui.backend.model.facts.nodes import unready_nodes
 from ko_tui.backend.model.facts.pod_failures import failed_pod, with_details
 from ko_tui.backend.model.facts.pod_messages import LOG_LINES
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.network.messages.entries import count_repeats, log_entries
-from ko_tui.backend.network.messages.mentions import mention_pattern
+from ko_tui.backend.network.messages.entries import LogEntry, count_repeats, log_entries
+from ko_tui.backend.network.messages.mentions import is_about_namesake, mention_pattern, named_object
+from ko_tui.backend.network.messages.repeated import lasting_errors
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.util.escaping import utc_time
@@ -45,13 +46,17 @@ _BAD_IF_TRUE = regex(
 
 
 class ObjectMessage(Struct, frozen=True):
-    """The ``lines`` of a condition, event or log entry. It occurred ``count`` times, last at ``time`` (RFC 3339)."""
+    """The ``lines`` of a condition, event or log entry. It occurred ``count`` times, last at ``time`` (RFC 3339).
+
+    An error ``is_lasting`` if ``status`` would report it for the object.
+    """
 
     time: str
     source: str
     lines: Sequence[str]
     is_error: bool
     count: int = 1
+    is_lasting: bool = False
 
 
 class ReadSource(Struct, frozen=True):
@@ -61,6 +66,7 @@ class ReadSource(Struct, frozen=True):
     lines: int = 0
     since: str | None = None
     error: str | None = None
+    has_failed: bool = False  # the read was tried
 
 
 _Read = tuple[Sequence[ObjectMessage], ReadSource | None]
@@ -78,8 +84,9 @@ def collect_messages(
     sources = []
     try:
         reads += [
-            (pod.name, partial(_log_messages, cluster, name, pod, items))
+            (pod.name, partial(_log_messages, model, name, pod, items))
             for name, pod in _daemons(cluster, nodes)
+            if pod.is_running
         ]
     except KoError as error:
         sources.append(_unread(tr("logs"), error))
@@ -99,8 +106,11 @@ def _attempt(name: str, read: Callable[[], _Read]) -> _Read:
 
 
 def _unread(name: str, error: KoError) -> ReadSource:
+    unread = UnreadError.of(error, name)
     return ReadSource(
-        name, error=tr("not in the snapshot") if UnreadError.of(error, name).is_not_saved else error.what
+        name,
+        error=tr("not in the snapshot") if unread.is_not_saved else error.what,
+        has_failed=unread.withholds_verdict,
     )
 
 
@@ -161,18 +171,14 @@ def _daemons(cluster: Cluster, nodes: Sequence[str]) -> Iterator[tuple[str, Pod]
         yield from ((name, pod) for pod in pods if pod.node in (nodes or [pods[0].node]))
 
 
-def _log_messages(cluster: Cluster, daemon: str, pod: Pod, items: Sequence[TypedObject]) -> _Read:
-    """Return the entries that name an object since its creation. For a node, all errors of its daemons count."""
-    lines = read_log(cluster, tool_container(pod.raw), tail=LOG_LINES, timeout=LOG_SECONDS)
-    mention = re.compile("|".join(mention_pattern(item).pattern for item in items))
-    created = min(item.metadata.creation_timestamp for item in items).rstrip("Z")
-    is_own_daemon = isinstance(items[0], Node) and daemon != CONTROLLER
-    entries = []
-    for entry in log_entries(line for line in lines if (line.time or created) >= created):
-        if is_own_daemon and entry.is_error:
-            entries.append(entry)
-        elif named := [index for index, text in enumerate(entry.texts) if mention.search(text)]:
-            entries.append(replace(entry, texts=entry.texts[: named[-1] + 1]))
+def _log_messages(model: Model, daemon: str, pod: Pod, items: Sequence[TypedObject]) -> _Read:
+    lines = read_log(model.cluster, tool_container(pod.raw), tail=LOG_LINES, timeout=LOG_SECONDS)
+    entries = count_repeats(_entries_about(items, daemon, lines))
+    lasting = {
+        entry.last
+        for entry in (lasting_errors(model.cluster, lines) if any(each.is_error for each in entries) else ())
+        if named_object(model, entry.text, pod.node if daemon == CNI else None) in items
+    }
     messages = [
         ObjectMessage(
             entry.last,
@@ -180,7 +186,21 @@ def _log_messages(cluster: Cluster, daemon: str, pod: Pod, items: Sequence[Typed
             entry.distinct,
             entry.is_error and WRITE_CONFLICT not in entry.text,
             entry.count,
+            entry.is_error and entry.last in lasting,
         )
-        for entry in reversed(count_repeats(entries))
+        for entry in reversed(entries)
     ]
     return messages, ReadSource(pod.name, len(lines), lines[0].time if lines else None)
+
+
+def _entries_about(items: Sequence[TypedObject], daemon: str, lines: Sequence[LogLine]) -> Iterator[LogEntry]:
+    """Yield the entries that name an object since its creation. For a node, all errors of its daemons count."""
+    mention = re.compile("|".join(mention_pattern(item).pattern for item in items))
+    created = min(item.metadata.creation_timestamp for item in items).rstrip("Z")
+    is_own_daemon = isinstance(items[0], Node) and daemon != CONTROLLER
+    for entry in log_entries(line for line in lines if (line.time or created) >= created):
+        named = [index for index, text in enumerate(entry.texts) if mention.search(text)]
+        if is_own_daemon and entry.is_error:
+            yield entry
+        elif named and not all(is_about_namesake(item, entry.text) for item in items):
+            yield replace(entry, texts=entry.texts[: named[-1] + 1])

@@ -13,6 +13,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.model.facts.daemon_logs import LogLine
+from ko_tui.backend.model.facts.manifests import without_passwords
 from ko_tui.util.regex import regex
 
 CHAIN_SECONDS = 0.1  # between two lines of one failure
@@ -21,6 +22,7 @@ MAX_TEXT = 8000  # characters after which no further lines of output are added
 _CAUSE_LENGTH = 80
 _DAY = 86400
 _KLOG = regex(r"([IWEF])\d{4} (\d\d):(\d\d):(\d\d\.\d+) +\d+ [^\]]*\] ?(.*)")
+_POD = regex(r"pod \"?([\w-]+/[\w.-]+)")
 _OVS_LOG = regex(r"\S+\|(EMER|ERR|WARN|INFO|DBG)\|(.*)")
 _WRAPPER = regex(
     r'^"Unhandled Error" err="|(?:, requeuing)?" logger="UnhandledError"$|\\+(?=")'
@@ -68,7 +70,7 @@ def _single_entries(lines: Iterable[LogLine]) -> list[LogEntry]:
     """A line without a level after an error, such as the output of a command, is part of that error."""
     entries: list[LogEntry] = []
     for line in lines:
-        level, clock, text = _parse(line.text)
+        level, clock, text = _parse(without_passwords(line.text))
         if level is None and entries and entries[-1].is_error and len(entries[-1].text) < MAX_TEXT:
             entries[-1] = replace(entries[-1], texts=(f"{entries[-1].text} {text}".strip(),))
         elif text:
@@ -79,7 +81,9 @@ def _single_entries(lines: Iterable[LogLine]) -> list[LogEntry]:
 def _is_continued(failure: LogEntry, error: LogEntry) -> bool:
     """After a work queue has ended an attempt, further errors are about other objects."""
     is_complete = failure.texts[-1].startswith("error syncing") or len(failure.texts) >= MAX_CHAIN
-    return not is_complete and 0 <= error.clock - failure.clock <= CHAIN_SECONDS
+    pods = set(_POD.findall(failure.text))
+    is_other_pod = pods and pods.isdisjoint(_POD.findall(error.text) or pods)
+    return not (is_complete or is_other_pod) and 0 <= error.clock - failure.clock <= CHAIN_SECONDS
 
 
 def _parse(line: str) -> tuple[str | None, float, str]:

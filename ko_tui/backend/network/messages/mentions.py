@@ -34,11 +34,25 @@ def mention_pattern(item: TypedObject) -> re.Pattern[str]:
     A name that is a plain word, such as ``join``, counts only in quotes or after the word for a kind.
     """
     names = {item.key, f"{item.name}.{item.namespace}".rstrip("."), *_other_names(item)} - {""}
-    patterns = [
-        rf"""(?:["'=]|{_KIND_WORDS}:? ){name}""" if name.isalpha() else rf"(?<![\w.-]){re.escape(name)}"
-        for name in names
-    ]
-    return re.compile(rf"(?:{'|'.join(sorted(patterns))})(?![\w-]|\.\d)")
+    patterns = sorted(map(_name_pattern, names))
+    if isinstance(item, Pod) and "-" in item.name:
+        patterns.append(rf"(?<![\w./-]){re.escape(item.name)}(?!\.\w)")  # without any namespace
+    return re.compile(rf"(?:{'|'.join(patterns)})(?![\w-]|\.\d)")
+
+
+def _name_pattern(name: str) -> str:
+    if name.isalpha():
+        return rf"""(?:["'=]|{_KIND_WORDS}:? ){name}"""
+    return rf"(?<![\w.-]){re.escape(name)}" + (r"(?!:[\da-f])" if ":" in name else "")
+
+
+def is_about_namesake(item: TypedObject, text: str) -> bool:
+    """Return whether an error is from the work queue of another kind, for an object with the same name."""
+    queue = _QUEUE_KEY.search(text)
+    if not (queue and queue[1] and queue[2] == item.key):
+        return False
+    name = queue_name(re.split(r"\b(?:for|of) ", queue[1])[-1])
+    return any(name == queue_name(kind.kind) for kind in _NAMED_KINDS if kind.kind != item.kind)
 
 
 def _other_names(item: TypedObject) -> Iterable[str]:
@@ -49,7 +63,6 @@ def _other_names(item: TypedObject) -> Iterable[str]:
         return [
             *logical_ports(item.raw),
             *split_list(",".join(requests)),
-            *([item.name] if "-" in item.name else ()),
         ]
     if isinstance(item, Service):
         return item.cluster_ips
@@ -63,9 +76,14 @@ def named_object(model: Model, text: str, node: str | None = None) -> TypedObjec
     queue = _QUEUE_KEY.search(text)
     words = [queue[2]] if queue else list(dict.fromkeys(_WORD.findall(text)))
     candidates = [item for word in words for item in _objects_called(model, word, node)]
-    if queue and queue[1]:
-        candidates.sort(key=lambda item: queue_name(item.kind) not in queue_name(queue[1]))
-    return next((item for item in candidates if mention_pattern(item).search(text)), None)
+    return next(
+        (
+            item
+            for item in candidates
+            if mention_pattern(item).search(text) and not is_about_namesake(item, text)
+        ),
+        None,
+    )
 
 
 def _objects_called(model: Model, word: str, node: str | None) -> Iterator[TypedObject]:

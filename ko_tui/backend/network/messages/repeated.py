@@ -101,7 +101,7 @@ def repeated_errors(
 ) -> list[Problem]:
     """Return a problem for each denied request and each object with a lasting error, and a note for one other error."""
     problems: dict[Hashable, Problem] = {}
-    for entry in _lasting(model.cluster, lines):
+    for entry in lasting_errors(model.cluster, lines):
         line = quoted(" | ".join(entry.distinct))
         if denial := denial_in(entry.text):
             problems[denial] = RequestDenied(subject, daemon, *denial, entry.last[11:19])
@@ -114,7 +114,7 @@ def repeated_errors(
     return list(problems.values())
 
 
-def _lasting(cluster: Cluster, lines: Sequence[LogLine]) -> list[LogEntry]:
+def lasting_errors(cluster: Cluster, lines: Sequence[LogLine]) -> list[LogEntry]:
     """Return the errors that have repeated for minutes and still do, those with the most details first."""
     errors = log_entries(line for line in lines if not line.text.startswith("W") or denial_in(line.text))
     lasting = [

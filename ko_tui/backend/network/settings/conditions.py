@@ -12,7 +12,7 @@ from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.facts.controller_flags import FEATURES
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.releases import always_shares_balancers
-from ko_tui.backend.network.settings.fields import SetField
+from ko_tui.backend.network.settings.fields import WORKLOADS, SetField
 from ko_tui.i18n import tr
 from ko_tui.ovn.language.match_parser import ExpressionError, parse
 
@@ -118,6 +118,20 @@ def _has_nic(field: SetField) -> str | None:
     )
 
 
+def _in_template(field: SetField) -> str | None:
+    annotations = field.item.raw.spec.get("template", {}).get("metadata", {}).get("annotations", {})
+    return (
+        None
+        if annotations.get(field.key) == field.value
+        else tr("it belongs in {field}", field="spec.template.metadata")
+    )
+
+
+def _has_endpoints(field: SetField) -> str | None:
+    is_alias = field.item.raw.spec.get("type") == "ExternalName"
+    return tr("a Service of type ExternalName has no endpoints") if is_alias else None
+
+
 def _is_whole_number(field: SetField) -> str | None:
     return None if field.text.isdecimal() else tr("it must be a whole number without a unit")
 
@@ -155,6 +169,8 @@ _CONDITIONS: Mapping[tuple[str, str], Sequence[_Condition]] = {
     ("NetworkPolicy", "egress"): [_in_policy_types],
     ("NetworkPolicy", "ingress"): [_in_policy_types],
     ("Service", "internalTrafficPolicy"): [_chooses_by_node],
+    ("Service", "selector"): [_has_endpoints],
+    **{(kind, name): [_in_template] for kind in WORKLOADS for name in (*_OF_ONE_NIC.split(), "/networks")},
     ("Service", "trafficDistribution"): [_chooses_by_node],
     **{("Pod", name): [_has_nic] for name in _OF_ONE_NIC.split()},
     **{

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from functools import partial
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.access.kinds.base import TypedObject
+from ko_tui.backend.access.kinds.base import NatRuleObject, TypedObject
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import UnreadError, read_or
@@ -34,8 +34,13 @@ def object_settings(model: Model, item: TypedObject) -> list[Setting]:
     from ko_tui.backend.network.settings.readers import READERS
     from ko_tui.backend.network.settings.rows import effect_in_rows
 
-    readers = (_unmet_condition, _missing_target, _other_status, partial(_look_up, READERS), effect_in_rows)
-    return [_setting(field, *readers) for field in set_fields(model, item)]
+    fields = list(set_fields(model, item))
+    readers: list[Reader] = [_unmet_condition, _missing_target, _other_status, partial(_look_up, READERS)]
+    if not (
+        isinstance(item, NatRuleObject) and any(map(_other_status, fields))
+    ):  # its one row has the old value
+        readers.append(effect_in_rows)
+    return [_setting(field, *readers) for field in fields]
 
 
 def unmet_settings(model: Model, item: TypedObject) -> list[Setting]:
@@ -65,7 +70,8 @@ def _setting(field: SetField, *readers: Reader) -> Setting:
         found = next(filter(None, (read(field) for read in readers)), _UNKNOWN)
     except KoError as error:
         unread = UnreadError.of(error, field.key)
-        found = _UNKNOWN._replace(text=tr("not in the snapshot") if unread.is_not_saved else unread.what)
+        effect = FieldEffect.READ_FAILED if unread.withholds_verdict else FieldEffect.NOT_CHECKED
+        found = Found(effect, tr("not in the snapshot") if unread.is_not_saved else unread.what)
     except (AttributeError, KeyError, TypeError, ValueError):  # no schema checks an annotation
         found = _UNKNOWN._replace(text=tr("the value has an unexpected form"))
     return field.with_effect(found)

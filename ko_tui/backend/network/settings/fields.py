@@ -22,6 +22,7 @@ from ko_tui.util.regex import regex
 
 MAX_ITEMS = 20  # of a list that are fields of their own
 MAX_LISTED = 3  # values in what was found
+WORKLOADS = ("DaemonSet", "Deployment", "StatefulSet")
 _PROVIDER_SUFFIX = ".kubernetes.io"
 _NETWORK_ANNOTATION = regex(
     r"[^/]*(?:ovn|cni)[^/]*/|[^/]+\.kubernetes\.io/(?:\w+_|routes$)|.*gress-bandwidth$"
@@ -36,6 +37,7 @@ _NETWORK_FIELDS = {  # of the kinds whose spec is mostly about other things
     "Node": (),
     "VirtualMachine": ("networks",),
     "VmDefinition": (),
+    **dict.fromkeys(WORKLOADS, ()),
 }
 _DEFAULTS: Mapping[str, Sequence[object]] = {  # that the API server or kube-ovn-controller fills in
     "allocateLoadBalancerNodePorts": (True,),
@@ -58,6 +60,7 @@ class FieldEffect(StrEnum):
 
     DIFFERS = "differs"
     NONE = "no_effect"
+    READ_FAILED = "read_failed"
     NOT_CHECKED = "not_checked"
     IN_EFFECT = "in_effect"
 
@@ -91,7 +94,11 @@ class Setting(Struct, frozen=True):
     @property
     def result(self) -> str:
         """What was found, after "no effect" or "not checked" if that applies."""
-        labels = {FieldEffect.NONE: tr("no effect"), FieldEffect.NOT_CHECKED: tr("not checked")}
+        labels = {
+            FieldEffect.NONE: tr("no effect"),
+            FieldEffect.READ_FAILED: tr("not checked"),
+            FieldEffect.NOT_CHECKED: tr("not checked"),
+        }
         return join(": ", filter(None, (labels.get(self.effect), self.found)))
 
     @property
@@ -142,13 +149,11 @@ Reader = Callable[[SetField], Found | None]
 
 
 def combined(results: Sequence[Found]) -> Found | None:
-    """Return the results that differ as one, or else all."""
-    shown = [found for found in results if found.effect is FieldEffect.DIFFERS] or results
-    return (
-        Found(shown[0].effect, abbreviate([found.text for found in shown], MAX_LISTED, "; "))
-        if shown
-        else None
-    )
+    """Return the most serious results as one."""
+    for effect in FieldEffect:
+        if texts := [found.text for found in results if found.effect is effect]:
+            return Found(effect, abbreviate(texts, MAX_LISTED, "; "))
+    return None
 
 
 def set_fields(model: Model, item: TypedObject) -> Iterator[SetField]:

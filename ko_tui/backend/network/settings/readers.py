@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from itertools import product
 
-from ko_tui.backend.access.cluster.endpoints import Endpoint, nics_of_pod, node_endpoint
+from ko_tui.backend.access.cluster.endpoints import Endpoint, has_port, nics_of_pod, node_endpoint
 from ko_tui.backend.access.kinds.attachments import OBJECT_NAME
+from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.ips import IPPool
+from ko_tui.backend.access.kinds.nat_gateways import VpcNatGateway
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Namespace, Pod
 from ko_tui.backend.access.kinds.registry import CLUSTER_POLICY_KINDS
@@ -16,10 +18,13 @@ from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.facts.manifests import applied_manifest
+from ko_tui.backend.model.facts.pods import pod_links, uses_host_kernel
+from ko_tui.backend.model.facts.routes import Link
 from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.model.unread import SkippedError, UnreadError, read_if_available, read_or
-from ko_tui.backend.network.gateways.pods import read_addresses, running_gateway_pods
+from ko_tui.backend.network.gateways.pods import running_gateway_pods
 from ko_tui.backend.network.gateways.routes import DeadRoute, LogicalRouter
+from ko_tui.backend.network.gateways.stack import GatewayStack
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy
 from ko_tui.backend.network.policies.peers import Pods
 from ko_tui.backend.network.policies.policy import Policy
@@ -35,7 +40,7 @@ from ko_tui.backend.network.settings.fields import (
     combined,
     words_of,
 )
-from ko_tui.backend.network.settings.kernel_readers import KERNEL_READERS, link_of_nic, mtu_in_pod
+from ko_tui.backend.network.settings.kernel_readers import KERNEL_READERS, mtu_in_pod
 from ko_tui.backend.network.subnets.rows.keys import PORT_GROUP, pods_in
 from ko_tui.backend.network.writers.topology_rows import SWITCH, SWITCH_PORT, family_of
 from ko_tui.i18n import abbreviate, join, tr
@@ -66,19 +71,32 @@ def _mtu_of_sample(field: SetField) -> Found | None:
 
 
 def _in_interface(field: SetField) -> Found | None:
-    """Where the interface cannot be entered, as for a VM, the logical port is read."""
-    link = (
-        read_if_available(None, link_of_nic, field.model, _nic(field)) if field.item.kind == "Pod" else None
-    )
-    if link is None:
-        return _port_column("addresses", lambda text, words: words_of(text) <= words)(field)
-    actual = (
-        [link.mac]
-        if field.name == "/mac_address"
-        else [ip for ip in link.addresses if not ip.startswith("fe80")]
-    )
-    text = tr("{name} has {value}", name=link.name, value=actual or tr("none"))
-    return Found.read(words_of(field.text) <= set(actual), text)
+    """Where the interfaces cannot be read, as for a VM, the logical port is."""
+    nic = nics_of_pod(field.item)[0] if isinstance(field.item, Pod) and not field.item.vm else None
+    if (
+        nic
+        and uses_host_kernel(field.model, nic)
+        and (links := read_if_available((), pod_links, field.model, nic))
+    ):
+        return _on_one_link(field, nic.pod_key, links)
+    return _port_column("addresses", lambda text, words: words_of(text.replace("-", ":")) <= words)(field)
+
+
+def _on_one_link(field: SetField, pod: str, links: Sequence[Link]) -> Found | None:
+    """Several interfaces may share a MAC address. One that Kube-OVN has not created has a MAC address of its own."""
+    wanted = words_of(field.text.replace("-", ":"))
+    names = [link.name for link in links if wanted <= {link.mac, *link.addresses}]
+    is_mac = field.name == "/mac_address"
+    if names:
+        return Found.read(is_mac or len(names) == 1, tr("{pod} has it on {names}", pod=pod, names=names))
+    if is_mac and not has_port(field.provider):
+        return None
+    actual = [
+        " ".join((link.name, *([link.mac] if is_mac else link.addresses)))
+        for link in links
+        if link.name != "lo"
+    ]
+    return Found(FieldEffect.DIFFERS, tr("{pod} has only {links}", pod=pod, links=actual or "lo"))
 
 
 def _in_pool(field: SetField) -> Found:
@@ -102,15 +120,20 @@ def _switch_of_port(field: SetField) -> Found | None:
     return None
 
 
-def _port_column(column: str, agrees: Callable[[str, set[str]], bool]) -> Reader:
+def _port_column(column: str, agrees: Callable[[str, set[str]], bool | None]) -> Reader:
     def read(field: SetField) -> Found | None:
         port = field.model.named(SWITCH_PORT, _nic(field).lsp, (column,))
         if port is None:
             return None
         actual = " ".join(port[column])
-        return Found.read(
-            agrees(field.text, words_of(actual)),
-            tr("the logical port has {value}", value=f"{column}=[{actual}]"),
+        result = agrees(field.text, words_of(actual))
+        return (
+            None
+            if result is None
+            else Found.read(
+                result,
+                tr("the logical port has {value}", value=f"{column}=[{actual}]"),
+            )
         )
 
     return read
@@ -127,13 +150,17 @@ def _in_groups(field: SetField) -> Found:
     return Found(FieldEffect.IN_EFFECT, tr("{name} has {value}", name=names, value=port))
 
 
-def _row_for_pod(table: str, own: str, given: str) -> Reader:
+def _row_for_pod(table: str, own: str, given: str, nat_type: str | None = None) -> Reader:
     """Return a reader for a row with the pod's address in the column ``own``, and the value in ``given``."""
 
     def read(field: SetField) -> Found:
         ips = _nic(field).ips
         for row in field.model.items(table):
-            if words_of(row[own]) & set(ips) and words_of(field.text) & words_of(str(row[given])):
+            if (
+                row.get("type") == nat_type
+                and words_of(row[own]) & set(ips)
+                and words_of(field.text) & words_of(str(row[given]))
+            ):
                 return Found(FieldEffect.IN_EFFECT, f"{table} {row[own]}: {field.text}")
         return Found(FieldEffect.DIFFERS, tr("{row} is missing", row=f"{table} {field.text}"))
 
@@ -143,9 +170,30 @@ def _row_for_pod(table: str, own: str, given: str) -> Reader:
 def _gateway_address(field: SetField) -> Found | None:
     gateway = field.item.raw.spec.get("natGwDp", field.item.name)
     for pod in running_gateway_pods(field.model, gateway):
-        is_there = words_of(field.text) <= read_addresses(field.model.cluster, pod)
-        return _membership(pod.key, field.text, is_there=is_there)
+        return _on_one_link(field, pod.key, GatewayStack.of(field.model.cluster, pod).links())
     return None
+
+
+def _subnet_of_gateway(field: SetField) -> Found | None:
+    """A gateway is attached only to the first of its external subnets."""
+    gateway = field.model.object(VpcNatGateway, field.item.raw.spec.get("natGwDp", ""))
+    if gateway and (names := gateway.raw.spec.get("externalSubnets")):
+        return Found.read(
+            names[0] == field.value, tr("{name} has {value}", name=gateway.name, value=names[0])
+        )
+    return None
+
+
+def _absent(field: SetField, kind: type[TypedObject], names: Sequence[str]) -> list[Found]:
+    return [
+        Found(FieldEffect.NONE, tr("{kind} {name} does not exist", kind=kind.kind, name=name))
+        for name in names
+        if field.model.object(kind, name) is None
+    ]
+
+
+def _absent_gateway_nodes(field: SetField) -> Found | None:
+    return combined(_absent(field, Node, Subnet(field.item.raw).gateway_nodes))
 
 
 def _enforced_policy(field: SetField) -> Policy:
@@ -203,24 +251,20 @@ def _nat_on_node(field: SetField) -> Found | None:
         for network in parse_networks(field.item.raw.spec["cidrBlock"]):
             name = f"ovn{network.version}0subnets-nat"
             if f"create {name} " in sets:
-                results.append(
-                    _membership(f"{name} ({node})", str(network), is_there=f"add {name} {network}" in sets)
+                is_there = f"add {name} {network}" in sets
+                holder = tr("{text} (a sample)", text=f"{node} {name}")
+                text = (
+                    tr("{name} has {value}", name=holder, value=network)
+                    if is_there
+                    else tr("{row} lacks {value}", row=holder, value=network)
                 )
+                results.append(Found.read(is_there, text))
     return combined(results)
-
-
-def _membership(holder: str, value: str, *, is_there: bool) -> Found:
-    text = (
-        tr("{name} has {value}", name=holder, value=value)
-        if is_there
-        else tr("{row} lacks {value}", row=holder, value=value)
-    )
-    return Found.read(is_there, text)
 
 
 def _bound_namespaces(field: SetField) -> Found | None:
     """kube-ovn-controller writes the Subnets of a namespace into its annotation."""
-    results = []
+    results = _absent(field, Namespace, field.value)
     for name in field.value:
         if namespace := field.model.object(Namespace, name):
             subnets = split_list(namespace.ovn_annotation("logical_switch"))
@@ -231,7 +275,7 @@ def _bound_namespaces(field: SetField) -> Found | None:
 
 READERS: Mapping[tuple[str, str], Reader] = {
     **KERNEL_READERS,
-    ("Pod", "/eip"): _row_for_pod("NAT", "logical_ip", "external_ip"),
+    ("Pod", "/eip"): _row_for_pod("NAT", "logical_ip", "external_ip", "dnat_and_snat"),
     ("Pod", "/ip_address"): _in_interface,
     ("Pod", "/ip_pool"): _in_pool,
     ("Pod", "/layer2_forward"): _port_column(
@@ -244,15 +288,16 @@ READERS: Mapping[tuple[str, str], Reader] = {
         "port_security", lambda text, words: (text == "true") == bool(words)
     ),
     ("Pod", "/port_vips"): _port_column(
-        "port_security", lambda text, words: not words or words_of(text) <= words
+        "port_security", lambda text, words: words_of(text) <= words if words else None
     ),
     ("Pod", "/security_groups"): _in_groups,
-    ("Pod", "/snat"): _row_for_pod("NAT", "logical_ip", "external_ip"),
+    ("Pod", "/snat"): _row_for_pod("NAT", "logical_ip", "external_ip", "snat"),
     ("Node", "/ip_address"): _in_interface,
     ("Node", "/logical_switch"): _switch_of_port,
     ("Node", "/mac_address"): _in_interface,
     ("Vpc", "policyRoutes"): _unused_route,
     ("Vpc", "staticRoutes"): _unused_route,
+    ("Subnet", "gatewayNode"): _absent_gateway_nodes,
     ("Subnet", "natOutgoing"): _nat_on_node,
     ("Subnet", "protocol"): _families,
     ("Subnet", "mtu"): _mtu_of_sample,
@@ -262,5 +307,6 @@ READERS: Mapping[tuple[str, str], Reader] = {
     **{(kind, "subject"): _selected_pods for kind in CLUSTER_POLICY_KINDS},
     **dict.fromkeys(product(POLICY_KINDS, ("ingress", "egress")), _rule_without_peers),
     ("VpcNatGateway", "lanIp"): _gateway_address,
+    ("IptablesEIP", "externalSubnet"): _subnet_of_gateway,
     ("IptablesEIP", "v4ip"): _gateway_address,
 }

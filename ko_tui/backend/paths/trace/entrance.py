@@ -74,6 +74,7 @@ class Entrance(Struct, frozen=True):
     mac: str = ""
     port: int = 0
     dialled: str = ""  # ADDRESS:PORT before a node, a NAT gateway or an lb-svc pod translates it
+    is_cluster_ip: bool = False  # of ``address``
     gateway_addresses: tuple[tuple[str, str], ...] = ()  # each port of its NAT gateway, with the EIP
 
 
@@ -367,7 +368,9 @@ class _EntranceSearch:
             target=target,
         )
         internal, number = split_port(target)
-        return Entrance(nic, internal, why, port=int(number or port.port), dialled=flow.target)
+        return Entrance(
+            nic, internal, why, port=int(number or port.port), dialled=flow.target, is_cluster_ip=True
+        )
 
     def _is_requested(self, service: Service, port: ServicePort) -> bool:
         """Return whether the request is for an exposed port of a Service: by its external address, or by its name."""

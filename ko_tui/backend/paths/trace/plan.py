@@ -248,7 +248,8 @@ class _Planner:
         self.dialled = entrance.dialled
         self.gateway_addresses = entrance.gateway_addresses
         if not self._is_wrong_service_port(entrance.address):  # otherwise the rules for Services decide
-            self.destination = find_endpoint(self.cluster, entrance.address, request.namespace)
+            find = find_destination if entrance.is_cluster_ip else find_endpoint
+            self.destination = find(self.cluster, entrance.address, request.namespace)
         is_translated = request.backend in (entrance.address, f"{entrance.address}:{entrance.port}")
         self.request = replace(
             request,
