@@ -24,7 +24,6 @@ from ko_tui.errors import ClusterError
 from ko_tui.util.escaping import utc_time
 from tests.support.changed_rows import ChangedCluster
 from tests.support.saved import uncached
-from tests.unit.network.questions import fail_commands
 
 FOLDER = Path(__file__).parents[2] / "fixtures/features"
 
@@ -189,7 +188,10 @@ def test_an_address_on_two_interfaces(gateways: ChangedCluster) -> None:
 
 
 def test_a_failed_read_is_told_from_an_unknown_field(gateways: ChangedCluster) -> None:
-    fail_commands(gateways, "route show", ClusterError("No response."))
+    def fail(_: str) -> str:
+        raise ClusterError("No response.")
+
+    gateways.edit_output("kube-ovn-worker", "route show", fail)
     assert effects(gateways, "VpcNatGateway", "gw-a")["spec.routes[0]"] is FieldEffect.READ_FAILED
 
 
