@@ -132,7 +132,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         ),
         logs_command("pods"),
         object_command("pods"),
-        Command("pods.details", Shortcut.DETAILS, N_("Toggle details pane")),
+        Command("pods.details", Shortcut.DETAILS, N_("Toggle details pane"), N_("details")),
         filter_command("pods", N_("Filter: -n NAMESPACE, -l LABELS, then text, ~regex or !text")),
         pane_command("pods"),
         Command(
@@ -423,10 +423,8 @@ class PodsScreen(DetailsScreen["Endpoint"]):
             self._open_cell(row, name, cells[name])
         elif row.kind == "node" and self.filter_text() != rows_of("Node", row.name):
             self._open_rows(rows_of("Node", row.name))
-        elif self.pane.display:
-            self.pane.focus()
         else:
-            self.action_details()
+            self.action_why()
 
     def _open_cell(self, row: Endpoint, name: str, cell: Cell) -> None:
         from ko_tui.screens.frame.jumps import open_trace  # loads the backend

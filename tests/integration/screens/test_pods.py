@@ -275,7 +275,7 @@ async def test_problems_come_first_with_their_reason(running: Running) -> None:
         await driven.press("exclamation_mark", "j")
         await driven.sees("10.16.0.11  ✖ no interface on the node")
         assert driven.text().splitlines()[5].split()[1:4] == ["✖", "vpc2", "tenant-b"]
-        await driven.press("enter")
+        await driven.press("d")
         await driven.until(
             lambda: "✖ no interface on the node" in driven.text().splitlines()[13],
             "in the pane",

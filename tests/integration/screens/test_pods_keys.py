@@ -23,7 +23,8 @@ async def test_pods_details_open_get_the_focus_and_close(running: Running) -> No
         await driven.press("escape")
         await driven.until(lambda: not pane.display)
         await driven.press("enter")
-        assert pane.display and driven.heard(LineView.Chosen)
+        await driven.sees("Set and found")
+        assert driven.heard(LineView.Chosen)
 
 
 @pytest.mark.slow
