@@ -219,3 +219,8 @@ def test_an_annotation_of_the_workload_has_no_effect(cluster: ChangedCluster) ->
     result = Why("default/in-mtu").run(cluster.session)
     assert isinstance(result, ObjectReport)
     assert [each.owner.name for each in result.view.settings if each.effect is FieldEffect.NONE] == ["db"]
+
+
+def test_a_subnet_with_its_own_problem_is_not_buried_in_a_diagnosis(cluster: ChangedCluster) -> None:
+    cluster.patch_object("Subnet", "basic", spec={"enableDHCP": True})
+    assert {finding.object for finding in Why("subnet/basic").run(cluster.session).findings} == {"basic"}

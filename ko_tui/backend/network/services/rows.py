@@ -108,8 +108,8 @@ class OldVip(Difference, frozen=True):
     many = N_("OVN balances addresses and ports that no Service has")
     effect = N_("Connections to it still go to its old backends.")
     advice = N_(
-        "Restart kube-ovn-controller, which removes it ({interrupts_controller}): kubectl rollout restart -n "
-        "{namespace} deployment kube-ovn-controller"
+        "Restart kube-ovn-controller, which removes it unless a Service of another VPC uses it "
+        "({interrupts_controller}): kubectl rollout restart -n {namespace} deployment kube-ovn-controller"
     )
 
 
@@ -305,15 +305,26 @@ def _is_for_services(model: Model, row: Row) -> bool:
     return has_ids(row, VENDOR_IDS) and bool(switches_with(model, row["_uuid"]))
 
 
+def _service_in(model: Model, balancer: Row, address: str) -> Service | None:
+    """Return a Service with an address. A custom VPC can reuse an address, so only its own Services count there."""
+    name = balancer["name"]
+    for key in sorted(model.lookup(_SERVICES, address)):
+        service = model.object(Service, key)
+        if service and (
+            not name.startswith("vpc-") or name.startswith(f"vpc-{service.ovn_annotation('vpc')}")
+        ):
+            return service
+    return None
+
+
 @TableRow.check_table(BALANCER, "name", "vips", "protocol", "external_ids")
 def check_balancer(model: Model, subject: TableRow, row: Row) -> Iterator[Difference]:
     """Yield the addresses in a load balancer for Services that are no port of a Service."""
     if not _is_for_services(model, row):
         return
     for vip in row["vips"]:
-        if VARIABLE not in vip and not model.lookup(_SERVICES, f"{vip}/{protocol_of(row)}"):
-            keys = sorted(model.lookup(_SERVICES, host_of(vip)))
-            item = model.object(Service, keys[0]) if keys else None
+        if VARIABLE not in vip and not _service_in(model, row, f"{vip}/{protocol_of(row)}"):
+            item = _service_in(model, row, host_of(vip))
             title = _title(vip, protocol_of(row))
             yield OldVip(
                 subject=subject,

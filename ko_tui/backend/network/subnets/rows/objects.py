@@ -312,7 +312,7 @@ def _changes(table: str, wanted: Row, row: Row) -> list[tuple[str, str, str]]:
         del expected["networks"], actual["networks"]
     pairs = ((column, expected.get(column, ""), actual.get(column, "")) for column in expected | actual)
     return [
-        (column, want, value)
+        (column, "<MAC>" if want.startswith(STAND_IN_PREFIX) and not value else want, value)
         for column, want, value in pairs
         if want != value and not (want.startswith(STAND_IN_PREFIX) and MAC.fullmatch(value))
     ]
