@@ -30,10 +30,10 @@ tests = $(if $(filter tests/%,$(ARGS)),,$(1)) $(ARGS)
 .PHONY: demo test test-sweeps test-integration test-lab test-release test-cluster record record-cases lint format translations bench lab differential faults generated-faults \
 	binary plugin docs pictures screenshots snapshot-demo packages clean
 
-# Exit status 1 to 3 are answers ("no", "critical" and "unknown"), and the demo has faults on purpose.
+# Exit status 1 and 3 are answers ("no" and "unknown"), as is 2 of status ("critical"), and the demo has faults on purpose.
 ## make demo: open ko-tui on the bundled snapshot (no cluster, no root, no OVN); ARGS=status: run a command on it
 demo: $(DEMO) $(MO)
-	@$(BIN)/python -m ko_tui --demo $(ARGS); status=$$?; case $$status in 1 | 2 | 3) ;; *) exit $$status ;; esac
+	@$(BIN)/python -m ko_tui --demo $(ARGS); status=$$?; case $$status in 1 | 3$(if $(filter status,$(ARGS)), | 2)) ;; *) exit $$status ;; esac
 
 ## make test: parsers, rules, the simulator, every command and screen on the demo; as any user, without OVN
 ## (SWEEPS=1: with make test-sweeps in the same run)

@@ -98,7 +98,10 @@ def _summary(result: PodsResult) -> Line:
         return [(plural(count, "{count} problem", "{count} problems"), "strong")]
     if not result.ok:
         return [(tr("Some pods were not checked"), "strong")]
-    return [(tr("No problems found"), "good"), (f" {tr('(connections were traced in OVN only)')}", "dim")]
+    return [
+        (tr("No problems found"), "good"),
+        (f" {tr('(traced in OVN only; MTUs and pod routes not checked)')}", "dim"),
+    ]
 
 
 def _short_table(rows: Sequence[EndpointRow], query: Pods, width: int) -> list[Line]:

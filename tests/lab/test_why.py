@@ -50,7 +50,7 @@ def test_the_first_missing_step_is_named(
     assert failed[0]["key"] == key and title in failed[0]["title"]
     if pod.logged:
         assert any(
-            pod.logged.partition("] ")[2] in line
+            pod.logged.split("] ", 1)[1] in line
             for each in json.loads(done.out)["view"]["messages"]
             for line in each["lines"]
         )

@@ -61,7 +61,7 @@ WITHOUT_CAUSE = {
 
 def defect(words: str, whole: Answer, partial: Answer) -> str:
     """Return what is wrong with the answer after a read failed; "" if it is the same, or less certain."""
-    if partial.status not in (0, 1, 3):
+    if partial.status not in (0, 1, 3) and (words, partial.status) != ("status", 2):
         return f"exit status {partial.status}"
     if invented := {key for key, _ in partial.keys(*PROBLEMS) - whole.keys(*PROBLEMS)} - WITHOUT_CAUSE:
         return f"new findings {sorted(invented)}"
@@ -84,7 +84,8 @@ def test_no_answer_turns_green(running_lab: RunningLab, line: CommandLine, words
     defects = {}
     with made(running_lab, fault), sending(running_lab, fault) if needs_packets else contextlib.nullcontext():
         whole = answer_of(line, running_lab, words.split())
-        assert whole.status == 1 or any(key == "firewall.agents" for key, _ in whole.keys("info"))
+        failed = (1, 2) if words == "status" else (1,)
+        assert whole.status in failed or any(key == "firewall.agents" for key, _ in whole.keys("info"))
         for name, obstacle in obstacles(running_lab, whole):
             with obstacle:
                 defects[name] = defect(words, whole, answer_of(line, running_lab, words.split()))

@@ -112,10 +112,10 @@ class StatusModel:
         return problems.headline_of(self.assessment, old=self.is_old)
 
     def tab_mark(self) -> str:
-        """Return the sign of the state and the number of problems, for the tab; "" if there are none."""
+        """Return the sign of the state and the number of problems, for the tab; "" if it is healthy."""
         state = self.headline().state
         count = "" if self.is_old else self.assessment.problems or ""
-        return f"{sign(state)[0]}{count}" if is_problem(state) else ""
+        return f"{sign(state)[0]}{count}" if is_problem(state) or state == "checking" else ""
 
     def tile(self, name: str, width: int, height: int) -> tiles.Tile:
         """Return the tile "databases", "control", "nodes" or "pods"."""

@@ -41,7 +41,7 @@ def default_columns(states: Mapping[str, PodCells]) -> list[Column[Endpoint]]:
     def problem(row: Endpoint) -> str:
         """Return what the filter searches. A note such as "not checked: API server" would match too often."""
         cells = states.get(row.key)
-        return state_piece(cells.state)[0] if cells and cells.has_problem else ""
+        return state_piece(cells.state)[0] if cells and cells.is_marked else ""
 
     return [
         Column(N_("KIND"), lambda row: SHORT_KINDS.get(row.kind, row.kind), "dim", 4, 4, rank=9),

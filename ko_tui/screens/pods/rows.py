@@ -62,7 +62,7 @@ class RowWriter:
             width = sum(self._widths[title] for title in self._span)
             columns |= dict.fromkeys(self._span, ())
             columns[self._span[0]] = _cell(self._note(end, state), width, is_selected=bool(selected))
-        text, tone = state_piece(state.state) if state and state.has_problem else ("", "")
+        text, tone = state_piece(state.state) if state and state.is_marked else ("", "")
         return [(padded(text[:1], MARGIN), tone), *(piece for pieces in columns.values() for piece in pieces)]
 
     def _note(self, end: Endpoint, state: PodCells | None) -> Piece:

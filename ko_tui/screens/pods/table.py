@@ -46,7 +46,7 @@ class PodTable(LiveTable["Endpoint"]):
         self.states = states
         self.folds_hosts = True
         self.folded = 0  # pods on the host network that are not listed
-        self._ranks: dict[str, int] = {}  # of the rows with a problem
+        self._ranks: dict[str, int] = {}  # of the marked rows
         self.by = ""  # a key of GROUP_FIELDS, or "" for a plain list
         self.subnets: Mapping[str, Subnet] = {}
         self.entries: Sequence[PodGroup | Endpoint] = ()
@@ -80,7 +80,7 @@ class PodTable(LiveTable["Endpoint"]):
         super().show(rows, haystack, follow=follow)
 
     def read_again(self, has_changed: Callable[[Endpoint], bool] = lambda _row: True) -> None:
-        ranks = {key: RANKS[row.state.severity] for key, row in self.states.items() if row.has_problem}
+        ranks = {key: RANKS[row.state.severity] for key, row in self.states.items() if row.is_marked}
         if ranks != self._ranks:
             self._ranks = ranks
             self._sort()

@@ -9,6 +9,7 @@ from typing import Any
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
+from ko_tui.backend.commands.pod_states.row_state import RowState
 from ko_tui.backend.commands.status.overview import read_overview, trace_overview, with_last_connections
 from ko_tui.backend.model.facts.pods import INSIDE_PODS
 from ko_tui.render.status.model import StatusModel
@@ -57,7 +58,9 @@ def _status_and_pods(status: Answer, rows: Mapping[str, _Row]) -> Iterator[str]:
             yield f"pods has {count} failures, but status has {check}. The other rows: {others}"
     accepted = {"critical": (2,), "warning": (1, 2, 3), "unknown": (1, 2, 3)}
     for key, row in rows.items():
-        if status.status not in accepted.get(row["network"], range(4)):
+        if row["check"] != RowState.NOT_READY.key and status.status not in accepted.get(
+            row["network"], range(4)
+        ):
             yield f"{key} is {row['network']} in pods ({row['check']}), but status exits with {status.status}"
             return
 
@@ -65,7 +68,9 @@ def _status_and_pods(status: Answer, rows: Mapping[str, _Row]) -> Iterator[str]:
 def _why_and_row(why: Answer, row: _Row, command: str) -> Iterator[str]:
     severities = {item["severity"] for item in _alarms(why)}
     is_milder = row["network"] in _ALARMS and severities.isdisjoint(("critical", row["network"]))
-    if is_milder or (row["network"] == "unknown" and why.status == 0):
+    if is_milder or (
+        row["network"] == "unknown" and row["check"] != RowState.NOT_READY.key and why.status == 0
+    ):
         yield f"{command} has {row['network']} ({row['reason']}), but why exits with {why.status} and {severities}"
 
 

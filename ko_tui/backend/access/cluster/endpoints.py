@@ -75,6 +75,11 @@ class Endpoint(Struct, frozen=True):
         return self.in_guest == "primary" if self.in_guest else self.kind != "attachment"
 
     @property
+    def is_unready(self) -> bool:
+        """Whether its pod is running, but not ready."""
+        return self.phase == "Running" and not self.ready
+
+    @property
     def key(self) -> str:
         """The name that a user types: ``default/client``, ``node/worker``, ``svc/kube-system/kube-dns``."""
         if self.kind == "node":

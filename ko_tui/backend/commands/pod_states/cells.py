@@ -14,6 +14,7 @@ from ko_tui.backend.commands.pod_states.port_states import (
     NetworkStates,
     endpoint_state,
     port_coverage,
+    with_reports,
 )
 from ko_tui.backend.commands.pod_states.row_state import CELL_TITLES, RowState
 from ko_tui.backend.commands.status.connections import (
@@ -74,6 +75,11 @@ class PodCells(Struct, frozen=True):
     def has_problem(self) -> bool:
         return self.state.severity in _SERIOUS
 
+    @property
+    def is_marked(self) -> bool:
+        """Whether its row has a sign, and is listed first."""
+        return self.has_problem or self.state.key == RowState.NOT_READY.key
+
 
 def pod_cells(
     endpoints: Iterable[Endpoint], checks: EndpointChecks, traces: EndpointTraces, steps: NetworkStates
@@ -85,7 +91,7 @@ def pod_cells(
     maker = _CellMaker(checks, traces)
     marked = checks.problems.names | traces.names
     return {
-        end.key: maker.shared(end, end.key, state)
+        end.key: maker.shared(end, end.key, with_reports(end, state, checks))
         for end in endpoints
         if (state := steps.get(end.key) or endpoint_state(end, checks, traces, marked))
     }
@@ -169,7 +175,9 @@ class _CellMaker:
         if coverage.severity is Severity.UNKNOWN:
             return _not_checked(coverage)
         if coverage.key == RowState.WELL.key:
-            return Cell(Outcome.DELIVERED, tr("The port is bound, and its interface is up."))
+            return Cell(
+                Outcome.DELIVERED, tr("The port is bound, and its interface is up. Its MTU was not checked.")
+            )
         return Cell(Outcome.ALLOWED, coverage.title)
 
     def _failed(self, problem: Problem) -> Cell:

@@ -33,9 +33,11 @@ from ko_tui.backend.model.facts.ports import nic_of_port
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.unread import UnreadError, read_or
+from ko_tui.backend.network.control_plane.subject import Components
 from ko_tui.backend.network.gateways.routes import LogicalRouter
 from ko_tui.backend.network.gateways.subnet_gateways import SubnetGateway
 from ko_tui.backend.network.nodes.foreign_flows import NodeDrops
+from ko_tui.backend.network.nodes.logs import NodeLogs
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.objects.references import Referrer
 from ko_tui.backend.network.ports.launchers import Launcher
@@ -114,6 +116,10 @@ class FewEndpoints:
                 yield from service_subjects(end.title)
             elif end.kind != "node":
                 yield from (Referrer.named(Pod, end.pod_key), ReportedAddress.named(Pod, end.pod_key))
+            if end.is_unready:
+                yield NodeLogs(end.node, end.node)
+            if end.node and end.namespace == model.namespace and (end.restarts or not end.ready):
+                yield from Components.all(model)
             if end.vm:
                 yield Launcher.named(Pod, end.pod_key)
         nics = (nic for end in self._selected if end.kind != "service" for nic in (end, *end.attached))

@@ -324,7 +324,10 @@ def _port_steps(cluster: Cluster, pod: Pod, nic: Endpoint) -> list[Finding]:
     if ports:
         return [passed_step(Missing.key, tr("Logical switch port"), nic.lsp, name=nic.key, seen=nic.lsp)]
     variant = NotInNorthbound if any(_annotations(pod, nic).values()) else NotHandled
-    return [pod_finding(variant(Nic.of(nic)), cluster.namespace)]
+    written = (
+        step for step in read_or((), _written_steps, cluster, pod, nic) if step.severity is Severity.OK
+    )
+    return [*written, pod_finding(variant(Nic.of(nic)), cluster.namespace)]
 
 
 def _written_steps(cluster: Cluster, pod: Pod, nic: Endpoint) -> list[Finding]:
@@ -335,7 +338,7 @@ def _written_steps(cluster: Cluster, pod: Pod, nic: Endpoint) -> list[Finding]:
     for title, (name, value) in zip(titles, written.items(), strict=True):
         facts = {"name": name, "pod": nic.key, "namespace": cluster.namespace}
         steps.append(passed_step("pod.written", title, name, **facts) if value else _unwritten_step(facts))
-    return steps
+    return sorted(steps, key=lambda step: step.severity is not Severity.OK)
 
 
 def _unwritten_step(facts: dict[str, str]) -> Finding:

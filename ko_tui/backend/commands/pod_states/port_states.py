@@ -25,11 +25,13 @@ from ko_tui.backend.model.findings import cluster_findings, finding_of, in_brief
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.control_plane.startup import PodFails
 from ko_tui.backend.network.control_plane.summary import PLANE_SOURCES
 from ko_tui.backend.network.difference import differences_in
 from ko_tui.backend.network.endpoint_problems import EndpointProblems
 from ko_tui.backend.network.gateways.routes import LogicalRouter
 from ko_tui.backend.network.gateways.subnet_gateways import SubnetGateway
+from ko_tui.backend.network.messages.repeated import ObjectError
 from ko_tui.backend.network.nodes.foreign_flows import ForeignDrop
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.launchers import Launcher
@@ -65,6 +67,15 @@ class EndpointChecks(Struct, frozen=True, dict=True):
         shown.sort(key=self.result.causes.__contains__)
         rows = dict.fromkeys(self._row_findings[item.group, item.label] for item in differences_in(own))
         return [*(pod_finding(problem, self.namespace) for problem in shown), *rows, *of_exits]
+
+    @cached_property
+    def reports(self) -> Mapping[str, Sequence[Finding]]:
+        """By the key of a pod: the problems of components and of their logs that name it."""
+        by_pod: dict[str, list[Finding]] = {}
+        for problem in self.result.problems:
+            if pod := _named_pod(problem):
+                by_pod.setdefault(pod, []).extend(cluster_findings([problem], {}, self.namespace))
+        return by_pod
 
     @cached_property
     def _row_findings(self) -> Mapping[Hashable, Finding]:
@@ -116,6 +127,12 @@ class EndpointChecks(Struct, frozen=True, dict=True):
                     RowState.INSIDE_UNREAD.with_details(error.reason), next_step=error.advice
                 )
         return states
+
+
+def _named_pod(problem: Problem) -> str | None:
+    if isinstance(problem, PodFails):
+        return f"{problem.namespace}/{problem.pod}"
+    return problem.about if isinstance(problem, ObjectError) and problem.kind == "Pod" else None
 
 
 def _unread(source: str, reason: str) -> Finding:
@@ -199,6 +216,14 @@ def endpoint_state(
         return _state_without_problem(endpoint, checks, traces)
     findings = endpoint_findings(endpoint, checks, traces)
     return in_brief(_worst(findings)) if findings else None
+
+
+def with_reports(endpoint: Endpoint, state: Finding, checks: EndpointChecks) -> Finding:
+    """Return the state of a network, unless a report about its pod is worse, or the pod is not ready."""
+    others = checks.reports.get(endpoint.key, ())
+    if endpoint.is_unready and not checks.is_past:
+        return _worst([state, *others, RowState.NOT_READY.finding()])
+    return _worst([state, *others]) if others else state
 
 
 def endpoint_findings(endpoint: Endpoint, checks: EndpointChecks, traces: EndpointTraces) -> list[Finding]:

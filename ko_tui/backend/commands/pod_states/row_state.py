@@ -42,6 +42,7 @@ class RowState(Enum):
     OTHER_CNI = "network.other_cni", "info", N_("not checked: from another CNI")
     STARTING = "network.starting", "unknown", N_("not connected yet")
     UNEXPLAINED = "network.unexplained", "unknown", N_("not connected; ko-tui why shows the cause")
+    NOT_READY = "network.not_ready", "unknown", N_("not ready; ko-tui why checks its probes")
     NODE_UNREAD = "network.node_unread", "unknown", N_("its node could not be read")
     CONTAINERS = "network.containers", "info", N_("connected; its containers have not started")
     OLD = "connection.old", "ok", N_("OK {age}")

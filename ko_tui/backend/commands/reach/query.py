@@ -108,6 +108,7 @@ class ReachQuery(Query[ReachResult], frozen=True):
     csv: Annotated[bool, option("print CSV", group=_GRID)] = False
     request: TraceRequest | None = None  # in place of the words
     namespace: str | None = None  # in place of -n
+    faults_only: bool = False  # results that are by design count only if there are no others
 
     def validate(self, options: SessionOptions) -> None:
         check_filter("--from", self.sources)
@@ -231,7 +232,8 @@ class ReachQuery(Query[ReachResult], frozen=True):
                 tr("stopped after {count:,} of {total:,} sources.", count=len(results), total=total)
             )
         # Sources that do not apply decide only if there are no others.
-        answers = _verdicts(results) or [result.reached for result in results]
+        judged = (result for result in results if not (self.faults_only and result.is_by_design))
+        answers = _verdicts(judged) or [result.reached for result in results]
         if not results or len(results) < total:
             answers.append(None)
         return ReachResult(sources=results, ok=all_ok(answers), findings=list(_findings(results)))

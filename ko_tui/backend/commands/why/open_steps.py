@@ -16,13 +16,14 @@ from ko_tui.backend.network.ports.rows import Disabled, Missing
 from ko_tui.i18n import N_, english, tr
 
 _PORT = N_("Logical switch port")
+_ADDRESS = N_("Address allocated")
 _BINDING = N_("Port binding")
 _STEPS = (
     N_("Scheduled"),
     N_("Subnet"),
     _PORT,
     N_("IP object"),
-    N_("Address allocated"),
+    _ADDRESS,
     N_("Routes added"),
     N_("Interface"),
     _BINDING,
@@ -40,9 +41,13 @@ def open_steps(steps: Sequence[Finding]) -> Iterator[Finding]:
     """Yield a row for each step after those that have passed. Their cause is the first other one of ``steps``."""
     cause = next(step for step in steps if step.severity not in PASSED)
     done = Counter(english(step.title) for step in steps if step.severity in PASSED)
-    names = [name for name in _STEPS if not done[name] or (name not in _OF_POD and done[name] < done[_PORT])]
+    names = [
+        name for name in _STEPS if not done[name] or (name not in _OF_POD and done[name] < max(done.values()))
+    ]
     failed = _BY_CAUSE.get(cause.key, names[0])
     outcome = Outcome.NOT_CHECKED if cause.severity is Severity.UNKNOWN else Outcome.FAILS
+    if failed == _PORT and _ADDRESS in names and outcome is Outcome.FAILS:
+        failed = _ADDRESS  # the controller needs it for the port, but records it later
     yield Finding(Severity.SKIPPED, "pod.step", tr(failed), outcome.label, facts={"outcome": outcome.value})
     for name in (name for name in names if name != failed):
         yield Finding(Severity.SKIPPED, "pod.step", tr(name), tr("not reached"), facts={"outcome": None})

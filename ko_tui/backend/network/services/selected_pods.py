@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from ko_tui.backend.access.cluster.label_selectors import format_selector
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.services import EndpointSlice, Service
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
@@ -23,7 +22,6 @@ class NoReadyPods(NoEndpoints, frozen=True):
     advice = N_(
         "Check their readiness, and that they have the targetPort: kubectl describe pods -n {namespace} -l {selector}"
     )
-    severity = Severity.WARNING
     name: str
     namespace: str
     selector: str

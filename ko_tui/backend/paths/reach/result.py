@@ -19,6 +19,7 @@ from ko_tui.util.regex import regex
 _NAME_OR_ADDRESS = regex(
     r"\d+(?:\.\d+){3}(?![\w./-])|[\w./:@-]*\w"
 )  # an IPv4 address is matched without its port
+_PHYSICAL = frozenset({"no_mac", "leaves", "behind_nodes", "not_balanced"})
 _UNVERIFIED = frozenset({"no_mac", "leaves", "node_not_checked", "nodes_not_checked"})
 
 
@@ -107,6 +108,12 @@ class Reach(Struct, frozen=True):
     @property
     def is_by_policy(self) -> bool:
         return is_blocked_by_policy(self.key, self.cause)
+
+    @property
+    def is_by_design(self) -> bool:
+        """Whether it is configured on purpose, or depends on an underlay's physical network, which is never read."""
+        is_physical = self.reached is None and bool(self.source.vlan) and self.key in _PHYSICAL
+        return is_physical or self.intended is not None
 
     @property
     def outcome(self) -> Outcome:
