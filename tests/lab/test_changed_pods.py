@@ -34,7 +34,7 @@ def session(running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch) -> Iterato
 
 def results(connections: PodConnections) -> object:
     failures = {(failure.pod, failure.target, failure.reason) for failure in connections.failures()}
-    return failures, [(check.traced, check.packets, check.reasons) for check in connections.checks]
+    return failures, [(check.traced, check.paths) for check in connections.checks]
 
 
 def catch_up(session: Cluster) -> None:
@@ -143,7 +143,7 @@ def test_a_pod_behind_a_drop_of_its_whole_group_has_no_tick(
     assert (row.check, row.state.cause.kind, row.outcomes["policy"]) == (
         "connection.blocked",
         "ACL",
-        "blocked",
+        None,
     )
 
 
@@ -160,13 +160,13 @@ def test_the_first_port_of_a_group_brings_its_acls(
     )
     try:
         survey = surveyed(session)
-        assert survey.cells()["default/web-1"].cells["policy"].outcome is None
+        assert not survey.cells()["default/web-1"].cells["policy"].policies
         nbctl("--wait=hv", "pg-set-ports", "own", "client.default")
         catch_up(session)
         survey.read_connections(session)
     finally:
         nbctl("--wait=hv", "pg-del", "own")
-    assert survey.cells()["default/web-1"].cells["policy"].outcome == "blocked"
+    assert [item.kind for item in survey.cells()["default/web-1"].cells["policy"].policies] == ["ACL"]
 
 
 @pytest.mark.slow
