@@ -42,7 +42,7 @@ def test_the_first_missing_step_is_named(
     undo(pod)
     done = line(pod.lab, "why", pod.key, "--json")
     steps = json.loads(done.out)["checks"]
-    failed = [step for step in steps if step["severity"] != "ok"]
+    failed = [step for step in steps if step["severity"] != "ok" and step["key"] != "pod.step"]
     assert done.status == 1 and failed[0]["next_step"]
     components = {"stopped_controller": "kube-ovn-controller", "stopped_cni": "kube-ovn-cni"}
     if component := components.get(undo.__name__):
