@@ -248,7 +248,7 @@ def test_no_quorum(broken: RunningLab, capsys: pytest.CaptureFixture[str]) -> No
     base = ["--kubeconfig", str(broken.kubeconfig), "--context", "admin"]
     assert main([*base, "status", "-o", "wide"]) == 2
     said = [line for line in capsys.readouterr().out.splitlines() if re.match(" [NS]B ", line)]
-    assert len(said) == 3 and all("no leader" in line for line in said)
+    assert [line.count("no leader") for line in said] == [2]
     main([*base, "what-if", "--", "nbctl", "acl-del", "ovn-default"])
     assert capsys.readouterr().out.count("may be stale") == 2
     for index, database in victims:
