@@ -35,11 +35,13 @@ RULES = (
 )
 
 
-def results(cluster: Cluster, pods: list[Endpoint]) -> dict[tuple[str, str], tuple[bool | None, str]]:
+def results(
+    cluster: Cluster, pods: list[Endpoint], targets: tuple[str, ...] = TARGETS
+) -> dict[tuple[str, str], tuple[bool | None, str]]:
     found = {}
     with cluster.question():
         tracer = Reachability(cluster, reasons=False, endpoints=cluster.inventory().endpoints)
-        for target in TARGETS:
+        for target in targets:
             request = parse_line(f"{pods[0].key} {target}")
             destination = find_destination(cluster, request.destination, "")
             for reach in tracer.results(request, tracer.roster.mask(pods), destination):
@@ -72,3 +74,14 @@ def test_a_shared_trace_has_the_result_of_each_pod(seed: int, monkeypatch: pytes
     assert len(traces) < len(shared)
     monkeypatch.setattr(replicas, "MIN_PODS", len(pods) + 1)
     assert shared == results(cluster.session, pods)
+
+
+def test_a_pod_that_reaches_itself_stands_for_no_other() -> None:
+    cluster = ChangedCluster(str(FIXTURES / "features/fields.kosnap"))
+    pods = [
+        end for end in cluster.session.inventory().endpoints if end.switch == "basic" and end.kind == "pod"
+    ]
+    cluster.nbctl("acl-add basic to-lport 32000 tcp drop")
+    found = results(cluster.session, pods, tuple(f"{pod.key} tcp 80" for pod in pods[:4]))
+    reached = {(source, target.split()[0]) for (source, target), (works, _) in found.items() if works}
+    assert reached == {(pod.key, pod.key) for pod in pods[:4]}

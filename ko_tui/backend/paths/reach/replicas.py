@@ -32,6 +32,7 @@ class SharedTraces:
             for end in sources
             if end.kind == "pod"
             and not end.attached
+            and set(end.ips).isdisjoint(tracer.target.destination.ips)  # that packet stays in the pod
             and MAC.fullmatch(end.mac)
             and all(map(is_plain_address, end.ips))
         ]
