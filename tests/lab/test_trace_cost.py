@@ -174,3 +174,12 @@ def test_the_result_of_an_older_ovn_trace_is_not_used(
         report = session.report("default/client default/server icmp")
     assert report.ok
     assert "old_ovn_trace" in keys(report)
+
+
+def test_a_trace_to_one_endpoint_does_not_enter_the_others(running_lab: RunningLab) -> None:
+    with command(running_lab) as session:
+        session.report(f"{TO_SERVICE} backend=default/web-1")
+        words = (
+            word for _, method, given, _ in session.delayed.calls if method == "exec" for word in given[1]
+        )
+        assert len({word for word in words if word.startswith("--net=")}) == 2

@@ -60,18 +60,22 @@ def prefetch_connections(cluster: Cluster, plans: Sequence[TracePlan]) -> None:
     model = current_model(cluster)
     reads: list[SlowRead] = []
     for plan in (plan for plan in plans if can_read_path(cluster, plan)):
-        target = (
-            plan.service if plan.service.kind == "service" and not plan.request.backend else plan.destination
+        target = plan.service if plan.service.kind == "service" else plan.destination
+        reads += connection_reads(
+            model,
+            plan.source,
+            None if plan.request.backend else target,
+            plan.packet.family,
+            plan.packet.protocol,
         )
-        reads += connection_reads(model, plan.source, target, plan.packet.family, plan.packet.protocol)
     start_reading(cluster, reads)
 
 
 def connection_reads(
-    model: Model, source: Endpoint, target: Endpoint, family: int, protocol: str
+    model: Model, source: Endpoint, target: Endpoint | None, family: int, protocol: str
 ) -> Iterator[SlowRead]:
     """Yield the reads on the hosts whose arguments follow from the Kubernetes objects, without a database."""
-    receivers = read_or((), _receivers, model, target)
+    receivers = read_or((), _receivers, model, target) if target else ()
     if len(receivers) > 1 and source.lsp and model.flags.enable_lb is not False and not is_background_work():
         yield SlowRead(partial(node_groups, model.cluster, source.node, None))
     for end in (source, *receivers):
