@@ -76,6 +76,8 @@ class PacketForm:
         for field, value in zip(("protocol", "port"), service, strict=False):
             self.fields[field].value = value
         other = "destination" if name == "source" else "source"
+        if self.find(self.fields[other].value) is self.find(key) is not None:
+            self.fields[other].value = ""
         self.focus(self.empty_endpoint() or ("port" if service else other))
 
     def choose(self, name: str, key: str) -> None:

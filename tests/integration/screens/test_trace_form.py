@@ -32,3 +32,11 @@ async def test_the_preview_names_keys_and_no_options(running: Running) -> None:
     async with running((160, 48), open_session=open_demo) as driven:
         await driven.command("trace edit client svc/kube-system/kube-dns udp 53")
         assert "--probe" not in await driven.sees("enter p")
+
+
+async def test_a_new_source_is_not_also_the_destination(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.traced("client server")
+        await driven.press("2", "t")
+        await driven.sees("Preview", "[default/server")
+        assert driven.app.screen.field("destination").value == ""
