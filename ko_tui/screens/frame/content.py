@@ -31,7 +31,6 @@ class ContentScreen(WorkerScreen):
     topic = ""  # of the task that runs ``fetch``; "" if there is nothing to fetch
     activity = ""  # the label of that task
     transient = False  # a text about another screen, closed when its mode is opened again
-    shows_screen_below = False  # it has another view of that content, which must go on refreshing
     counts_rows = True  # ``count_text`` begins with the number of rows, so a filter can prefix "3 of"
     file_suffixes: ClassVar[tuple[str, ...]] = (".txt",)  # that :save can write, the default first
 

@@ -92,11 +92,10 @@ class Loader:
 
     def refresh(self) -> None:
         """Load again, unless the screen is paused, or rests behind another one."""
-        if self.keeps_interval:
-            remaining = self._screen.taken_at + self._screen.refresh_interval() - now()
-            self._schedule(max(remaining, 0.01), self._load_if_shown)
-        else:
+        if not self.keeps_interval:
             self._load_if_shown()
+        elif interval := self._screen.refresh_interval():
+            self._schedule(max(self._screen.taken_at + interval - now(), 0.01), self._load_if_shown)
 
     def _load_if_shown(self) -> None:
         screen = self._screen

@@ -36,4 +36,4 @@ def is_shown(screen: WorkerScreen) -> bool:
     if not screen.is_current:
         return False
     top = screen.app.screen
-    return top is screen or top.is_modal or getattr(top, "shows_screen_below", False)
+    return top is screen or top.is_modal

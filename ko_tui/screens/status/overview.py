@@ -81,7 +81,7 @@ class OverviewScreen(BaseScreen):
             self.set_timer(self.ko.timing.connections_delay, start)
 
     def refresh_interval(self) -> float:
-        return self.ko.timing.status_refresh
+        return 0 if self.session and not self.session.live else self.ko.timing.status_refresh
 
     def raw_text(self) -> tuple[str, str]:
         """Return the output of the database servers, followed by all collected data as JSON."""

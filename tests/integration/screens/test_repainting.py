@@ -134,3 +134,9 @@ async def test_a_theme_reaches_the_screens_that_were_hidden(running: Running) ->
         for widget in screen.query("#stages, #card, #verdict"):
             colour = screen.get_style_at(*widget.region.offset).bgcolor
             assert colour.triplet.hex == driven.app.current_theme.background.lower()
+
+
+async def test_a_snapshot_is_not_checked_again(running: Running) -> None:
+    async with running(SIZE, open_session=open_demo, settings=Settings(start="status")) as driven:
+        await driven.sees("Problems", "tenant-b")
+        assert driven.app.screen.refresh_interval() == 0
