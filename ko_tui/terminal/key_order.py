@@ -147,7 +147,8 @@ class KeyOrder:
             return
         while pump.is_attached and not (done.is_set() or is_exiting(self._app)):
             with contextlib.suppress(TimeoutError):
-                await asyncio.wait_for(done.wait(), CLOSE_POLL_SECONDS)
+                async with asyncio.timeout(CLOSE_POLL_SECONDS):  # wait_for would start a task
+                    await done.wait()
             if pump is self._screen() and pump is not self._app.screen:  # A hidden screen is not refreshed.
                 return
 

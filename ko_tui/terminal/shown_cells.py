@@ -15,6 +15,7 @@ from ko_tui.util.regex import regex
 
 _PIECE = regex(r"\x1b\[(\d+);(\d+)H((?:\x1b\[[\d;]*m|[^\x1b]++)*+)")
 _RUN = regex(r"(?:\x1b\[0m)?(\x1b\[[\d;]*m)?([^\x1b\n]*)")
+_Cell = tuple[str, str]  # its style and its text
 _RESET = "\x1b[0m"
 # A style as Rich writes it: attributes, then the colour of the text, then that of the background.
 _COLOUR = r"8;5;\d+|8;2;\d+;\d+;\d+|[0-79]"
@@ -25,7 +26,7 @@ class ShownCells:
     """The style and character of each cell as they were last sent."""
 
     def __init__(self) -> None:
-        self._lines: dict[int, tuple[list[str], list[str]]] = {}  # the styles and the characters
+        self._lines: dict[int, list[_Cell | None]] = {}
         self._cursor = (0, 0)  # line and column, from 1
 
     def forget(self) -> None:
@@ -44,15 +45,15 @@ class ShownCells:
         for piece in _PIECE.finditer(frame):
             position = line, column = int(piece[1]), int(piece[2])
             for style, text in _RUN.findall(piece[3]):
-                characters = _cells(text)
-                if changed := self._update(line, column, style, characters):
+                cells = _cells(style, text)
+                if changed := self._update(line, column, cells):
                     output += [
                         self._move_to(line, changed.start, len(changed)),
                         _switch(current_style, style),
                     ]
-                    output += characters[changed.start - column : changed.stop - column]
+                    output += [cell[1] for cell in cells[changed.start - column : changed.stop - column]]
                     current_style = style
-                column += len(characters)
+                column += len(cells)
         return "".join([*output, _switch(current_style, ""), self._move_to(*position)])
 
     def _move_to(self, line: int, column: int, cells: int = 0) -> str:
@@ -61,26 +62,23 @@ class ShownCells:
         self._cursor = (line, column + cells)
         return "" if is_there else f"\x1b[{line};{column}H"
 
-    def _update(self, line: int, column: int, style: str, characters: list[str]) -> range:
+    def _update(self, line: int, column: int, cells: list[_Cell]) -> range:
         """Store a run of cells. Return the columns from the first to the last cell that differs."""
-        styles, shown = self._lines.setdefault(line, ([], []))
-        end = column + len(characters)
-        wanted = [style] * len(characters), characters
-        if (styles[column:end], shown[column:end]) == wanted:
+        shown = self._lines.setdefault(line, [])
+        end = column + len(cells)
+        if shown[column:end] == cells:
             return range(0)
-        differing: list[int] = []
-        for cells, new in zip((styles, shown), wanted, strict=True):
-            cells += ["unknown"] * (end - len(cells))
-            differing += compress(count(column), map(ne, cells[column:end], new))
-            cells[column:end] = new
-        first = min(differing)
-        last = max(differing) + 1
+        shown += [None] * (end - len(shown))
+        before = shown[column:end]
+        shown[column:end] = cells
+        first = next(compress(count(), map(ne, before, cells)))
+        last = next(compress(count(len(cells), -1), map(ne, reversed(before), reversed(cells))))
         # Include both cells of a wide character.
-        while not shown[first]:
+        while not cells[first][1]:
             first -= 1
-        while last < end and not shown[last]:
+        while last < len(cells) and not cells[last][1]:
             last += 1
-        return range(first, last)
+        return range(column + first, column + last)
 
 
 @lru_cache(maxsize=1024)
@@ -98,10 +96,10 @@ def _switch(old: str, new: str) -> str:
 
 
 @lru_cache(maxsize=512)
-def _cells(text: str) -> list[str]:
-    """Return the text of each cell: "" for the second cell of a wide character; a combining mark joins its base."""
+def _cells(style: str, text: str) -> list[_Cell]:
+    """Return the cells of a text. The second cell of a wide character is empty; a combining mark joins its base."""
     if text.isascii():
-        return [*text]
+        return [(style, character) for character in text]
     cells: list[str] = []
     for character in text:
         size = get_character_cell_size(character)
@@ -110,4 +108,4 @@ def _cells(text: str) -> list[str]:
             cells += [character, *[""] * (size - 1)]
         elif cells:
             cells[base] += character
-    return cells
+    return [(style, cell) for cell in cells]

@@ -102,20 +102,15 @@ class ModeBar(Tabs, can_focus=False):
 class CrumbBar(Bar):
     """Breadcrumbs on the left; the count, the age and the mode of the connection on the right."""
 
-    def __init__(self) -> None:
-        super().__init__()
-        self.crumbs: Sequence[str] = ()
-        self.facts: Line = ()
-        self.spare: Line = ()
+    crumbs: Sequence[str] = ()
+    facts: Line = ()
+    spare: Line = ()
 
     def show(self, crumbs: Sequence[str], facts: Line, spare: Line = ()) -> None:
         """Show breadcrumbs and ``facts``, the most important first. ``spare`` facts are only shown if all fits."""
         self.crumbs = crumbs
         self.facts = facts
         self.spare = spare
-        self.lay_out()
-
-    def on_resize(self) -> None:
         self.lay_out()
 
     def lay_out(self) -> None:
@@ -131,6 +126,8 @@ class CrumbBar(Bar):
         parents, separator, current = text.rpartition(_crumb_separator())
         gap = " " * max(1, room - cell_len(text))
         self.set_line([(" " + parents + separator, "dim"), (current, "strong"), (gap, ""), *right])
+
+    on_resize = lay_out
 
 
 def _shorten(crumbs: list[str], facts: list[Piece], spare: list[Piece], width: int) -> None:
@@ -251,13 +248,11 @@ class KeyBar(Bar):
             return binding.id in general, [*own, binding.action].index(binding.action)
 
         entries: dict[str, KeyHint] = {}
-        for binding in sorted(
-            (active.binding for active in self.screen.active_bindings.values() if active.enabled), key=rank
-        ):
-            if binding.id and binding.description and binding.action not in unavailable:
-                entries.setdefault(
-                    binding.action,
-                    _entry(binding.key, self.app.get_key_display(binding), binding.description),
+        enabled = (active.binding for active in self.screen.active_bindings.values() if active.enabled)
+        for binding in sorted((each for each in enabled if each.id and each.description), key=rank):
+            if binding.action not in unavailable and binding.action not in entries:
+                entries[binding.action] = _entry(
+                    binding.key, self.app.get_key_display(binding), binding.description
                 )
         return entries
 

@@ -136,9 +136,7 @@ class LineView(ScrollView, can_focus=True):
         self.line_search = None
         count = self.line_count()
         self._set_height(count + self.header_rows)
-        line = max(0, min(self.cursor if cursor is None else cursor, count - 1))
-        if line != self.cursor:
-            self.cursor = line
+        self.cursor = max(0, min(self.cursor if cursor is None else cursor, count - 1))
         self.keep_cursor_in_sight()
         _keep_text_visible(self)
         self.refresh()

@@ -7,6 +7,7 @@ from typing import Self
 from textual.containers import Vertical
 from textual.content import Content
 from textual.geometry import Region
+from textual.strip import Strip
 from textual.widget import Widget
 
 from ko_tui.i18n import tr
@@ -14,6 +15,14 @@ from ko_tui.render.glyphs import adapt_glyphs
 from ko_tui.render.lines import Line
 from ko_tui.util.escaping import one_line
 from ko_tui.widgets.content import content
+
+
+class Group(Vertical):
+    """A container that only arranges widgets: it has no border, and the background of the screen."""
+
+    def render_lines(self, crop: Region) -> list[Strip]:
+        """Paint no line. Textual would render and cut all of them for each frame, although they are covered."""
+        return []
 
 
 class Panel(Vertical):

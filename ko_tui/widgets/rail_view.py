@@ -166,9 +166,6 @@ class RailView(LineView, inherit_bindings=False):
         elif self.cursor in stages[-1:]:
             self.scroll_to(y=min(self.cursor, max(0, len(self.rows) - self.page)), animate=False, force=True)
 
-    def action_edge(self, step: int) -> None:
-        self.move_to(len(self.rows) - 1 if step > 0 else 0, step=-step)
-
     def action_page(self, pages: float) -> None:
         """Move by pages, and stop at the first or last stage."""
         before = self.cursor

@@ -30,7 +30,9 @@ class RivalList(LineView):
         self.tables: Sequence[TableFlows] = ()
         self._title = ""
         self._counts: FlowCounts | None = None
-        self._rows: list[tuple[Line, ListedFlow | None]] = []
+        self._rows: list[ListedFlow | None] = []  # None for the title of a table
+        self._lines: list[Line] = []  # as far as they were shown
+        self._later_lines: Iterator[Line] = iter(())
 
     def show(self, tables: Sequence[TableFlows], title: str, counts: FlowCounts | None = None) -> None:
         """Show some tables. The cursor goes to the nearest rival, unless they are the same."""
@@ -38,8 +40,10 @@ class RivalList(LineView):
         self.tables = tables
         self._title = title
         self._counts = counts
-        self._rows = list(self._lay_out(self.size.width - 1))  # a cell for the scroll bar
-        losers = (index for index, (_, flow) in enumerate(self._rows) if flow and flow.reasons)
+        self._rows = [flow for table in tables for flow in (None, *table.flows)][1:]
+        self._lines = []
+        self._later_lines = self._lay_out(self.size.width - 1)  # a cell for the scroll bar
+        losers = (index for index, flow in enumerate(self._rows) if flow and flow.reasons)
         with self.prevent(self.Moved):
             self.lines_changed(cursor=next(losers, 0) if is_new else None)
 
@@ -50,19 +54,17 @@ class RivalList(LineView):
         else:
             self.scroll_to(y=0, animate=False, force=True)
 
-    def _lay_out(self, width: int) -> Iterator[tuple[Line, ListedFlow | None]]:
+    def _lay_out(self, width: int) -> Iterator[Line]:
         for number, table in enumerate(self.tables):
             if number:
                 title = tr("{table}, just before: only its default flow matches", table=table.name)
-                yield [(f"{glyphs().tee} {title}", "dim")], None
-            yield from zip(
-                rival_lines(table, width, None if number else self._counts), table.flows, strict=True
-            )
+                yield [(f"{glyphs().tee} {title}", "dim")]
+            yield from rival_lines(table, width, None if number else self._counts)
 
     @property
     def current(self) -> ListedFlow | None:
         """The flow under the cursor, while the list has the focus."""
-        return self._rows[self.cursor][1] if self._rows and self.shows_cursor else None
+        return self._rows[self.cursor] if self._rows and self.shows_cursor else None
 
     @property
     def shows_cursor(self) -> bool:
@@ -79,10 +81,12 @@ class RivalList(LineView):
         return len(self._rows)
 
     def line(self, index: int) -> Line:
-        return self._rows[index][0]
+        while index >= len(self._lines):
+            self._lines.append(next(self._later_lines))
+        return self._lines[index]
 
     def selectable(self, index: int) -> bool:
-        return self._rows[index][1] is not None
+        return self._rows[index] is not None
 
     def on_resize(self, _: events.Resize) -> None:
         self.show(self.tables, self._title, self._counts)

@@ -6,7 +6,6 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from textual.app import ComposeResult
-from textual.containers import Container, Vertical
 from textual.geometry import Size
 
 from ko_tui.i18n import tr
@@ -18,7 +17,7 @@ from ko_tui.render.trace.packet import packet_strip, register_strip, state_lines
 from ko_tui.render.trace.rivals import rival_card
 from ko_tui.render.trace.stage_card import stage_card, stage_title
 from ko_tui.render.trace.whole_path import row_card
-from ko_tui.widgets.panel import Panel
+from ko_tui.widgets.panel import Group, Panel
 from ko_tui.widgets.rail_view import RailView
 from ko_tui.widgets.rival_list import RivalList
 from ko_tui.widgets.sized_text import SizedText
@@ -34,7 +33,7 @@ CARD_ROWS = (6, 16)  # the least and the most below the rail, with the rivals
 STATE_FROM = 30  # rows from which the packet and the registers have a panel of their own
 
 
-class TraceView(Container):
+class TraceView(Group):
     """The rail beside or above the selected stage. Without room for a panel, the state is on the lower borders."""
 
     def __init__(self, rail: WholePath) -> None:
@@ -47,7 +46,7 @@ class TraceView(Container):
         self._path_panel = Panel(self.rail_view, id="path-panel")
         self._card_panel = Panel(self._card, self.rivals, id="card-panel")
         self._state_panel = Panel(self._state, title=tr("Packet and registers"), id="state-panel")
-        self._details = Vertical(self._card_panel, self._state_panel, id="stage-details")
+        self._details = Group(self._card_panel, self._state_panel, id="stage-details")
 
     def compose(self) -> ComposeResult:
         yield self._path_panel

@@ -30,8 +30,8 @@ _SHARE = 5  # the action and the owner each take at most one fifth of a row
 
 def rival_lines(
     table: TableFlows, width: int, counts: FlowCounts | None = None, *, wraps: bool = False
-) -> list[Line]:
-    """Return a row for each flow: priority, action, owner, why it lost, and its packets if they were counted."""
+) -> Iterator[Line]:
+    """Yield a row for each flow: priority, action, owner, why it lost, and its packets if they were counted."""
     most = width // _SHARE
     leads = _aligned(
         [
@@ -41,13 +41,11 @@ def rival_lines(
         most,
     )
     tails = _aligned([_traffic(flow, counts) for flow in table.flows], most, is_numeric=True)
-    lines: list[Line] = []
     for flow, lead, tail in zip(table.flows, leads, tails, strict=True):
         if wraps:
-            lines += fold([*lead, _why(flow)], width, hanging=cell_len(plain(lead)))
+            yield from fold([*lead, _why(flow)], width, hanging=cell_len(plain(lead)))
         else:
-            lines.append([*sized_line([*lead, _why(flow)], width - cell_len(plain(tail))), *tail])
-    return lines
+            yield [*sized_line([*lead, _why(flow)], width - cell_len(plain(tail))), *tail]
 
 
 def why_not_lines(tables: Sequence[TableFlows], width: int) -> Iterator[Line]:

@@ -7,7 +7,6 @@ from typing import Any, ClassVar
 
 from textual import events, on
 from textual.app import ComposeResult
-from textual.containers import Vertical
 from textual.reactive import Reactive
 from textual.widget import Widget
 
@@ -29,6 +28,7 @@ from ko_tui.util.clock import now
 from ko_tui.widgets.bars import Banner, CrumbBar, KeyBar, ModeBar
 from ko_tui.widgets.commands import EVERYWHERE, Command, bindings
 from ko_tui.widgets.line_view import LineView
+from ko_tui.widgets.panel import Group
 from ko_tui.widgets.past_banner import past_banners
 from ko_tui.widgets.prompt import PromptLine
 from ko_tui.widgets.side_pane import SidePane
@@ -157,7 +157,7 @@ class BaseScreen(ContentScreen):
         yield CrumbBar()
         yield from past_banners(self.ko.session_holder.earlier, can_return=not self.ko.dashboard)
         yield Banner()
-        with Vertical(id="body"):
+        with Group(id="body"):
             yield from self.body()
         prompt = PromptLine()
         yield prompt.candidates

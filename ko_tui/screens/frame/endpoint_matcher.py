@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
-from rapidfuzz import fuzz, process
-
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import is_address
 from ko_tui.widgets.choice_list import MAX_CHOICES, ChoiceItem
@@ -64,6 +62,8 @@ class EndpointMatcher:
         return [index for index, text in enumerate(self._search_texts) if all(word in text for word in words)]
 
     def _similar_indexes(self, text: str) -> list[int]:
+        from rapidfuzz import fuzz, process  # only a misspelled name needs it
+
         similar = process.extract(
             text,
             self._search_texts,

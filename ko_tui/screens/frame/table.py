@@ -5,14 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Generic, TypeVar
 
-from textual.containers import Container
 from textual.widget import Widget
 
 from ko_tui.i18n import N_, tr
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.line_table import LineTable
-from ko_tui.widgets.panel import ListPanel
+from ko_tui.widgets.panel import Group, ListPanel
 from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 
@@ -77,7 +76,7 @@ class DetailsScreen(TableScreen[R]):
     def panes(self, table: LineTable[R], details: SidePane, title: str = "") -> Iterable[Widget]:
         """Yield the table and the pane, side by side or stacked as the width allows."""
         details.display = False
-        with Container(classes="panes"):
+        with Group(classes="panes"):
             yield ListPanel(table, title=title)
             yield details
 

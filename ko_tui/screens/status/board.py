@@ -6,13 +6,13 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from textual.app import ComposeResult
-from textual.containers import Horizontal, Vertical
+from textual.containers import Horizontal
 from textual.widget import Widget
 
 from ko_tui.i18n import N_, tr
 from ko_tui.render.status.banner import Headline
 from ko_tui.render.status.heights import BORDER
-from ko_tui.widgets.panel import Panel
+from ko_tui.widgets.panel import Group, Panel
 from ko_tui.widgets.status import BlockList, StatusBanner, StatusPart, Summary
 
 if TYPE_CHECKING:
@@ -30,7 +30,7 @@ TILES = {
 CHECKING = N_("Checking cluster health…")
 
 
-class Board(Vertical):
+class Board(Group):
     """Draws a StatusModel. Until it has one, only the banner and the empty list are shown."""
 
     def __init__(self) -> None:

@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
 from ko_tui.backend.access.recorded import RecordedPackets
-from ko_tui.backend.commands.follow.packets import follow
 from ko_tui.backend.commands.query import Probe, check_need
-from ko_tui.backend.commands.trace.captures import captured, with_captures, with_counts, with_recorded_capture
 from ko_tui.backend.paths.trace.recorded import packets_not_recorded, recorded_packets
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -18,7 +17,6 @@ from ko_tui.i18n import tr
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.commands.follow.model import PathCapture
     from ko_tui.backend.paths.connection.model import Connection
     from ko_tui.screens.trace.verdict import VerdictScreen
 
@@ -72,16 +70,21 @@ class RealPackets:
         shown = screen.result if screen.result.attempt else traced
 
         def count(session: Cluster, cancel: Cancel) -> Connection:
+            from ko_tui.backend.commands.follow.packets import follow  # loads the diagnosis of captures
+            from ko_tui.backend.commands.trace import captures
+
             if record := recorded_packets(session, traced.plan).capture:
-                return with_recorded_capture(shown, record)
+                return captures.with_recorded_capture(shown, record)
             paths = follow(
                 session,
                 traced,
                 cancel=cancel,
                 on_text=lambda text: screen.report_progress(cancel, text, latest=True),
-                on_counts=lambda paths: screen.report_progress(cancel, paths),
+                on_counts=lambda paths: screen.report_progress(
+                    cancel, partial(captures.with_counts, paths=paths)
+                ),
             )
-            return with_captures(shown, captured(traced, paths))
+            return captures.with_captures(shown, captures.captured(traced, paths))
 
         screen.run_task(
             TOPIC,
@@ -92,11 +95,11 @@ class RealPackets:
             cleans_up=True,
         )
 
-    def _show_progress(self, progress: str | Sequence[PathCapture]) -> None:
+    def _show_progress(self, progress: str | Callable[[Connection], Connection]) -> None:
         if isinstance(progress, str):
             self._screen.notices.show(progress)
         else:
-            self._screen.show_result(with_counts(self._screen.result, progress))
+            self._screen.show_result(progress(self._screen.result))
 
     def _show(self, result: Connection) -> None:
         screen = self._screen

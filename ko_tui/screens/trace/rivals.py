@@ -42,20 +42,16 @@ class StageRivals:
     def __init__(self, screen: VerdictScreen, view: TraceView) -> None:
         self._screen = screen
         self._view = view
-        self._shown: tuple[int, str | None] = (
-            0,
-            None,
-        )  # the id of the stage, and the name that its flows must test
-        self._tables: dict[tuple[int, str | None], Sequence[TableFlows]] = {}
-        self._northbound: NorthboundRows | None = None
+        self.forget()
         self._deadline: Timer | None = None  # for a complete list; until then the previous one stays
         self.counter = FlowCounter(screen, self._draw_if_complete)
 
     def forget(self) -> None:
         """Drop what was found for the stages of an earlier trace."""
-        self._tables = {}
-        self._shown = (0, None)
-        self._northbound = None
+        # The id of the stage, and the name that its flows must test.
+        self._shown: tuple[int, str | None] = (0, None)
+        self._tables: dict[tuple[int, str | None], Sequence[TableFlows]] = {}
+        self._northbound: NorthboundRows | None = None
 
     def show(self, testing: str | None) -> None:
         """List the rivals of the selected stage; only those that test a register or field, if one is given."""

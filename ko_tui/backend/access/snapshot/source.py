@@ -7,7 +7,7 @@ import shutil
 import threading
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from functools import cached_property
+from functools import cached_property, lru_cache
 from itertools import islice
 from pathlib import Path
 from typing import IO, Any, NoReturn, Unpack
@@ -133,6 +133,8 @@ class SnapshotSource:
         self._items: dict[str, list[msgspec.Raw]] = {}
         self._kinds: dict[tuple[str, str], SavedObjects] = {}
         self._runs: dict[tuple[PodRef, tuple[str, ...]], SavedRun] = {}
+        # Each stage of a trace selects other flows from the same dump.
+        self._last_output = lru_cache(maxsize=1)(read_output)
         connections = archive.manifest.connections if archive else ()
         self.recorded = {connection.key: connection for connection in connections}
         if archive is not None:
@@ -346,7 +348,7 @@ class SnapshotSource:
         run = self._runs.get((pod, argv))
         if run is None or run.exit_code or self.archive is None:
             return None
-        text = select(read_output(self.archive, run).decode(errors="replace"), condition)
+        text = select(self._last_output(self.archive, run).decode(errors="replace"), condition)
         return None if text is None else ExecResult(text.encode(), b"", 0, 0.0)
 
     def logs(self, pod: PodRef, *, tail: int = 200, previous: bool = False, **_: Any) -> bytes:
