@@ -93,7 +93,7 @@ def message_lines(view: ObjectView, *, is_unfolded: bool, others: int = MAX_OTHE
     shown = view.messages if is_unfolded else errors[:MAX_ERRORS] or view.messages[:others]
     lines = [line for message in shown for line in _message_rows(message, view.read_at, is_whole=is_unfolded)]
     hidden = len(view.messages) - len(shown)
-    notes = [plural(hidden, "{count} more message.", "{count} more messages.")] if hidden else []
+    notes = [plural(hidden, "{count} message is folded.", "{count} messages are folded.")] if hidden else []
     if not view.messages:
         notes.append(tr("No event or log line mentions it."))
     return [

@@ -13,7 +13,7 @@ from rich.cells import get_character_cell_size
 
 from ko_tui.util.regex import regex
 
-_PIECE = regex(r"\x1b\[(\d+);(\d+)H((?:\x1b\[[\d;]*m|[^\x1b]++)*+)")
+_PIECE = regex(r"\x1b\[(\d+);(\d+)H((?:\x1b\[[\d;]*m|[^\x1b]++)*)")
 _RUN = regex(r"(?:\x1b\[0m)?(\x1b\[[\d;]*m)?([^\x1b\n]*)")
 _Cell = tuple[str, str]  # its style and its text
 _RESET = "\x1b[0m"

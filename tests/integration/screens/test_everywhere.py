@@ -139,6 +139,7 @@ async def test_a_list_is_filtered_by_expression_inverted_and_let_go(running: Run
     async with running(open_session=open_model) as driven:
         table = driven.app.screen.table
         assert isinstance(table, LineTable)
+        await driven.press("z")  # a filter also searches the folded pods
         everything = len(table.shown())
         await driven.press("slash")
         await driven.paste("~^pod.*web-[01]|vm1")
@@ -205,7 +206,8 @@ async def test_the_palette_gives_every_command_of_the_place(running: Running) ->
 @drives("app.copy")
 async def test_y_copies_the_line_under_the_cursor(running: Running, tmp_path: Path) -> None:
     async with running(open_session=open_model) as driven:
-        await driven.press("g", "y")
+        driven.app.screen.table.select("default/client")
+        await driven.press("y")
         await driven.sees("to the terminal; also in")
         copied = (tmp_path / "state" / "clip.txt").read_text()
         assert copied == "default/client"

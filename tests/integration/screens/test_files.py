@@ -84,7 +84,9 @@ async def test_s_saves_the_repair_at_the_cursor(
     assert "Helm release net" in text and "extra" not in saved
 
 
-@pytest.mark.parametrize(("plugin", "shown"), [("ko-tui-trace", "[prod/db-0"), ("ko-tui-why", "db-0.prod")])
+@pytest.mark.parametrize(
+    ("plugin", "shown"), [("ko-tui-trace", "[prod/db-0"), ("ko-tui-why", "prod/db-0: traffic limited")]
+)
 async def test_a_k9s_plugin_opens_its_screen(
     running: Running, monkeypatch: pytest.MonkeyPatch, plugin: str, shown: str
 ) -> None:

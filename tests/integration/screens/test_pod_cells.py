@@ -68,7 +68,7 @@ async def test_names_open_their_pods_and_escape_returns(running: Running) -> Non
         driven.app.screen.pane.action_step(1)  # as if typed ahead, before the pane is laid out
         await driven.until(lambda: driven.app.screen.pane.has_focus)
         await driven.press("enter")
-        await driven.until(lambda: [row.name for row in table.shown()] == ["tenant-a", "tenant-b"])
+        await driven.until(lambda: {row.name for row in table.shown()} == {"tenant-a", "tenant-b"})
         await driven.press("escape", "escape", "escape")
         assert table.current.key == "node/kube-ovn-worker" and not table.narrowed
         await driven.command("sg")
@@ -86,9 +86,7 @@ async def test_why_on_a_healthy_pod_leads_to_a_trace(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         driven.app.screen.table.select("vpc2/tenant-a")
         await driven.press("right", "enter")
-        await driven.sees("✔ Scheduled", "INFO")  # its VPC has no default route
-        await driven.press("G")
-        await driven.sees("Press t")
+        await driven.sees("✔ Setup", "INFO", "t trace")  # its VPC has no default route
         await driven.press("t")
         await driven.opened("trace")
         await driven.until(lambda: driven.app.screen.field("source").value == "vpc2/tenant-a")

@@ -11,7 +11,7 @@ from tests.support.saved import MODEL_COMMAND, open_model
 
 
 @pytest.mark.slow
-@drives("status.object", "status.filter", "app.raw", "app.exact")
+@drives("status.tables", "status.object", "status.filter", "app.raw", "app.exact")
 async def test_the_dashboard_by_its_keys(running: Running) -> None:
     async with running(open_session=open_model, settings=Settings(start="status")) as driven:
         board = driven.app.screen.board

@@ -136,7 +136,7 @@ def test_whatever_is_wrong_with_a_call_it_says_read_only_and_asks_no_cluster(
 
 def test_a_name_close_to_a_word_is_told(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["ovn-nbctl", "show"]) == 2
-    assert "Did you mean ko-tui nbctl?" in capsys.readouterr().err
+    assert "Did you mean ko-tui nbctl show?" in capsys.readouterr().err
 
 
 def test_a_misplaced_option_is_moved_with_its_value(capsys: pytest.CaptureFixture[str]) -> None:

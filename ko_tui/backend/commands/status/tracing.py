@@ -251,8 +251,9 @@ class _Targets:
         plain = PodPath(TargetPacket(request.destination, str(request.protocol), request.dst_port))
         paths = {result.source.key: plain for result in results}
         failures = []
+        may_be_down = {result.reached for result in results if not result.is_by_policy} - {None} == {False}
         for result in (result for result in results if not result.reached):
-            if result.reached is None and result.key in _HANDED_OVER:
+            if result.reached is None and result.key in _HANDED_OVER and not may_be_down:
                 remark = tr("It depends on the physical network or on a proxy outside OVN.")
                 paths[result.source.key] = plain._replace(why=remark)
             elif result.reached is None or self._awaits_mac(target, result):
