@@ -100,7 +100,7 @@ def row_pattern(text: str) -> str:
         pattern = rf"^(?:\w+\s+)?{pattern[1:]}"
     if pattern.endswith("$") and not pattern.endswith("\\$"):
         pattern = rf"{pattern[:-1]}(?:\s|$)"
-    return ("!" if parsed.inverted else "") + REGEX_SIGN + pattern.replace("/", "[/ ]")
+    return ("!" if parsed.inverted else "") + REGEX_SIGN + pattern.replace("/", "(?:/| +)")
 
 
 class PodTableFilter:
