@@ -102,9 +102,9 @@ class ObjectScreen(OutputScreen):
 
     async def action_trace(self) -> None:
         shown = self.report.view.object if self.report else None
-        if shown is None or self._output.source:
-            await super().action_trace()
-        elif shown.kind == "Node":
+        if self._output.source:
+            await self.navigator.visit("trace", f"from {self._output.source}")
+        elif shown and shown.kind == "Node":
             await self.navigator.visit("trace", f"from node/{shown.name}")
         else:
             self.notices.explain_key(tr("A trace starts at a running pod, a VM or a node."))

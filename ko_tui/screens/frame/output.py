@@ -16,7 +16,6 @@ from ko_tui.screens.frame.prompt.inline_query import LineCollector, run_inline
 from ko_tui.screens.frame.text import FIND, TextScreen, line_count_text
 from ko_tui.util.escaping import one_line
 from ko_tui.widgets.commands import Command, object_command
-from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
@@ -33,7 +32,6 @@ class OutputScreen(TextScreen):
     topic = "output"
     activity = N_("running")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("output.trace", Shortcut.TRACE, N_("Trace from this endpoint")),
         object_command("output"),
         FIND,
     )
@@ -78,9 +76,6 @@ class OutputScreen(TextScreen):
     def on_screen_suspend(self) -> None:
         if self.command.query.streams and self.cancel_task(self.topic):
             self.notices.warn(tr("Stopped. Press r to start again."))
-
-    async def action_trace(self) -> None:
-        await self.navigator.visit("trace", f"from {self._output.source}".strip())
 
     def exact_commands(self) -> list[str]:
         return [f"ko-tui {self.command.name} {self.command.arguments}".strip()]

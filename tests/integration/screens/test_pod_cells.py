@@ -81,7 +81,7 @@ async def test_names_open_their_pods_and_escape_returns(running: Running) -> Non
         await driven.until(lambda: [row.key for row in driven.app.screen.table.shown()] == ["prod/db-0"])
 
 
-@drives("output.trace")
+@drives("object.trace")
 async def test_why_on_a_healthy_pod_leads_to_a_trace(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         driven.app.screen.table.select("vpc2/tenant-a")
