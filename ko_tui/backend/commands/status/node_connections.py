@@ -209,7 +209,8 @@ def _to_one_server(cluster: Cluster, samples: Sequence[_Sample]) -> Iterator[_Sa
     for number, sample in enumerate(samples):
         service = read_or(None, find_endpoint, cluster, sample.request.destination, "")
         servers = dns_servers(cluster, service, sample.pod) if service else []
-        needs_all = not servers or len(samples) < len(servers) <= MAX_SERVERS
+        is_covered = len(samples) > 1 and len(samples) >= len(servers)  # a single pod can be a server itself
+        needs_all = not servers or (not is_covered and len(servers) <= MAX_SERVERS)
         backend = "" if needs_all else servers[(number + 1) % min(len(servers), MAX_SERVERS)]
         yield sample._replace(request=replace(sample.request, backend=backend))
 
