@@ -300,6 +300,14 @@ def test_the_probe_finds_what_cannot_be_read(lab: RunningLab) -> None:
         assert "connection.dns" in dict(alarms(lab, "why", CLIENT, "--probe"))
 
 
+def test_a_dns_pod_is_sampled_against_itself(lab: RunningLab) -> None:
+    server = "kube-system/coredns-7d9c4-abcde"
+    with changed(lab, f"{server}: iptables -A INPUT -p udp --dport 53 -j DROP", f"{server}: iptables -F"):
+        assert "connection.dns" in [
+            item["key"] for item in run_json(lab, "pods", server).document["findings"]
+        ]
+
+
 def test_two_rules_are_two_causes(lab: RunningLab) -> None:
     rules = "iptables -A OUTPUT -p icmp -j DROP; iptables -A OUTPUT -p udp -j DROP"
     with changed(lab, f"{CLIENT}: {rules}", f"{CLIENT}: iptables -F"):

@@ -35,7 +35,7 @@ from ko_tui.i18n import tr
 from ko_tui.util.escaping import utc_time
 from ko_tui.util.regex import regex
 
-LOG_SECONDS = 3.0  # that a request for a log may wait for data
+LOG_SECONDS = 8.0  # that a request for a log may wait for data
 MAX_NODES = 2  # whose daemons are read
 _NETWORK_POD = regex(
     r"multus|kube-ovn|ovs-ovn|ovn-central|kube-proxy|cilium|sriov|whereabouts|\bcni\b|local-?dns"
@@ -174,9 +174,10 @@ def _daemons(cluster: Cluster, nodes: Sequence[str]) -> Iterator[tuple[str, Pod]
 def _log_messages(model: Model, daemon: str, pod: Pod, items: Sequence[TypedObject]) -> _Read:
     lines = read_log(model.cluster, tool_container(pod.raw), tail=LOG_LINES, timeout=LOG_SECONDS)
     entries = count_repeats(_entries_about(items, daemon, lines))
+    may_last = model.cluster.options.log_seconds and any(entry.is_error for entry in entries)
     lasting = {
         entry.last
-        for entry in (lasting_errors(model.cluster, lines) if any(each.is_error for each in entries) else ())
+        for entry in (lasting_errors(model.cluster, lines) if may_last else ())
         if named_object(model, entry.text, pod.node if daemon == CNI else None) in items
     }
     messages = [
