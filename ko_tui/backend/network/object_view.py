@@ -9,7 +9,7 @@ from msgspec import Struct
 from ko_tui.backend.access.cluster.endpoints import nics_of_pod, workload_of
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.pods import Pod
-from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.access.kinds.registry import KINDS, WORKLOAD_KINDS
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.kinds.vms import VirtualMachine
 from ko_tui.backend.model.facts.clock import cluster_now
@@ -21,7 +21,7 @@ from ko_tui.backend.network.messages.collect import ObjectMessage, ReadSource, c
 from ko_tui.backend.network.objects.links import links_of
 from ko_tui.backend.network.services.load_balancer_pods import is_served_by_pod, load_balancer_pod
 from ko_tui.backend.network.settings.effects import inherited_settings, object_settings, unmet_settings
-from ko_tui.backend.network.settings.fields import WORKLOADS, FieldEffect, Setting
+from ko_tui.backend.network.settings.fields import FieldEffect, Setting
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.util.escaping import utc_time
 
@@ -58,7 +58,7 @@ def read_view(model: Model, item: TypedObject) -> ObjectView:
 def _workload_settings(model: Model, pod: Pod) -> list[Setting]:
     for owner in pod.metadata.owner_references:
         name = "Deployment" if owner.kind == "ReplicaSet" else owner.kind
-        if name in WORKLOADS:
+        if name in WORKLOAD_KINDS:
             kind = KINDS[name]
             return unmet_settings(
                 model, kind(model.cluster.source.get(kind.resource, pod.namespace, workload_of(pod.raw)))

@@ -8,11 +8,12 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 
 from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.registry import WORKLOAD_KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.facts.controller_flags import FEATURES
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.releases import always_shares_balancers
-from ko_tui.backend.network.settings.fields import WORKLOADS, SetField
+from ko_tui.backend.network.settings.fields import SetField
 from ko_tui.i18n import tr
 from ko_tui.ovn.language.match_parser import ExpressionError, parse
 
@@ -170,7 +171,11 @@ _CONDITIONS: Mapping[tuple[str, str], Sequence[_Condition]] = {
     ("NetworkPolicy", "ingress"): [_in_policy_types],
     ("Service", "internalTrafficPolicy"): [_chooses_by_node],
     ("Service", "selector"): [_has_endpoints],
-    **{(kind, name): [_in_template] for kind in WORKLOADS for name in (*_OF_ONE_NIC.split(), "/networks")},
+    **{
+        (kind, name): [_in_template]
+        for kind in WORKLOAD_KINDS
+        for name in (*_OF_ONE_NIC.split(), "/networks")
+    },
     ("Service", "trafficDistribution"): [_chooses_by_node],
     **{("Pod", name): [_has_nic] for name in _OF_ONE_NIC.split()},
     **{

@@ -11,6 +11,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.access.kinds.base import DEFAULT_VPC, TypedObject
+from ko_tui.backend.access.kinds.registry import WORKLOAD_KINDS
 from ko_tui.backend.access.objects import Spec
 from ko_tui.backend.model.facts.manifests import applied_manifest, without_passwords
 from ko_tui.backend.model.model import Model
@@ -22,7 +23,6 @@ from ko_tui.util.regex import regex
 
 MAX_ITEMS = 20  # of a list that are fields of their own
 MAX_LISTED = 3  # values in what was found
-WORKLOADS = ("DaemonSet", "Deployment", "StatefulSet")
 _PROVIDER_SUFFIX = ".kubernetes.io"
 _NETWORK_ANNOTATION = regex(
     r"[^/]*(?:ovn|cni)[^/]*/|[^/]+\.kubernetes\.io/(?:\w+_|routes$)|.*gress-bandwidth$"
@@ -37,7 +37,7 @@ _NETWORK_FIELDS = {  # of the kinds whose spec is mostly about other things
     "Node": (),
     "VirtualMachine": ("networks",),
     "VmDefinition": (),
-    **dict.fromkeys(WORKLOADS, ()),
+    **dict.fromkeys(WORKLOAD_KINDS, ()),
 }
 _DEFAULTS: Mapping[str, Sequence[object]] = {  # that the API server or kube-ovn-controller fills in
     "allocateLoadBalancerNodePorts": (True,),
