@@ -6,11 +6,11 @@ import sys
 from collections.abc import Iterable, Iterator
 from itertools import groupby
 
-from ko_tui.catalog import read_texts
 from ko_tui.ovn.explain.catalogue import meaning_of, section_text
 from ko_tui.ovn.explain.registers import RegisterField, all_fields
 from ko_tui.ovn.explain.releases import releases
 from ko_tui.ovn.versions import KNOWN
+from ko_tui.texts.catalog import read_texts
 
 _PIPELINES = {
     "switch_ingress": "Switch, ingress: packets that a port sends",

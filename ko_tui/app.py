@@ -27,7 +27,6 @@ from textual.theme import Theme
 
 from ko_tui.config import Settings, load, resolve_theme
 from ko_tui.errors import UsageError
-from ko_tui.i18n import pick_language, set_command_style, set_language, tr
 from ko_tui.render.glyphs import use_glyphs
 from ko_tui.screens.frame.app.login import run_suspended
 from ko_tui.screens.frame.app.session_holder import SessionHolder
@@ -42,6 +41,7 @@ from ko_tui.screens.registry import MODES
 from ko_tui.terminal import clipboard
 from ko_tui.terminal.driver import KeyboardDriver
 from ko_tui.terminal.key_order import KeyOrder
+from ko_tui.texts.i18n import pick_language, set_command_style, set_language, tr
 from ko_tui.util.clock import now
 from ko_tui.util.files import has_journal
 from ko_tui.util.login import LoginTerminal, may_have_plugin, using_terminal

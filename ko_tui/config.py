@@ -9,7 +9,7 @@ from types import SimpleNamespace
 from typing import Annotated, Any, get_args, get_type_hints
 
 from ko_tui.errors import UsageError, reason_of
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import check_nesting_depth
 from ko_tui.util.files import xdg_path
 

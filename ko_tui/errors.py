@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ko_tui.i18n import N_, Phrase, tr
+from ko_tui.texts.i18n import N_, Phrase, tr
 
 
 def reason_of(error: BaseException) -> str:

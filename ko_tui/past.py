@@ -9,8 +9,8 @@ from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.model.database_log.log import read_database_logs
 from ko_tui.backend.model.database_log.past_state import cluster_at
 from ko_tui.backend.model.facts.clock import cluster_now
-from ko_tui.i18n import tr
 from ko_tui.render.database_log import clock_notes, moment_text
+from ko_tui.texts.i18n import tr
 
 
 def open_past(cluster: Cluster, at: str, frontend: Frontend) -> Cluster:

@@ -1,6 +1,6 @@
 """Refuse advice that restarts, recreates or deletes something without saying what that interrupts.
 
-python -m lint.advice          fails if there is such a text; see ko_tui/interruptions.py
+python -m lint.advice          fails if there is such a text; see ko_tui/texts/interruptions.py
 python -m lint.advice --list   prints all disruptive advice
 """
 
@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 import sys
 
-from ko_tui.interruptions import PREFIX
+from ko_tui.texts.interruptions import PREFIX
 from lint.messages import extract
 from lint.translations import PACKAGE
 
@@ -69,7 +69,7 @@ def main() -> int:
         print(*(text for text in texts if PREFIX in text), sep="\n")
     mistakes = list(filter(lacks_interruption, texts))
     for text in mistakes:
-        print(f"Say what it interrupts (ko_tui/interruptions.py): {text}", file=sys.stderr)
+        print(f"Say what it interrupts (ko_tui/texts/interruptions.py): {text}", file=sys.stderr)
     return 1 if mistakes else 0
 
 

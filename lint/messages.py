@@ -11,9 +11,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple
 
-from ko_tui import catalog
-from ko_tui.i18n import ENGLISH, translate
-from ko_tui.interruptions import INTERRUPTIONS
+from ko_tui.texts import catalog
+from ko_tui.texts.i18n import ENGLISH, translate
+from ko_tui.texts.interruptions import INTERRUPTIONS
 from ko_tui.util.templates import placeholders
 from lint.measures import read_modules
 

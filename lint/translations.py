@@ -17,8 +17,8 @@ from babel.messages.catalog import Catalog
 from babel.messages.mofile import write_mo
 from babel.messages.pofile import read_po, write_po
 
-from ko_tui.i18n import DOMAIN, ENGLISH, LANGUAGES, LOCALE_DIRECTORY
-from ko_tui.interruptions import PREFIX
+from ko_tui.texts.i18n import DOMAIN, ENGLISH, LANGUAGES, LOCALE_DIRECTORY
+from ko_tui.texts.interruptions import PREFIX
 from ko_tui.util.templates import placeholders
 from lint.messages import Message, extract
 

@@ -22,7 +22,7 @@ from hypothesis import HealthCheck, settings
 
 import ko_tui
 from ko_tui import errors
-from ko_tui.i18n import ENGLISH, set_command_style, set_language
+from ko_tui.texts.i18n import ENGLISH, set_command_style, set_language
 from tests.support.crash_check import crashed_checks, no_crashed_checks
 from tests.support.exec_check import checked_execs, only_permitted_execs
 

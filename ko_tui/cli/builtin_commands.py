@@ -10,9 +10,9 @@ from ko_tui import JSON_SCHEMA, __version__
 from ko_tui.cli.help import exit_status_help
 from ko_tui.cli.messages import note
 from ko_tui.cli.parser import screen_parser
+from ko_tui.command_line.queries import QUERIES
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
-from ko_tui.queries import QUERIES
+from ko_tui.texts.i18n import tr
 
 BUILTINS = ("help", "options", "version", "completion")
 SHELL_SETUP = {

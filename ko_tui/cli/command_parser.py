@@ -15,19 +15,19 @@ from ko_tui.backend.commands.query_fields import QueryField, query_fields
 from ko_tui.cli.frontend import MessageFrontend
 from ko_tui.cli.help import example_lines
 from ko_tui.cli.tool_help import tool_help
-from ko_tui.errors import KoError
-from ko_tui.global_options import (
+from ko_tui.command_line.global_options import (
     NAMESPACE_OPTIONS,
     add_global_options,
     default_args,
     optional_options,
     peek_option,
 )
-from ko_tui.i18n import tr
-from ko_tui.queries import QUERIES
-from ko_tui.query_loader import load_query
-from ko_tui.query_parser import ArgumentsError, CommandLineParser, QueryParser
+from ko_tui.command_line.queries import QUERIES
+from ko_tui.command_line.query_loader import load_query
+from ko_tui.command_line.query_parser import ArgumentsError, CommandLineParser, QueryParser
+from ko_tui.errors import KoError
 from ko_tui.render.help_formatter import HelpFormatter, fold_help
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 _HELP = {"--help", "-h"}

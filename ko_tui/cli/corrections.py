@@ -7,12 +7,12 @@ from collections.abc import Iterable, Sequence
 
 from ko_tui.backend.model.names.syntax import kind_of
 from ko_tui.cli.suggested_lines import cluster_line, command_line, object_line, split_word
-from ko_tui.global_options import (
+from ko_tui.command_line.global_options import (
     COMMON_OPTIONS,
     without_options,
 )
-from ko_tui.i18n import tr
-from ko_tui.queries import QUERIES
+from ko_tui.command_line.queries import QUERIES
+from ko_tui.texts.i18n import tr
 from ko_tui.util.suggestions import did_you_mean, most_similar
 
 _COMMANDS = {word: name for name, command in QUERIES.items() for word in (name, *command.synonyms)}

@@ -7,7 +7,7 @@ import traceback
 
 from ko_tui.cli.messages import detail, note, report
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.crash_log import append_traceback, crash_log_path
 
 

@@ -16,11 +16,11 @@ from typing import Any
 
 from ko_tui.cli.crash import report_crash
 from ko_tui.cli.messages import detail, note, report
+from ko_tui.command_line.global_options import default_args, find_command, peek_option
+from ko_tui.command_line.plugin_aliases import expand_alias, group_help
+from ko_tui.command_line.queries import QUERIES
 from ko_tui.errors import KoError, UsageError
-from ko_tui.global_options import default_args, find_command, peek_option
-from ko_tui.i18n import pick_language, set_language, tr
-from ko_tui.plugin_aliases import expand_alias, group_help
-from ko_tui.queries import QUERIES
+from ko_tui.texts.i18n import pick_language, set_language, tr
 
 _DISK_FULL = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
 

@@ -15,12 +15,12 @@ from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.query import Frontend, Query, Result
 from ko_tui.cli import messages, output
 from ko_tui.cli.signals import cancel_on_signal
+from ko_tui.command_line.queries import CommandEntry
+from ko_tui.command_line.query_loader import load_renderer
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_, tr
-from ko_tui.queries import CommandEntry
-from ko_tui.query_loader import load_renderer
 from ko_tui.render.formats import structured_text
 from ko_tui.render.page import Page
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import visible
 
 MAX_EARLY = 8  # problems that are printed before the result

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from unicodedata import east_asian_width
 
-from ko_tui.i18n import N_, tr
-from ko_tui.queries import QUERIES, Group, commands_in
+from ko_tui.command_line.queries import QUERIES, Group, commands_in
 from ko_tui.render.help_formatter import fold_help
+from ko_tui.texts.i18n import N_, tr
 
 DESCRIPTION = N_("Troubleshoot Kube-OVN networks. Without a command, the terminal UI starts.")
 _BRIEF_GROUPS = (Group.KUBECTL_KO, Group.ADMINISTRATION)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from ko_tui.backend.commands.query import Frontend
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.widgets.keymap import keymap_problems, textual_keymap
 from ko_tui.widgets.shortcuts import Shortcut
 

@@ -6,7 +6,7 @@ from ko_tui.backend.commands.temporary.journal import read_journals
 from ko_tui.backend.model.facts.restore_journal import unfinished_restores
 from ko_tui.backend.model.facts.restore_progress import next_steps
 from ko_tui.cli.messages import note
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 _REPORT_OBJECTS = frozenset({"cleanup", "perf", "diagnose"})
 _REPORT_RESTORES = frozenset({"nb", "status"})

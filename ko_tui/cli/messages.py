@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 from ko_tui.errors import KoError, NotConfirmed
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import visible
 
 

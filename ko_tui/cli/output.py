@@ -8,8 +8,8 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from ko_tui.cli.messages import detail, note
-from ko_tui.i18n import tr
 from ko_tui.render.page import Block, Note, Unfolded, Verbatim
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:

@@ -7,7 +7,7 @@ from textwrap import TextWrapper
 
 from ko_tui.backend.access.cluster.tool_calls import TOOLS
 from ko_tui.backend.access.guard.check import read_only_commands
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 _INDENT = "    "
 

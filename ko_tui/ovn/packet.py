@@ -14,8 +14,8 @@ from typing import Literal, get_args
 from msgspec import Struct
 
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import parse_address
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 

@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 
 from ko_tui.errors import ClusterError
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 _limits: ContextVar[tuple[WorkLimit, ...]] = ContextVar("work limits", default=())
 

@@ -6,10 +6,10 @@ from typing import TYPE_CHECKING
 
 from msgspec import UNSET
 
-from ko_tui.i18n import plural, tr
 from ko_tui.render.database_log import change_line, origin_notes
 from ko_tui.render.lines import BLANK, Line, text_lines
 from ko_tui.render.what_if import comparison_lines
+from ko_tui.texts.i18n import plural, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.commands.changes.query import Changes, ChangesResult

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Generic, NamedTuple, TypeVar
 
 from rich.cells import cell_len
 
-from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import Tone
+from ko_tui.texts.i18n import N_, tr
 
 if TYPE_CHECKING:
     from ko_tui.render.highlight import Syntax

@@ -5,8 +5,8 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING
 
-from ko_tui.i18n import join, tr
 from ko_tui.render.lines import Line, Tone
+from ko_tui.texts.i18n import join, tr
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:

@@ -9,8 +9,6 @@ from typing import TYPE_CHECKING
 from rich.cells import cell_len
 
 from ko_tui.backend.commands.drops.query import DropsResult
-from ko_tui.catalog import find_text
-from ko_tui.i18n import N_, english, join, plural, tr
 from ko_tui.render.flows.logical import logical_flow_lines
 from ko_tui.render.flows.traffic import rate_text
 from ko_tui.render.glyphs import glyphs
@@ -29,6 +27,8 @@ from ko_tui.render.lines import (
     warnings,
 )
 from ko_tui.render.page import Block, Page
+from ko_tui.texts.catalog import find_text
+from ko_tui.texts.i18n import N_, english, join, plural, tr
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:

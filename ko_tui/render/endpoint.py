@@ -6,11 +6,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from ko_tui.backend.commands.pod_states.row_state import RowState
-from ko_tui.i18n import N_, tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, padded, text_lines, warnings
 from ko_tui.render.links import link
 from ko_tui.render.status.signs import RANKS, sign
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:

@@ -7,10 +7,10 @@ from collections.abc import Iterator, Sequence
 from msgspec.structs import replace
 
 from ko_tui.backend.model.finding import Finding, Severity, is_consequence
-from ko_tui.i18n import N_, for_shell, join, tr
 from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Tone, padded, section
+from ko_tui.texts.i18n import N_, for_shell, join, tr
 from ko_tui.util.escaping import one_line
 
 _LABELS = {

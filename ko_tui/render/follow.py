@@ -10,12 +10,12 @@ from rich.cells import cell_len
 from ko_tui.backend.commands.follow.arrival import arrived_count, find_doubt
 from ko_tui.backend.commands.follow.model import CapturePoint, Gap, PathCapture
 from ko_tui.backend.commands.follow.query import outcome_of
-from ko_tui.i18n import join, tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.packet import Protocol, is_address
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, padded, spaced, text_lines, warnings
 from ko_tui.render.outcome import outcome_sign
+from ko_tui.texts.i18n import join, tr
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:

@@ -6,7 +6,7 @@ import argparse
 import textwrap
 from typing import Any
 
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 
 def fold_help(text: str, width: int) -> list[str]:

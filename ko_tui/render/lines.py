@@ -11,8 +11,8 @@ from typing import Literal
 
 from rich.cells import cell_len, set_cell_size
 
-from ko_tui.i18n import abbreviate, tr
 from ko_tui.render.glyphs import ASCII_SIGNS, adapt_glyphs, glyphs
+from ko_tui.texts.i18n import abbreviate, tr
 from ko_tui.util.escaping import one_line, visible
 
 Tone = Literal[

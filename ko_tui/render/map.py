@@ -9,10 +9,10 @@ from rich.cells import cell_len
 
 from ko_tui.backend.commands.map.entry import MapEntry, distinct_problems, is_serious
 from ko_tui.backend.model.finding import Severity
-from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, cut, padded
 from ko_tui.render.status.signs import sign
+from ko_tui.texts.i18n import N_, join, plural, tr
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:

@@ -13,11 +13,11 @@ from ko_tui.backend.model.facts.pod_messages import LOG_LINES
 from ko_tui.backend.network.messages.collect import LOG_SECONDS, ObjectMessage, ReadSource
 from ko_tui.backend.network.object_view import ObjectView
 from ko_tui.backend.network.settings.fields import FieldEffect, Setting
-from ko_tui.i18n import N_, abbreviate, join, plural, tr
 from ko_tui.render.folding import WrappedRow, wrapped
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, text_lines
 from ko_tui.render.status.signs import sign, signed
+from ko_tui.texts.i18n import N_, abbreviate, join, plural, tr
 from ko_tui.util.escaping import one_line
 
 SETTINGS_TITLE = N_("Set and found")

@@ -6,7 +6,6 @@ from collections.abc import Iterator
 from itertools import groupby
 from typing import TYPE_CHECKING
 
-from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.explain.openflow.fields import OpenFlowContext, logical_terms
 from ko_tui.ovn.explain.openflow.syntax import describe_match, describe_traced
 from ko_tui.ovn.ovs_flow import matched_protocol
@@ -15,6 +14,7 @@ from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import code_line
 from ko_tui.render.lines import BLANK, Line, Tone, points, section, spaced, text_lines, warnings
 from ko_tui.render.status.signs import sign
+from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:

@@ -7,10 +7,10 @@ from collections.abc import Iterable, Sequence
 
 from ko_tui.backend.commands.pod_states.cells import Cell, PodCells
 from ko_tui.backend.model.outcome import Outcome
-from ko_tui.i18n import tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, short_count
 from ko_tui.render.outcome import outcome_piece, outcome_sign
+from ko_tui.texts.i18n import tr
 
 _WORST_FIRST = (Outcome.FAILS, Outcome.NOT_CHECKED, Outcome.BLOCKED, Outcome.ALLOWED, Outcome.DELIVERED)
 _WORKS = (Outcome.ALLOWED, Outcome.DELIVERED)

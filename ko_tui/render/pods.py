@@ -10,11 +10,11 @@ from rich.cells import cell_len
 from ko_tui.backend.commands.pod_states.row_state import CELL_TITLES
 from ko_tui.backend.commands.pods.groups import GROUP_FIELDS
 from ko_tui.backend.model.finding import PASSED, RANK, Finding, Severity
-from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.endpoint import state_piece
 from ko_tui.render.lines import Line, Piece, Tone, padded, plain, text_lines
 from ko_tui.render.page import Block, Page
 from ko_tui.render.pod_cells import cell_piece, legend
+from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from ko_tui.backend.paths.reach.port_ranges import PortRange
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import MAX_PORT
+from ko_tui.texts.i18n import N_, tr
 
 ALL_PORTS_SCOPE = N_("Covers ordinary TCP, UDP and SCTP from source ports above 1023, and ping.")
 

@@ -11,12 +11,12 @@ from rich.cells import cell_len
 from ko_tui.backend.commands.status.connections import STEP_NAMES
 from ko_tui.backend.model.finding import NOTES, PASSED, Finding, Severity, causes_first, is_consequence
 from ko_tui.backend.model.outcome import Outcome
-from ko_tui.i18n import tr
 from ko_tui.render.finding import finding_lines
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, padded, table_lines
 from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.page import Page
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:

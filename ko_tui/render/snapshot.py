@@ -13,8 +13,8 @@ from ko_tui.backend.commands.snapshot.query import (
     SnapshotQuery,
     SnapshotResult,
 )
-from ko_tui.i18n import plural, tr
 from ko_tui.render.page import Block, Note, Page, text_block
+from ko_tui.texts.i18n import plural, tr
 
 MAX_NAMED = 5  # parts for each reason why some were not saved; a hundred nodes may have one reason
 

@@ -6,9 +6,9 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
-from ko_tui.i18n import N_, english, join, plural, tr
 from ko_tui.render.lines import BLANK, Line, Tone, text_lines
 from ko_tui.render.port_ranges import ports_text
+from ko_tui.texts.i18n import N_, english, join, plural, tr
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:

@@ -6,11 +6,11 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from ko_tui.backend.paths.debugger.fork import compare_connections
-from ko_tui.i18n import N_, tr
 from ko_tui.render.database_log import change_line, moment_text, origin_notes, shortened
 from ko_tui.render.lines import BLANK, Line, Tone, text_lines
 from ko_tui.render.outcome import outcome_piece
 from ko_tui.render.trace.fork import comparison_lines
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from ko_tui.backend.model.names.syntax import kind_of
-from ko_tui.i18n import N_, join, tr
 from ko_tui.render.lines import Line, text_lines
+from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:

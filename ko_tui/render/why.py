@@ -17,7 +17,6 @@ from ko_tui.backend.commands.why.query import Why, WhyResult
 from ko_tui.backend.model.finding import PASSED, RANK, Finding, Severity
 from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.outcome import Outcome
-from ko_tui.i18n import tr
 from ko_tui.render.lines import BLANK, Line, section, spaced, text_lines
 from ko_tui.render.object_view import MESSAGES_TITLE, SETTINGS_TITLE, message_lines, setting_lines
 from ko_tui.render.outcome import outcome_sign
@@ -27,6 +26,7 @@ from ko_tui.render.report import render_report, report_lines, step_lines
 from ko_tui.render.status.signs import sign
 from ko_tui.render.trace.command import render_trace
 from ko_tui.render.whois import whois_lines
+from ko_tui.texts.i18n import tr
 
 
 def render_why(result: WhyResult, query: Why, page: Page) -> Iterator[Block]:

@@ -11,7 +11,7 @@ import os
 import subprocess
 from collections.abc import Mapping
 
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.files import replace_file, short_path, state_path
 
 TMUX_SECONDS = 2.0

@@ -6,7 +6,7 @@ import argparse
 from collections.abc import Collection
 from typing import Any
 
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 ARGUMENTS = N_("arguments")
 OPTIONS = N_("options")

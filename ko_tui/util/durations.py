@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 _SECONDS_PER_UNIT = {"": 1, "ms": 0.001, "s": 1, "m": 60, "h": 3600}
 _NUMBER = r"\d+(?:\.\d+)?"

@@ -8,7 +8,7 @@ import unicodedata
 from collections.abc import Iterable
 from typing import TypeVar
 
-from ko_tui.i18n import english
+from ko_tui.texts.i18n import english
 
 T = TypeVar("T")
 MAX_DEPTH = 100

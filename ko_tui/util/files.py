@@ -13,7 +13,7 @@ from string import Template
 from typing import Any
 
 from ko_tui.errors import UsageError
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 LOCK_SECONDS = 2.0
 

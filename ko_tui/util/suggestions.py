@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 
 def most_similar(word: str, candidates: Iterable[str], cutoff: float = 0.65) -> str:

@@ -10,7 +10,7 @@ from msgspec import Struct
 from yaml import YAMLError
 
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 __all__ = ["YAMLError", "read_yaml"]
 

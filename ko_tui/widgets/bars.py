@@ -10,10 +10,10 @@ from textual.binding import Binding
 from textual.events import MouseDown
 from textual.widgets import Static, Tab, Tabs
 
-from ko_tui.i18n import tr
 from ko_tui.render.folding import fold
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.lines import Line, Piece, plain
+from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import now
 from ko_tui.util.escaping import one_line
 from ko_tui.widgets.commands import BY_MODE, EVERYWHERE, SCREEN_MODES

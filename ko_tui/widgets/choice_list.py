@@ -9,8 +9,8 @@ from rich.cells import cell_len
 from textual.binding import Binding
 from textual.widgets import OptionList
 
-from ko_tui.i18n import plural
 from ko_tui.render.lines import Line, Tone, padded
+from ko_tui.texts.i18n import plural
 from ko_tui.util.escaping import one_line
 from ko_tui.widgets.content import content
 from ko_tui.widgets.shortcuts import Shortcut

@@ -15,8 +15,8 @@ from textual.message import Message
 from textual.reactive import Reactive
 from textual.widgets import Input, Static
 
-from ko_tui.i18n import tr
 from ko_tui.render.lines import padded
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import one_line
 from ko_tui.widgets.commands import SCREEN_MODES
 

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping
 from textual.binding import Binding
 from textual.keys import KEY_TO_UNICODE_NAME, REPLACED_KEYS, Keys
 
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.suggestions import did_you_mean, most_similar
 from ko_tui.widgets.shortcuts import Shortcut
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any, ClassVar, Generic, TypeVar
 
-from ko_tui.i18n import N_, tr
 from ko_tui.render.cells import CellWriter, share_rows
 from ko_tui.render.columns import Column
 from ko_tui.render.lines import Line
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import one_line
 from ko_tui.util.filters import Filter, read_filter
 from ko_tui.widgets.commands import Command, bindings

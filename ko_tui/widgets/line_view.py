@@ -22,10 +22,10 @@ from textual.scroll_view import ScrollView
 from textual.strip import Strip
 from textual.widget import Widget
 
-from ko_tui.i18n import N_
 from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.lines import Line, Tone, plain
+from ko_tui.texts.i18n import N_
 from ko_tui.util.escaping import one_line
 from ko_tui.util.filters import ALL, Filter, read_filter
 from ko_tui.widgets.commands import Command, bindings

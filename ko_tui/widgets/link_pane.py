@@ -8,9 +8,9 @@ from typing import ClassVar
 
 from textual.message import Message
 
-from ko_tui.i18n import tr
 from ko_tui.render.lines import Line
 from ko_tui.render.links import Link
+from ko_tui.texts.i18n import tr
 from ko_tui.widgets.commands import Command, bindings
 from ko_tui.widgets.content import FoldedText
 from ko_tui.widgets.line_view import MOVES

@@ -10,9 +10,9 @@ from textual.geometry import Region
 from textual.strip import Strip
 from textual.widget import Widget
 
-from ko_tui.i18n import tr
 from ko_tui.render.glyphs import adapt_glyphs
 from ko_tui.render.lines import Line
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import one_line
 from ko_tui.widgets.content import content
 

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
-from ko_tui.i18n import tr
 from ko_tui.render.lines import sized_line
+from ko_tui.texts.i18n import tr
 from ko_tui.widgets.sized_text import SizedText
 
 if TYPE_CHECKING:

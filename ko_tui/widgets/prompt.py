@@ -16,9 +16,9 @@ from textual.geometry import Size
 from textual.message import Message
 from textual.reactive import Reactive
 
-from ko_tui.i18n import tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line
+from ko_tui.texts.i18n import tr
 from ko_tui.widgets.bars import FoldedBar
 from ko_tui.widgets.choice_list import MAX_CHOICES, ChoiceItem, ChoiceList, matches_title
 from ko_tui.widgets.input_history import HistoryCursor

@@ -12,7 +12,6 @@ from rich.cells import cell_len
 from textual import events
 from textual.message import Message
 
-from ko_tui.i18n import N_
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.trace.rail import RailRow
 from ko_tui.ovn.output.trace_model import Stage
@@ -21,6 +20,7 @@ from ko_tui.render.lines import Line, plain, sized_line
 from ko_tui.render.trace.rail import table_name
 from ko_tui.render.trace.watches import Watch, watch_cells, watch_legend
 from ko_tui.render.trace.whole_path import path_line
+from ko_tui.texts.i18n import N_
 from ko_tui.widgets.commands import Command, bindings
 from ko_tui.widgets.line_view import MOVES, LineView
 from ko_tui.widgets.shortcuts import Shortcut

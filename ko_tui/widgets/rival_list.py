@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING
 
 from textual import events
 
-from ko_tui.i18n import tr
 from ko_tui.render.flows.traffic import nodes_read_text
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line
 from ko_tui.render.trace.rail import spread
 from ko_tui.render.trace.rivals import rival_lines
+from ko_tui.texts.i18n import tr
 from ko_tui.widgets.line_view import LineView
 
 if TYPE_CHECKING:

@@ -11,13 +11,13 @@ from textual.geometry import Size
 
 from ko_tui.backend.model.flows.logical import DatapathInfo
 from ko_tui.backend.model.flows.pipeline import RuleTable
-from ko_tui.i18n import plural, tr
 from ko_tui.render.flows.rows import TableRows
 from ko_tui.render.flows.tables import RuleRenderer, dotted, table_details
 from ko_tui.render.folding import with_ellipsis
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line
 from ko_tui.render.trace.rail import table_name
+from ko_tui.texts.i18n import plural, tr
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.rule_lists import PaneList, RuleList, TableList

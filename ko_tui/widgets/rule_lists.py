@@ -15,13 +15,13 @@ from textual.strip import Strip
 
 from ko_tui.backend.model.flows.logical import DatapathInfo
 from ko_tui.backend.model.flows.pipeline import RuleTable
-from ko_tui.i18n import N_, tr
 from ko_tui.render.flows.layout import RuleLayout, rule_layout
 from ko_tui.render.flows.rows import Position, TableRows
 from ko_tui.render.flows.tables import RuleRenderer, counter_headings, table_row
 from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, cut
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.line_view import LineView
 
 R = TypeVar("R")

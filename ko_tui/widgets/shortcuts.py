@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from enum import Enum
 
-from ko_tui.i18n import N_
+from ko_tui.texts.i18n import N_
 
 
 class Shortcut(Enum):

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING
 from textual.app import ComposeResult
 from textual.geometry import Size
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.render.folding import fold
 from ko_tui.render.glyphs import glyphs
@@ -17,6 +16,7 @@ from ko_tui.render.trace.packet import packet_strip, register_strip, state_lines
 from ko_tui.render.trace.rivals import rival_card
 from ko_tui.render.trace.stage_card import stage_card, stage_title
 from ko_tui.render.trace.whole_path import row_card
+from ko_tui.texts.i18n import tr
 from ko_tui.widgets.panel import Group, Panel
 from ko_tui.widgets.rail_view import RailView
 from ko_tui.widgets.rival_list import RivalList

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from ko_tui.cli.parser import parse_screen_args
-from ko_tui.global_options import default_args
+from ko_tui.command_line.global_options import default_args
 
 PROGRAM = """
 import json, sys

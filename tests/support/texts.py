@@ -7,8 +7,8 @@ from pathlib import Path
 from typing import Any
 
 import ko_tui
-from ko_tui.catalog import read_texts
-from ko_tui.i18n import translate
+from ko_tui.texts.catalog import read_texts
+from ko_tui.texts.i18n import translate
 from lint.translations import po_path, read_catalog
 
 PACKAGE = Path(ko_tui.__file__).parent

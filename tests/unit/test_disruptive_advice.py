@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.i18n import LANGUAGES, Phrase, translate
-from ko_tui.interruptions import INTERRUPTIONS
+from ko_tui.texts.i18n import LANGUAGES, Phrase, translate
+from ko_tui.texts.interruptions import INTERRUPTIONS
 from lint.advice import lacks_interruption
 
 

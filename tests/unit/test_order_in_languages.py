@@ -9,8 +9,8 @@ import pytest
 from ko_tui.backend.commands.pod_states.cells import PodCells
 from ko_tui.backend.commands.pods import query as pods
 from ko_tui.backend.model.finding import Finding, Severity
-from ko_tui.i18n import LANGUAGES, english, set_language, tr
 from ko_tui.ovn.explain.changes.row_facts import RowFact, summarize
+from ko_tui.texts.i18n import LANGUAGES, english, set_language, tr
 from tests.support.changed_model import changed_model
 
 

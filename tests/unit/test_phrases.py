@@ -7,7 +7,7 @@ import json
 import pickle
 
 from ko_tui.errors import UsageError
-from ko_tui.i18n import Phrase, join, plural, tr
+from ko_tui.texts.i18n import Phrase, join, plural, tr
 from ko_tui.util.templates import fill
 
 

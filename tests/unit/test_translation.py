@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 from babel.messages.catalog import Catalog
 
-from ko_tui.catalog import DIRECTORY, read_texts
 from ko_tui.cli.entry import main
-from ko_tui.i18n import join, plural, set_language, tr
+from ko_tui.texts.catalog import DIRECTORY, read_texts
+from ko_tui.texts.i18n import join, plural, set_language, tr
 from lint.messages import Message, extract
 from lint.translations import mistakes, updated
 

@@ -22,7 +22,7 @@ from typing import TypeVar
 
 from ko_tui.backend.access.priority import yield_to_foreground
 from ko_tui.backend.access.source import Cancel, RequestCancelledError
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 T = TypeVar("T")
 

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Literal, Protocol, TypedDict, Unpack
 from msgspec import Struct
 
 from ko_tui.errors import ClusterError, KoError
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.objects import KubeObject

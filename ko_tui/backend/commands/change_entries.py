@@ -9,8 +9,8 @@ from msgspec import UNSET, Struct, UnsetType
 from ko_tui.backend.model.database_log.log import DatabaseLog
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.paths.reach.comparison import NetworkComparison
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.changes.northbound import ObjectChange
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import utc_time
 
 

@@ -7,7 +7,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.model.names.lookup import allowed_ports, first_port
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 
 def note_ping(cluster: Cluster, request: TraceRequest, destination: Endpoint, frontend: Frontend) -> None:

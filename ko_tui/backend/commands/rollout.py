@@ -26,7 +26,7 @@ from ko_tui.backend.access.source import (
 from ko_tui.backend.model.facts.rollout_state import Rollout, rollout_of
 from ko_tui.backend.model.finding import OnText, quiet
 from ko_tui.errors import ClusterError, KoError
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 POLL_SECONDS = 1.0
 RESTARTED_AT = "kubectl.kubernetes.io/restartedAt"

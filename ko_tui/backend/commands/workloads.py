@@ -14,8 +14,8 @@ from ko_tui.backend.model.names.pod_lookup import workload_pods
 from ko_tui.backend.paths.trace.name_errors import reporting_both_names
 from ko_tui.backend.paths.trace.request import TraceRequest, check_request, parse_words
 from ko_tui.backend.paths.trace.targets import with_named_target
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import is_address
+from ko_tui.texts.i18n import N_, tr
 
 DNS_NOT_CHECKED = N_("the DNS lookup is not checked. To check it for a client: ko-tui why POD")
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from ko_tui.backend.access.objects import HasMetadata
 from ko_tui.backend.model.facts.clock import STARTUP_SECONDS, seconds_since
 from ko_tui.backend.model.model import Model
-from ko_tui.i18n import format_duration
+from ko_tui.texts.i18n import format_duration
 
 
 def is_within(model: Model, timestamp: str, seconds: float = STARTUP_SECONDS) -> bool:

@@ -20,7 +20,7 @@ from ko_tui.backend.model.problem import Check, ObservedLoss, Problem, Subject
 from ko_tui.backend.model.settling import OVERDUE_DELAYS, WAITS, lasting
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_
+from ko_tui.texts.i18n import N_
 from ko_tui.util.clock import now
 from ko_tui.util.garbage import gc_paused
 

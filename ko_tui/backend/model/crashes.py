@@ -12,7 +12,7 @@ from typing import ParamSpec, TypeVar
 
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.crash_log import append_traceback, crash_log_path
 
 P = ParamSpec("P")

@@ -16,8 +16,8 @@ from ko_tui.backend.model.facts.northd import NORTHD_STATUS
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.errors import ClusterError, KoError
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.output.northd_status import parse_northd
+from ko_tui.texts.i18n import N_, tr
 
 STALE = "database.stale"
 DOUBT_AGE = 60.0  # seconds after which a copy in doubt is read again

@@ -10,9 +10,9 @@ from typing import Any
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from ko_tui.i18n import Phrase, join, plural, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import Phrase, join, plural, tr
 
 
 class Severity(StrEnum):

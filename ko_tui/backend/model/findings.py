@@ -18,8 +18,8 @@ from ko_tui.backend.model.packet_findings import SEVERITY_OF
 from ko_tui.backend.model.problem import DaemonProblem, LoggedError, Problem
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.errors import KoError
-from ko_tui.i18n import english, join, tr
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import english, join, tr
 
 MAX_NAMES = 10  # objects that one finding lists
 MAX_LOGS = 2  # that one finding quotes

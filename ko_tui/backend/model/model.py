@@ -31,10 +31,10 @@ from ko_tui.backend.model.settling import Reading
 from ko_tui.backend.model.slow_reads import SlowRead, list_in_parallel, read_in_parallel
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
 from ko_tui.ovn.canonical_rows import canonical_row
 from ko_tui.ovn.ovsdb.database import Database, Table
 from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import now
 
 T = TypeVar("T")

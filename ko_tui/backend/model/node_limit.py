@@ -16,7 +16,7 @@ from ko_tui.backend.model.facts.chassis import read_chassis
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.errors import KoError
-from ko_tui.i18n import join, tr
+from ko_tui.texts.i18n import join, tr
 
 MAX_NODES = 5  # each takes one exec, and more for its pods and its routes
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from enum import StrEnum
 
 from ko_tui.backend.access.kinds.registry import CLUSTER_POLICY_KINDS
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.texts.i18n import N_, tr
 
 LOST_REPLY = "reply_lost"  # the key for a packet that arrives, but whose reply does not
 _FILTERING_KINDS = frozenset({"NetworkPolicy", "SecurityGroup", "Subnet", *CLUSTER_POLICY_KINDS})

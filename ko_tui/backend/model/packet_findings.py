@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from ko_tui.backend.model.finding import Finding, Severity
-from ko_tui.i18n import Phrase
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import Phrase
 
 SKIPS_POLICY = "skips_policy"  # the fact that a connection meets a policy that is not enforced as specified
 SEVERITY_OF = {

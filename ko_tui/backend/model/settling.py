@@ -13,7 +13,7 @@ from typing import NamedTuple, Protocol, TypeVar
 from ko_tui.backend.access.cluster.question import fresh_facts, question
 from ko_tui.backend.access.progress import step
 from ko_tui.backend.access.source import Cancel, RequestCancelledError
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 WAITS = (2.0, 3.0, 5.0)  # seconds before each further reading
 OVERDUE_DELAYS = 3  # a difference that lasts this many times its delay is not explained by a recent change

@@ -15,7 +15,7 @@ from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.priority import yield_to_foreground
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.model.crashes import run_check
-from ko_tui.i18n import N_
+from ko_tui.texts.i18n import N_
 
 PARALLEL_LISTS = 8
 

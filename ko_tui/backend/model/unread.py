@@ -13,7 +13,7 @@ from ko_tui.backend.access.source import (
     RequestCancelledError,
 )
 from ko_tui.errors import ClusterError, KoError, PolicyRefusal
-from ko_tui.i18n import N_
+from ko_tui.texts.i18n import N_
 
 P = ParamSpec("P")
 T = TypeVar("T")

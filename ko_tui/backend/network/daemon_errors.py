@@ -14,7 +14,7 @@ from ko_tui.backend.model.findings import with_logged
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import DaemonProblem
 from ko_tui.backend.model.unread import read_or
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 if TYPE_CHECKING:
     from ko_tui.ovn.explain.logs.ending import Failure

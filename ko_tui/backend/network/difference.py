@@ -22,10 +22,10 @@ from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.row_subjects import ObjectRows, TableRow
 from ko_tui.backend.network.services.backends import TRIGGERED_AT
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import NULL
 from ko_tui.ovn.ovsdb.history import History
+from ko_tui.texts.i18n import N_, join, tr
 
 DifferenceType = Literal["missing", "stale", "different", "unowned"]
 """A row or member is ``missing``, is ``stale`` (its owner no longer needs it), has other values, or has no owner."""

@@ -15,12 +15,12 @@ from ko_tui.backend.network.policies.written_rows.by_hand import ACL_PARENTS
 from ko_tui.backend.network.subnets.rows.keys import PORT_GROUP, compared_values, pods_in, router_of
 from ko_tui.backend.network.subnets.rows.unowned import PODS_WITH_NAT
 from ko_tui.backend.network.writers.topology_rows import POLICY
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.northbound import NbRow, NbRows
 from ko_tui.ovn.explain.row_owners import owner_of
 from ko_tui.ovn.language.validity import is_invalid_match, syntax_error
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.regex import regex
 
 _GROUP_ADDRESSES = regex(r"\$([\w.]+)_ip[46]\b")

@@ -14,7 +14,7 @@ from ko_tui.backend.network.subnets import addresses, counters, held_back, ip_ob
 from ko_tui.backend.network.subnets.refusals import check as refusals
 from ko_tui.backend.network.subnets.refusals import plugin
 from ko_tui.backend.network.subnets.refusals.subject import PendingPod
-from ko_tui.i18n import N_
+from ko_tui.texts.i18n import N_
 
 __all__ = [
     "addresses",

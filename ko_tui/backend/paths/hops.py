@@ -9,9 +9,9 @@ from msgspec.structs import replace
 
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packet_findings import verdict_finding
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import Basis, Effect, ExplainedStage, PathStep
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import tr
 
 PATH_UNREAD = "path_unread"  # the key for a part of the path that could not be read
 

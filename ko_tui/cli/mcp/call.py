@@ -17,8 +17,8 @@ from ko_tui.cli.mcp.option_hints import adapt_hints, option_equivalents
 from ko_tui.cli.mcp.shared_session import SharedSession
 from ko_tui.cli.mcp.shorten import MAX_TEXT, shorten
 from ko_tui.cli.mcp.tools import DEFAULT_ANSWER, MAX_ANSWER, McpTool, find_tool
+from ko_tui.command_line.query_loader import load_renderer
 from ko_tui.errors import KoError
-from ko_tui.query_loader import load_renderer
 from ko_tui.render.blocks import block_lines
 from ko_tui.render.lines import plain
 from ko_tui.render.page import Page

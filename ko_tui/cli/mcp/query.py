@@ -8,7 +8,7 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.query import Frontend, Query, Result
 from ko_tui.errors import UsageError
-from ko_tui.i18n import ENGLISH, set_language, tr
+from ko_tui.texts.i18n import ENGLISH, set_language, tr
 
 
 class ServeMcp(Query[Result], frozen=True):

@@ -9,8 +9,6 @@ from __future__ import annotations
 import re
 from functools import lru_cache
 
-from ko_tui.catalog import find_text, has_text, text_for
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of, register_family
 from ko_tui.ovn.explain.match import MatchContext, describe_operand, describe_port, owner_suffix
 from ko_tui.ovn.explain.model import Sentence
@@ -23,6 +21,8 @@ from ko_tui.ovn.language.actions import Action, ActionCall, Assign, Exchange, Ne
 from ko_tui.ovn.language.arguments import LbBackend
 from ko_tui.ovn.language.match import Constant, FieldRef, StringConstant, Value
 from ko_tui.ovn.versions import OvnVersion
+from ko_tui.texts.catalog import find_text, has_text, text_for
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 MAX_NAMED_BACKENDS = 6  # the others are counted

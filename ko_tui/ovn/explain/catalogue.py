@@ -11,8 +11,8 @@ from typing import Any, Literal
 
 from msgspec import Struct
 
-from ko_tui.catalog import read_entry
-from ko_tui.i18n import current_language, tr
+from ko_tui.texts.catalog import read_entry
+from ko_tui.texts.i18n import current_language, tr
 from ko_tui.util.data_files import load_toml
 
 _DATA = Path(__file__).with_name("data")

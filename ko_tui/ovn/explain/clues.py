@@ -8,9 +8,9 @@ from functools import cache
 from itertools import groupby
 from typing import NamedTuple
 
-from ko_tui.catalog import text_for
 from ko_tui.ovn.explain.catalogue import read_data
 from ko_tui.ovn.output.log_prefixes import split_prefix
+from ko_tui.texts.catalog import text_for
 from ko_tui.util.regex import regex
 
 MAX_LINES = 500  # of one output that are looked up

@@ -6,7 +6,6 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.actions import action_sentences, parsed_actions
 from ko_tui.ovn.explain.catalogue import meaning_of, purpose_text
 from ko_tui.ovn.explain.flow_records import read_flows
@@ -21,6 +20,7 @@ from ko_tui.ovn.language.match import Expression, fields
 from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
+from ko_tui.texts.i18n import tr
 
 
 def explain_flow(

@@ -8,8 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ko_tui.catalog import text_for
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.actions import parsed_actions
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import registers_read
@@ -23,6 +21,8 @@ from ko_tui.ovn.language.actions import Action, ActionCall, Exchange, Next, Resu
 from ko_tui.ovn.language.match_parser import parse_or_none, required_values
 from ko_tui.ovn.output.lflow_list import Flow
 from ko_tui.ovn.output.trace_model import Stage, TraceLine
+from ko_tui.texts.catalog import text_for
+from ko_tui.texts.i18n import tr
 
 MAX_NAMED_BACKENDS = 2
 _TESTS = ("check_", "chk_lb", "chk_ecmp", "lookup_")  # actions whose title is the condition that they test

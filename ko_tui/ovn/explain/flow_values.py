@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from ipaddress import IPv4Address
 
-from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.explain.rules import assignments
 from ko_tui.ovn.explain.values import describe_value
 from ko_tui.ovn.language.actions import Action, ActionCall, Assign, walk
 from ko_tui.ovn.language.match import FieldRef
+from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.regex import regex
 
 _REPLY = N_("replies with MAC {value}")

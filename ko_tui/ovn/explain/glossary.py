@@ -8,8 +8,6 @@ from typing import Literal
 
 from msgspec import Struct
 
-from ko_tui.catalog import read_texts
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of, section_text
 from ko_tui.ovn.explain.dataflow import share_bits
 from ko_tui.ovn.explain.openflow.tables import table_numbers
@@ -18,6 +16,8 @@ from ko_tui.ovn.explain.releases import stage_position
 from ko_tui.ovn.language import symbols
 from ko_tui.ovn.packet import openflow_name
 from ko_tui.ovn.versions import KNOWN, OvnVersion
+from ko_tui.texts.catalog import read_texts
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 _SPELLINGS = {"<->": "exchange", "=": "assignment"}

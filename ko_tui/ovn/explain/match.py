@@ -12,8 +12,6 @@ from typing import Self
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from ko_tui.catalog import text_for
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.catalogue import meaning_of, register_family
 from ko_tui.ovn.explain.model import Sentence
 from ko_tui.ovn.explain.objects import ObjectNames, describe_object
@@ -44,6 +42,8 @@ from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import TRANSPORTS, with_port
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
+from ko_tui.texts.catalog import text_for
+from ko_tui.texts.i18n import N_, tr
 
 MAX_INLINE = 220  # characters up to which several clauses stay in one sentence
 MAX_NAMED_VALUES = 8  # of a set; the others are counted

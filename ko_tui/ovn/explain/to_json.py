@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ko_tui.i18n import current_language
 from ko_tui.ovn.explain.model import ExplainedFlow, ExplainedStage, ExplainedTrace, RegisterValue, Sentence
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import Outcome
+from ko_tui.texts.i18n import current_language
 
 SCHEMA = 4
 """It grows when a key is removed or changes its meaning, but not when one is added."""

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.language.match import Expression, Or, terms
 from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.versions import KNOWN
+from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.regex import regex
 
 _OWN_PODS = regex(r"(?:in|out)port == @\S+|ip[46]?|ip[46]\.(?:src|dst) == (?:0\.0\.0\.0/0|::/0)")

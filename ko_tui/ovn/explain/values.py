@@ -6,13 +6,13 @@ import re
 from collections.abc import Mapping
 from functools import cache
 
-from ko_tui.catalog import find_text, text_for
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.wording import in_parentheses, join_list
 from ko_tui.ovn.language.lexer import ETHERNET, IPV4, IPV6, Format, format_value
 from ko_tui.ovn.language.symbols import table
 from ko_tui.ovn.packet import CT_STATES, TCP_FLAGS
+from ko_tui.texts.catalog import find_text, text_for
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 PROTOCOLS = {1: "ICMP", 2: "IGMP", 6: "TCP", 17: "UDP", 47: "GRE", 58: "ICMPv6", 89: "OSPF", 132: "SCTP"}

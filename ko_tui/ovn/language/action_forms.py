@@ -9,7 +9,6 @@ from typing import Any, Literal
 
 from msgspec import Struct
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.language import lexer
 from ko_tui.ovn.language.arguments import (
     ANY_WIDTH,
@@ -22,6 +21,7 @@ from ko_tui.ovn.language.arguments import (
     number_parser,
 )
 from ko_tui.ovn.versions import KNOWN, OvnVersion
+from ko_tui.texts.i18n import tr
 from ko_tui.util.data_files import load_toml
 from ko_tui.util.decoders import convert
 from ko_tui.util.regex import regex

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import cast
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.language import lexer, match, symbols
 from ko_tui.ovn.language.action_forms import ALL_FORMS, Form, forms
 from ko_tui.ovn.language.actions import (
@@ -21,6 +20,7 @@ from ko_tui.ovn.language.actions import (
 )
 from ko_tui.ovn.language.arguments import ANY_WIDTH, ActionError, ArgumentReader, number_parser
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
+from ko_tui.texts.i18n import tr
 
 MAX_DEPTH = 31
 """OVN refuses actions nested deeper than this."""

@@ -8,10 +8,10 @@ from typing import Any, cast
 
 from msgspec import Struct
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.language import lexer, match
 from ko_tui.ovn.language.symbols import Symbol
 from ko_tui.ovn.language.token_reader import TokenReader
+from ko_tui.texts.i18n import tr
 
 ANY_WIDTH = range(129)
 """Every field width in bits; 0 is a string field."""

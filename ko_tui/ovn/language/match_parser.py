@@ -9,7 +9,6 @@ from collections.abc import Sequence
 from functools import lru_cache
 from typing import Literal, cast
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.language import lexer, symbols
 from ko_tui.ovn.language.match import (
     And,
@@ -31,6 +30,7 @@ from ko_tui.ovn.language.match import (
 from ko_tui.ovn.language.symbols import Symbol
 from ko_tui.ovn.language.token_reader import TokenReader
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
+from ko_tui.texts.i18n import tr
 from ko_tui.util.sharing import shared
 
 MAX_PARENTHESES = 100

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import NoReturn, cast
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.language import lexer
 from ko_tui.ovn.language.match import (
     AddressSet,
@@ -17,6 +16,7 @@ from ko_tui.ovn.language.match import (
     constant_of,
 )
 from ko_tui.ovn.language.symbols import Symbol, SymbolTable
+from ko_tui.texts.i18n import tr
 
 
 class TokenReader:

@@ -13,12 +13,12 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.linux.rules import UNKNOWN, BaseChain
 from ko_tui.ovn.linux.traversal import Traversal, Way, distinct
 from ko_tui.ovn.packet import is_address, split_port
 from ko_tui.ovn.work import limited_work, spend
+from ko_tui.texts.i18n import tr
 
 ALL_PRIORITIES = range(-(2**31), 2**31)
 MAX_HOOK_STEPS = 8_000_000  # the chains after NAT are passed once for each endpoint of a Service

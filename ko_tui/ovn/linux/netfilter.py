@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from ko_tui.errors import ClusterError
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import parse_address
 from ko_tui.ovn.linux.matches import match_statement
 from ko_tui.ovn.linux.packet import KernelPacket
@@ -14,6 +13,7 @@ from ko_tui.ovn.linux.targets import target_statement
 from ko_tui.ovn.linux.traversal import Traversal, Way
 from ko_tui.ovn.output.nat_rules import NatRule
 from ko_tui.ovn.work import spend
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 TRANSLATIONS = ("DNAT", "SNAT", "MASQUERADE")

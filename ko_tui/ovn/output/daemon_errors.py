@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Literal
 
-from ko_tui.catalog import has_text, text_for
-from ko_tui.i18n import tr
+from ko_tui.texts.catalog import has_text, text_for
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 _PREFIX = regex(r"^(?:\d{4}-\d\d-\d\dT[\d:.]+Z\|\d+\|\w+\|\w+\||ov[ns]-\w+: )+")

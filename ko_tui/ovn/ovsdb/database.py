@@ -17,11 +17,11 @@ from typing import Any, TypedDict, TypeVar
 import msgspec
 
 from ko_tui.errors import reason_of
-from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.query import UUID, find_rows
 from ko_tui.ovn.ovsdb.records import DatabaseFileError
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.ovsdb.schema import ColumnType, columns_of
+from ko_tui.texts.i18n import tr
 from ko_tui.util.decoders import convert, json_decoder
 from ko_tui.util.regex import regex
 

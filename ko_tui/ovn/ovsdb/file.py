@@ -16,9 +16,9 @@ from typing import Any, BinaryIO, NamedTuple
 import msgspec
 
 from ko_tui.errors import reason_of
-from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import CONVERSION, DECODE_ERRORS, NULL, RAW_OBJECT, Database
 from ko_tui.ovn.ovsdb.records import DatabaseFileError, damaged_file_error, records
+from ko_tui.texts.i18n import tr
 from ko_tui.util.decoders import json_decoder
 
 DEMO = Path(__file__).parents[2] / "demo" / "demo.kosnap"

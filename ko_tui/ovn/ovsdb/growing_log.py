@@ -13,10 +13,10 @@ import msgspec
 from msgspec import Struct
 
 from ko_tui.errors import reason_of
-from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import DECODE_ERRORS, NULL, Database
 from ko_tui.ovn.ovsdb.file import RaftRecord, raft_entry
 from ko_tui.ovn.ovsdb.records import FileRecord, complete_records, damaged_file_error
+from ko_tui.texts.i18n import tr
 from ko_tui.util.decoders import json_decoder
 
 

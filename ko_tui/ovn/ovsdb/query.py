@@ -11,9 +11,9 @@ from typing import Any
 from msgspec import Struct
 
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import Row, collapse_set, many
 from ko_tui.ovn.ovsdb.schema import ColumnType
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 UUID = regex(r"[0-9A-Fa-f]{8}(?:-[0-9A-Fa-f]{4}){3}-[0-9A-Fa-f]{12}")

@@ -10,7 +10,7 @@ from typing import Any
 
 import msgspec
 
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.decoders import json_decoder
 
 Row = dict[str, Any]

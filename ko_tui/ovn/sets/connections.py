@@ -9,7 +9,6 @@ from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network
 from typing import NamedTuple
 
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import EXAMPLE_ADDRESS, is_plain_address, parse_networks
 from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, MAX_PORT, Protocol
 from ko_tui.ovn.sets.changes import changed_flows, has_same_topology, keep_unchanged_tables
@@ -22,6 +21,7 @@ from ko_tui.ovn.sets.network import Network
 from ko_tui.ovn.sets.space import MAX_NODES, PacketSet, Space, Variable
 from ko_tui.ovn.sets.stacks import PROTOCOLS, Stacks
 from ko_tui.ovn.simulate.simulator import Simulator
+from ko_tui.texts.i18n import tr
 
 _NOT_UNICAST = {4: "0.0.0.0/8,127.0.0.0/8,224.0.0.0/3", 6: "::/8,fe80::/10,ff00::/8"}
 _EXAMPLE_PORT = 80

@@ -18,7 +18,7 @@ from oxidd.bcdd import BCDDFunction, BCDDManager
 from oxidd.util import BooleanOperator, DDMemoryError
 
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 MAX_NODES = 1 << 25  # of 16 bytes each; only those in use take memory
 _GARBAGE = 500_000  # nodes

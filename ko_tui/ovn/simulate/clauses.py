@@ -8,7 +8,6 @@ from typing import Any
 
 from msgspec import Struct
 
-from ko_tui.i18n import plural, tr
 from ko_tui.ovn.explain.values import PROTOCOLS, address_format
 from ko_tui.ovn.language.lexer import Format, format_value, ip4, ip6, mac, parse_number
 from ko_tui.ovn.language.match import (
@@ -34,6 +33,7 @@ from ko_tui.ovn.simulate.microflow import packet_of, parse_microflow
 from ko_tui.ovn.simulate.packet_format import ct_text
 from ko_tui.ovn.simulate.packet_state import EMPTY, VLAN_PRESENT, Eth, Proto, State, locate_field
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
+from ko_tui.texts.i18n import plural, tr
 
 FAMILIES = {Eth.IP: "IPv4", Eth.IPV6: "IPv6", Eth.ARP: "ARP"}
 MAX_MEMBERS = 20

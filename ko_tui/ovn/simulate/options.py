@@ -7,11 +7,11 @@ import re
 from msgspec import Struct, field
 
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
 from ko_tui.ovn.packet import CT_STATES
 from ko_tui.ovn.simulate.conntrack import Tracker
 from ko_tui.ovn.simulate.packet_state import Ct
 from ko_tui.ovn.simulate.southbound import V4_MAPPED, parse_vip
+from ko_tui.texts.i18n import tr
 
 DEFAULT_CT = Ct.EST | Ct.TRK
 ASSUMED_MAC = "00:00:5e:00:53:01"  # reserved for documentation (RFC 7042)

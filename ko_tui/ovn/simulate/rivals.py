@@ -12,7 +12,6 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.i18n import plural, tr
 from ko_tui.ovn.explain.labels import address_label, port_label
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.priorities import ACL_OFFSET, NORTHD_PRIORITY
@@ -26,6 +25,7 @@ from ko_tui.ovn.simulate.matching import Scope, UnknownName, compile_match
 from ko_tui.ovn.simulate.packet_state import NO_NODE, Eth, State
 from ko_tui.ovn.simulate.prerequisites import prerequisites
 from ko_tui.ovn.simulate.signature import signature
+from ko_tui.texts.i18n import plural, tr
 from ko_tui.util.regex import regex
 
 Standing = Literal["wins", "ties", "outranked", "fails", "ignored"]

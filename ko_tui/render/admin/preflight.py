@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from ko_tui.i18n import tr
 from ko_tui.render.lines import text_lines
 from ko_tui.render.page import Block, Page, text_block
+from ko_tui.texts.i18n import tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.commands.admin.enforcement import Enforcement

@@ -8,13 +8,13 @@ from msgspec import UNSET
 
 from ko_tui.backend.commands.explain.query import STDIN, Explain
 from ko_tui.backend.commands.explain.result import ExplainResult
-from ko_tui.i18n import tr
 from ko_tui.render.explain.sections import section_lines, skipped_notes
 from ko_tui.render.explain.state import archive_lines
 from ko_tui.render.explain.terms import term_lines
 from ko_tui.render.flows.logical import clause_lines
 from ko_tui.render.page import Block, Note, Page
 from ko_tui.render.trace.fork import comparison_lines
+from ko_tui.texts.i18n import tr
 
 
 def render_explain(result: ExplainResult, query: Explain, page: Page) -> Iterator[Block]:

@@ -10,11 +10,11 @@ from ko_tui.backend.commands.explain.openflow import (
     ExplainedSwitchTrace,
     SwitchPass,
 )
-from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.openflow.explain import ExplainedOpenFlow
 from ko_tui.ovn.output.ofproto_trace import OfVerdict
 from ko_tui.ovn.versions import KNOWN, OvnVersion
 from ko_tui.render.lines import BLANK, Line, points, text_lines, warnings
+from ko_tui.texts.i18n import join, tr
 from ko_tui.util.escaping import visible
 
 

@@ -14,7 +14,6 @@ from ko_tui.backend.commands.explain.openflow import (
 from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.backend.commands.explain.sections import ExplainedSection
 from ko_tui.backend.commands.explain.text import DISAGREEMENT, SKIPPED
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.objects import object_tokens, owner_label
 from ko_tui.ovn.explain.outputs.model import ExplainedState
@@ -32,6 +31,7 @@ from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, plain, text_lines, warnings
 from ko_tui.render.trace.stages import explained_trace_lines
 from ko_tui.render.trace.verdict import verdict_line
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import visible
 
 _KIND_TITLES = {

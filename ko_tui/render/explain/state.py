@@ -8,10 +8,10 @@ from msgspec import UNSET
 
 from ko_tui.backend.commands.explain.log_bundle import FIRST_FAILURE
 from ko_tui.backend.commands.explain.result import ExplainResult
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.outputs.model import ExplainedState
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, text_lines, warnings
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import visible
 
 

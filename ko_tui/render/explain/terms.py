@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from ko_tui.backend.commands.explain.result import ExplainResult
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.glossary import Term
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, padded, table_lines, text_lines
+from ko_tui.texts.i18n import N_, tr
 
 MAX_IN_FULL = 3  # meanings; more are listed with one line each
 LABEL_CELLS = 11

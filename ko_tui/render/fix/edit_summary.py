@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
-from ko_tui.i18n import join, tr
+from ko_tui.texts.i18n import join, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.commands.what_if.edits import Edit

@@ -7,13 +7,13 @@ from collections.abc import Callable, Iterable, Iterator
 from difflib import unified_diff
 from typing import TYPE_CHECKING
 
-from ko_tui.i18n import join, tr
 from ko_tui.render.fix.edit_summary import edit_summary
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, Tone, text_lines
 from ko_tui.render.outcome import outcome_piece
 from ko_tui.render.page import Block, Note, Page, Verbatim
 from ko_tui.render.what_if import comparison_lines, unreadable_text
+from ko_tui.texts.i18n import join, tr
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:

@@ -8,12 +8,12 @@ from typing import NamedTuple
 
 from rich.cells import cell_len
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.output.dump_flows import Traffic
 from ko_tui.render.flows.rows import RuleRow
 from ko_tui.render.flows.traffic import packets_text, rate_text
 from ko_tui.render.glyphs import adapt_glyphs
 from ko_tui.render.lines import Line, cut, padded
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import one_line
 
 # In cells.

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of, purpose_parts
 from ko_tui.ovn.explain.model import ExplainedFlow, ExplainedStage, RegisterValue, Sentence
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import code_line
 from ko_tui.render.lines import BLANK, Line, section, text_lines
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import one_line, visible
 from ko_tui.util.regex import regex
 

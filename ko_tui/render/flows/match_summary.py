@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.labels import address_label, port_label, short_label
 from ko_tui.ovn.explain.match import MatchContext
@@ -30,6 +29,7 @@ from ko_tui.ovn.language.match import (
 )
 from ko_tui.ovn.packet import TRANSPORTS
 from ko_tui.render.flows.rows import Condition
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.regex import regex
 
 _DIRECTIONS = {

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.openflow.fields import OpenFlowContext
 from ko_tui.ovn.explain.openflow.syntax import describe_actions, describe_match
 from ko_tui.render.highlight import code_line
 from ko_tui.render.lines import BLANK, Line, Piece, points, section
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:

@@ -12,8 +12,6 @@ from ko_tui.backend.model.flows.openflow import NodeFlows
 from ko_tui.backend.model.flows.openflow_tables import BUSIEST, stage_of
 from ko_tui.backend.model.flows.owners import FlowOwners
 from ko_tui.backend.model.flows.pipeline import RuleTable, names_by_datapath, names_in_flows
-from ko_tui.catalog import text_for
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.flow_values import openflow_value
 from ko_tui.ovn.explain.labels import address_label, port_label
 from ko_tui.ovn.explain.match import MatchContext
@@ -35,6 +33,8 @@ from ko_tui.render.highlight import highlight
 from ko_tui.render.lines import Line, Tone
 from ko_tui.render.trace.rail import table_name
 from ko_tui.render.trace.stage_card import CardEntry, fitted_card, register_pieces
+from ko_tui.texts.catalog import text_for
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import one_line
 from ko_tui.util.regex import regex
 

@@ -10,8 +10,6 @@ from msgspec.structs import replace
 
 from ko_tui.backend.model.flows.owners import FlowOwners
 from ko_tui.backend.model.flows.pipeline import Pipelines, RuleTable, uuid_of
-from ko_tui.catalog import has_text, text_for
-from ko_tui.i18n import plural, tr
 from ko_tui.ovn.explain.actions import parsed_actions
 from ko_tui.ovn.explain.dataflow import values_first
 from ko_tui.ovn.explain.flow import explain_flow
@@ -33,6 +31,8 @@ from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import code_line
 from ko_tui.render.lines import Line, Tone, section, text_lines
 from ko_tui.render.trace.stage_card import flow_card, squeezed
+from ko_tui.texts.catalog import has_text, text_for
+from ko_tui.texts.i18n import plural, tr
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:

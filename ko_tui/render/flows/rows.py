@@ -9,13 +9,13 @@ from typing import Generic, NamedTuple, TypeVar
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.labels import short_label
 from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.ovn.explain.rule_groups import RuleGroup
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Piece, Tone
+from ko_tui.texts.i18n import tr
 
 R = TypeVar("R")
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 from itertools import groupby
 from typing import TYPE_CHECKING
 
-from ko_tui.i18n import N_, abbreviate, join, tr
 from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.render.flows.logical import priority_label
 from ko_tui.render.lines import Line, text_lines
 from ko_tui.render.port_ranges import ports_text
 from ko_tui.render.reach.open_ports import peers_text
+from ko_tui.texts.i18n import N_, abbreviate, join, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.paths.reach.rule_use import RuleUse, Shadow

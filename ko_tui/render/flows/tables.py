@@ -9,7 +9,6 @@ from rich.cells import cell_len
 
 from ko_tui.backend.model.flows.owners import FlowOwners
 from ko_tui.backend.model.flows.pipeline import RuleTable
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of, section_text
 from ko_tui.ovn.output.dump_flows import Traffic
 from ko_tui.render.flows.logical import purpose_lines
@@ -18,6 +17,7 @@ from ko_tui.render.folding import fold
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, cut, padded, plain, short_count
 from ko_tui.render.trace.rail import table_name
+from ko_tui.texts.i18n import tr
 
 R = TypeVar("R")
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ko_tui.i18n import plural, tr
 from ko_tui.render.lines import short_count
+from ko_tui.texts.i18n import plural, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.model.flows.counts import FlowCounts

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.render.page import Block, Page, Verbatim
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:

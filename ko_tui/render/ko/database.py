@@ -12,11 +12,11 @@ from ko_tui.backend.commands.ko.database.query import (
     MembersResult,
     RestoreResult,
 )
-from ko_tui.i18n import tr
 from ko_tui.render.finding import finding_lines
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.ko.members import member_lines
 from ko_tui.render.page import Block, Page, text_block
+from ko_tui.texts.i18n import tr
 
 
 def render_database(result: DatabaseResult, query: DatabaseQuery, page: Page) -> Iterable[Block]:

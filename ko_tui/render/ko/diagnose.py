@@ -6,12 +6,12 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from ko_tui.backend.model.finding import NOTES, Finding, Severity, causes_first
-from ko_tui.i18n import join, tr
 from ko_tui.render.finding import not_checked_lines
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, cut, spaced, text_lines
 from ko_tui.render.page import Page
 from ko_tui.render.report import ALWAYS_SHOWN, render_report, report_heading, report_lines
+from ko_tui.texts.i18n import join, tr
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:

@@ -6,10 +6,10 @@ from collections.abc import Iterator
 
 from ko_tui.backend.commands.explain.log_bundle import explain_log_bundle
 from ko_tui.backend.commands.ko.log.query import Log, LogResult
-from ko_tui.i18n import tr
 from ko_tui.render.explain.state import archive_lines
 from ko_tui.render.lines import plain
 from ko_tui.render.page import Block, Page, text_block
+from ko_tui.texts.i18n import tr
 from ko_tui.util.files import replace_file, writable
 
 

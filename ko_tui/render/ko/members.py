@@ -6,8 +6,8 @@ from collections.abc import Sequence
 
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
 from ko_tui.backend.model.facts.members import RaftMember, describe_unreached, missing_servers
-from ko_tui.i18n import tr
 from ko_tui.render.lines import Line, table_lines, text_lines
+from ko_tui.texts.i18n import tr
 
 FULL_NAMES_WIDTH = 120  # names are shortened in a narrower terminal
 _HEADINGS = ("node", "pod", "id", "role", "term", "leader", "log", "behind", "storage", "state")

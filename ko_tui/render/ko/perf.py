@@ -5,9 +5,9 @@ from __future__ import annotations
 from ko_tui.backend.commands.ko.perf.model import PerfResult
 from ko_tui.backend.commands.ko.perf.query import Perf, PerfOutcome
 from ko_tui.backend.commands.ko.perf.units import row_cells
-from ko_tui.i18n import tr
 from ko_tui.render.lines import Line, table_lines, text_lines
 from ko_tui.render.page import Page
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import visible
 
 

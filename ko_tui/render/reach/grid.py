@@ -14,12 +14,12 @@ from rich.cells import cell_len
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.reach.grid import GridCell, GridColumn, Grouping, group_names
 from ko_tui.backend.paths.reach.result import Reach, ReachState
-from ko_tui.i18n import N_, english, plural, tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Tone, cut, named, plain, spaced
 from ko_tui.render.page import Block, Page, Unfolded, Verbatim
 from ko_tui.render.reach.open_ports import open_ports_lines
 from ko_tui.render.reach.sources import reach_lines, state_word
+from ko_tui.texts.i18n import N_, english, plural, tr
 from ko_tui.util.escaping import visible
 from ko_tui.util.regex import regex
 

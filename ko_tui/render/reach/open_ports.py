@@ -7,10 +7,10 @@ from itertools import groupby
 
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.reach.openings import UNKNOWN_STATES, Opening, OpenPorts
-from ko_tui.i18n import N_, abbreviate, join, tr
 from ko_tui.render.lines import BLANK, Line, Piece, text_lines
 from ko_tui.render.outcome import outcome_piece
 from ko_tui.render.port_ranges import ALL_PORTS_SCOPE, ports_text
+from ko_tui.texts.i18n import N_, abbreviate, join, tr
 
 MAX_PEERS = 6
 _REASONS = {

@@ -6,11 +6,11 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from ko_tui.backend.paths.reach.result import ReachState
-from ko_tui.i18n import join, plural, tr
 from ko_tui.ovn.packet import split_port
 from ko_tui.render.lines import BLANK, Line, Piece, with_unknown
 from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.status.signs import sign
+from ko_tui.texts.i18n import join, plural, tr
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:

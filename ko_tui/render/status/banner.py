@@ -7,11 +7,11 @@ from typing import NamedTuple
 
 from rich.cells import cell_len
 
-from ko_tui.i18n import N_, tr
 from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import UNICODE, glyphs
 from ko_tui.render.lines import cut, padded
 from ko_tui.render.status.signs import sign
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import one_line
 
 STATE_LABELS = {

@@ -14,10 +14,10 @@ from ko_tui.backend.commands.status.connections import (
 )
 from ko_tui.backend.commands.status.pingers import PingCount
 from ko_tui.backend.model.facts.pinger_output import ProbeKind
-from ko_tui.i18n import N_, join, tr
 from ko_tui.render.folding import wrapped
 from ko_tui.render.lines import Line, Piece, padded, section, with_unknown
 from ko_tui.render.status.signs import is_problem, sign
+from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.escaping import one_line
 
 _PINGED = {"pod": N_("Pods"), "node": N_("Nodes"), "dns": "DNS", "api": N_("API server")}

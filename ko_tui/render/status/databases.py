@@ -6,10 +6,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from ko_tui.backend.network.control_plane.central import NorthdHealth
-from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import Line, Piece, Tone, cut, padded, section
 from ko_tui.render.status.table import FixedColumn, headings, problem_lines, row_cells
 from ko_tui.render.status.times import age_text
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:

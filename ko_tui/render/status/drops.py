@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
-from ko_tui.i18n import join, tr
 from ko_tui.render.cells import short_hosts
 from ko_tui.render.flows.traffic import rate_text
 from ko_tui.render.glyphs import glyphs
@@ -14,6 +13,7 @@ from ko_tui.render.lines import Line, Piece, cut, padded
 from ko_tui.render.sparkline import sparkline
 from ko_tui.render.status.signs import sign, signed
 from ko_tui.render.status.times import age_text, clock_time
+from ko_tui.texts.i18n import join, tr
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:

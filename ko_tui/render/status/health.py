@@ -11,7 +11,6 @@ from rich.cells import cell_len
 from ko_tui.backend.commands.status.model import TUNNELS
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import MAX_NAMES
-from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.render.finding import finding_lines, not_checked_lines, note_lines
 from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import glyphs
@@ -20,6 +19,7 @@ from ko_tui.render.status.connections import connection_lines, connection_summar
 from ko_tui.render.status.databases import database_table, leader_table
 from ko_tui.render.status.summary import age_lines, headline_line, summary_line, with_version
 from ko_tui.render.status.table import FixedColumn, headings, problem_lines, row_cells
+from ko_tui.texts.i18n import N_, join, plural, tr
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:

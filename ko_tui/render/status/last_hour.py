@@ -10,13 +10,13 @@ from msgspec.structs import replace
 from rich.cells import cell_len
 
 from ko_tui.backend.commands.status.timeline import extend_timeline
-from ko_tui.i18n import tr
 from ko_tui.render.database_log import change_line, moment_text
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, cut_line, padded
 from ko_tui.render.status.observations import StateSpan
 from ko_tui.render.status.signs import RANKS, sign
 from ko_tui.render.status.times import HOUR, clock_time
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:

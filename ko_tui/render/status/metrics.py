@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from prometheus_client import CollectorRegistry, Gauge, generate_latest
 
 from ko_tui.backend.model.finding import Finding
-from ko_tui.i18n import english
+from ko_tui.texts.i18n import english
 from ko_tui.util.escaping import visible
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from ko_tui.i18n import join, plural, tr
 from ko_tui.render.lines import Line
 from ko_tui.render.status import last_hour, problem_list, problems, tiles
 from ko_tui.render.status.banner import LARGE_HEIGHT, Headline
@@ -14,6 +13,7 @@ from ko_tui.render.status.heights import Heights, share_heights
 from ko_tui.render.status.observations import StatusObservations
 from ko_tui.render.status.signs import is_problem, sign, signed
 from ko_tui.render.status.times import clock_time
+from ko_tui.texts.i18n import join, plural, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.commands.drops.counters import RuleDrops

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from ko_tui.backend.commands.status.overview import Overview
 from ko_tui.backend.commands.status.preview import StatusPreview
-from ko_tui.i18n import tr
 from ko_tui.render.lines import Line, cut_line
 from ko_tui.render.status.banner import Headline
 from ko_tui.render.status.heights import Heights
@@ -12,6 +11,7 @@ from ko_tui.render.status.model import StatusModel
 from ko_tui.render.status.problems import Assessment, ListedProblem
 from ko_tui.render.status.signs import sign, signed
 from ko_tui.render.status.tiles import Tile
+from ko_tui.texts.i18n import tr
 
 
 class PreviewModel(StatusModel):

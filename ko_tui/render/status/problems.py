@@ -14,11 +14,11 @@ from ko_tui.backend.network.messages.repeated import ObjectError
 from ko_tui.backend.network.nodes.foreign_flows import ForeignDrop
 from ko_tui.backend.network.objects.events import RepeatedWarning
 from ko_tui.backend.network.objects.readiness import NatUnready, Unready
-from ko_tui.i18n import tr
 from ko_tui.render.status.banner import Headline
 from ko_tui.render.status.observations import StatusObservations
 from ko_tui.render.status.signs import is_problem, worst
 from ko_tui.render.status.times import age_text, clock_time
+from ko_tui.texts.i18n import tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.commands.status.overview import Overview

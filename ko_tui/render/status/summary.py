@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rich.cells import cell_len
 
-from ko_tui.i18n import join, plural, tr
 from ko_tui.render.lines import Line, Piece
 from ko_tui.render.status.databases import NARROW
 from ko_tui.render.status.signs import sign
+from ko_tui.texts.i18n import join, plural, tr
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from ko_tui.i18n import tr
 from ko_tui.render.folding import wrapped
 from ko_tui.render.lines import Line, Piece, padded
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import one_line
 
 

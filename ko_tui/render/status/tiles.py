@@ -26,7 +26,6 @@ from ko_tui.backend.network.nodes.pinger import DnsFails
 from ko_tui.backend.network.ports.row_differences import PortDifference
 from ko_tui.backend.network.ports.subject import PortProblem
 from ko_tui.backend.network.services.rows import ServiceRows
-from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, cut_line
 from ko_tui.render.outcome import outcome_sign
@@ -34,6 +33,7 @@ from ko_tui.render.status.connections import check_state
 from ko_tui.render.status.problems import Assessment
 from ko_tui.render.status.signs import RANKS, is_problem, sign, signed, worst
 from ko_tui.render.status.times import DAY, age_text, clock_time
+from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:

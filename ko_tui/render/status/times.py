@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 HOUR = 3600
 DAY = 86_400

@@ -17,7 +17,6 @@ from ko_tui.backend.commands.trace.reports import (
     UnsentReport,
 )
 from ko_tui.backend.paths.connection.model import Connection
-from ko_tui.i18n import tr
 from ko_tui.render.lines import BLANK, spaced, text_lines
 from ko_tui.render.outcome import outcome_piece
 from ko_tui.render.page import Block, Page, Unfolded, Verbatim
@@ -26,6 +25,7 @@ from ko_tui.render.trace.path import path_lines
 from ko_tui.render.trace.plan import packet_lines
 from ko_tui.render.trace.steps import step_lines
 from ko_tui.render.trace.verdict import entry_point_lines, note_lines, outcome_line
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import visible
 
 

@@ -6,8 +6,8 @@ import shlex
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from ko_tui.catalog import text_for
 from ko_tui.render.lines import Line, section
+from ko_tui.texts.catalog import text_for
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:

@@ -7,13 +7,13 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from ko_tui.backend.paths.diagnosis.wording import worded
-from ko_tui.i18n import for_shell, join, tr
 from ko_tui.render.lines import BLANK, Line, plain
 from ko_tui.render.openflow import datapath_lines
 from ko_tui.render.trace.commands import shell_commands
 from ko_tui.render.trace.path import whole_path_lines
 from ko_tui.render.trace.stages import sections, stage_lines, trace_lines
 from ko_tui.render.trace.whole_path import point_lines
+from ko_tui.texts.i18n import for_shell, join, tr
 from ko_tui.util.escaping import json_text, visible
 
 if TYPE_CHECKING:

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rich.cells import cell_len
 
-from ko_tui.i18n import abbreviate, plural, tr
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.explain.trace.comparison import PipelinePair, StagePair, TraceComparison, differing_fields
 from ko_tui.render.folding import fold, with_ellipsis
@@ -17,6 +16,7 @@ from ko_tui.render.lines import BLANK, Line, Piece, cut_line, plain, sized_line,
 from ko_tui.render.trace.rail import assigned_values, effect_tone, first_items, pipeline_title, spread
 from ko_tui.render.trace.stage_card import rule_card
 from ko_tui.render.trace.verdict import outcome_line, verdict_line
+from ko_tui.texts.i18n import abbreviate, plural, tr
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:

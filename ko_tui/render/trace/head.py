@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING
 from rich.cells import cell_len
 
 from ko_tui.backend.model.outcome import Outcome
-from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.explain.model import Basis, EndpointRemark, Remark
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.verdict import Verdict
@@ -21,6 +20,7 @@ from ko_tui.render.trace.verdict import (
     outcome_line,
     replace_options_with_keys,
 )
+from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:

@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.dataflow import OUTPORT, is_register, registers_in_use
 from ko_tui.ovn.explain.labels import port_label
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN, RunningPacket
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, cut, padded, plain
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import one_line
 from ko_tui.util.regex import regex
 

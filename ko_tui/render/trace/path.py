@@ -7,11 +7,11 @@ from collections.abc import Iterator, Sequence
 from msgspec.structs import replace
 from rich.cells import cell_len, set_cell_size
 
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import ExplainedTrace, Waypoint
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, Tone, cut
 from ko_tui.render.trace.steps import step_lines
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import one_line
 
 MIN_BOX_NAME = 8  # cells to which a name in a box may be cut

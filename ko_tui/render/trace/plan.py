@@ -7,9 +7,9 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_, tr
 from ko_tui.render.highlight import highlight
 from ko_tui.render.lines import BLANK, Line, Piece, padded, text_lines, warnings
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:

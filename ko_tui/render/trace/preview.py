@@ -6,11 +6,11 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from ko_tui.backend.paths.connection.rows import WholePath
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.render.lines import Line, text_lines
 from ko_tui.render.trace.verdict import outcome_line
 from ko_tui.render.trace.whole_path import path_line
+from ko_tui.texts.i18n import tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.paths.connection.model import Connection

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 from rich.cells import cell_len
 
-from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import earlier_stages, values_first
 from ko_tui.ovn.explain.labels import port_label
@@ -21,6 +20,7 @@ from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.lines import Line, Piece, Tone, cut, cut_line, padded, plain
 from ko_tui.render.trace.stage_card import printed_card
 from ko_tui.render.trace.steps import step_pieces
+from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:

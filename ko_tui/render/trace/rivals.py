@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
-from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.ovn.explain.rules import rule_match
 from ko_tui.render.flows.traffic import packets_text, rate_text
 from ko_tui.render.folding import fold
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.lines import Line, Piece, cut, padded, plain, section, sized_line, text_lines
 from ko_tui.render.trace.stage_card import CardEntry, rule_card
+from ko_tui.texts.i18n import N_, join, plural, tr
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from msgspec.structs import replace
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import OUTPORT, find_setter, values_first
 from ko_tui.ovn.explain.labels import object_label, port_label
@@ -21,6 +20,7 @@ from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.highlight import highlight
 from ko_tui.render.lines import Line, Piece, padded, text_lines
 from ko_tui.render.trace.packet import changed_fields
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:

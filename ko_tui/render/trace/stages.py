@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ko_tui.catalog import text_for
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.trace.rail import make_rail
 from ko_tui.ovn.output.trace_model import Outcome
@@ -25,6 +23,8 @@ from ko_tui.render.trace.path import whole_path_lines
 from ko_tui.render.trace.rail import verbose_rail_lines
 from ko_tui.render.trace.stage_card import read_items
 from ko_tui.render.trace.verdict import note_lines, packet_outcome, verdict_line
+from ko_tui.texts.catalog import text_for
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import one_line, visible
 
 STATE_CELLS = 72

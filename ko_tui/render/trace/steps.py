@@ -6,10 +6,10 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from rich.cells import cell_len
 
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import Basis, Effect, PathStep
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.lines import Line, Piece, padded, text_lines
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import one_line
 
 _PARTS: Mapping[str, str] = {

@@ -6,11 +6,11 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from ko_tui.backend.model.outcome import Outcome
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import EndpointRemark, ExplainedTrace, Remark
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.lines import Line, Piece, text_lines, warnings
 from ko_tui.render.outcome import outcome_piece
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:

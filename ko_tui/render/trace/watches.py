@@ -8,13 +8,13 @@ from functools import cached_property
 from msgspec import Struct
 from rich.cells import cell_len
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.dataflow import find_setter, is_read, is_register, values_set
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.explain.trace.rail import RailRow
 from ko_tui.ovn.explain.trace.symbolic_packet import register_bits
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, plain, sized_line
+from ko_tui.texts.i18n import tr
 
 MAX_CELLS = 24
 

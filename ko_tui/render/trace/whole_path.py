@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 from rich.cells import cell_len
 
-from ko_tui.i18n import N_, tr
 from ko_tui.render import openflow
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import highlight
@@ -17,6 +16,7 @@ from ko_tui.render.lines import Line, Piece, cut, plain, sized_line
 from ko_tui.render.trace.rail import row_line, spread, step_line
 from ko_tui.render.trace.steps import step_card, step_lines, step_pieces, step_title
 from ko_tui.render.trace.verdict import replace_options_with_keys
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:

@@ -8,8 +8,8 @@ from pathlib import Path
 
 from ko_tui.backend.access.cluster.tool_calls import TOOLS
 from ko_tui.backend.access.guard.tables import APPCTL, COMMANDS, CTL
-from ko_tui.i18n import N_
 from ko_tui.render.highlight import Syntax
+from ko_tui.texts.i18n import N_
 from ko_tui.util.data_files import load_toml
 from ko_tui.util.regex import regex
 

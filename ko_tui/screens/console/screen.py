@@ -12,12 +12,12 @@ from textual.widget import Widget
 
 from ko_tui.backend.access.cluster.tool_calls import prepare_call
 from ko_tui.backend.commands.ko.tools.run import run_tool
-from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import Piece
 from ko_tui.screens.console.completion import BRIDGE, complete_tool_call, typed_node
 from ko_tui.screens.console.runner import ToolRunner
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.prompt.completion_names import request_names
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.commands import SCREEN_MODES, Command, bindings
 from ko_tui.widgets.input_history import InputHistory
 from ko_tui.widgets.panel import ListPanel

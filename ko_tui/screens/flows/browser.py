@@ -9,10 +9,10 @@ from textual.widget import Widget
 
 from ko_tui.backend.model.flows.owners import FlowOwners, find_owners
 from ko_tui.backend.model.flows.pipeline import RuleTable
-from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.flows.tables import RuleRenderer
 from ko_tui.render.lines import Piece
 from ko_tui.screens.frame.base import BaseScreen
+from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.rule_browser import RuleBrowser

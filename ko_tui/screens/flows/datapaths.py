@@ -13,7 +13,6 @@ from ko_tui.backend.access.cluster.cache import Cached
 from ko_tui.backend.model.flows.logical import DatapathInfo, datapaths, flow_counts, has_all_flows
 from ko_tui.backend.model.flows.openflow import ovs_nodes
 from ko_tui.backend.model.unread import read_or
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.render.columns import Column
 from ko_tui.screens.flows.datapath_links import datapath_object, sbctl_command
@@ -22,6 +21,7 @@ from ko_tui.screens.flows.logical_filter import FlowSearch
 from ko_tui.screens.flows.openflow import NodeFlowsScreen
 from ko_tui.screens.frame.table import TableScreen, filter_command
 from ko_tui.screens.frame.tasks import TYPING_PAUSE
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.clock import now
 from ko_tui.util.short_names import matching_names
 from ko_tui.widgets.commands import Command, logs_command, object_command

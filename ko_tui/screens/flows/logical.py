@@ -14,7 +14,6 @@ from ko_tui.backend.model.flows.openflow import ovs_nodes
 from ko_tui.backend.model.flows.owners import FlowOwners, find_owners
 from ko_tui.backend.model.flows.pipeline import Pipelines, RuleTable, TracedFlows, uuid_of
 from ko_tui.backend.model.flows.subjects import Subjects, find_subjects, nodes_of_match, set_members
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.dataflow import OUTPORT, is_register
 from ko_tui.ovn.explain.labels import object_label
 from ko_tui.ovn.explain.objects import owner_label
@@ -29,6 +28,7 @@ from ko_tui.screens.flows.logical_filter import dropping, flow_test
 from ko_tui.screens.frame.flow_counter import FlowCounter
 from ko_tui.screens.frame.jumps import open_trace
 from ko_tui.screens.frame.tasks import TYPING_PAUSE
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.filters import read_filter
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.shortcuts import Shortcut

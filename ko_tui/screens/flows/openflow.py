@@ -18,7 +18,6 @@ from ko_tui.backend.model.flows.pipeline import RuleTable
 from ko_tui.backend.model.names.name_suggestions import require_node
 from ko_tui.backend.model.names.printed_names import whole_name
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.objects import describe_object
 from ko_tui.ovn.explain.openflow.tables import openflow_table
 from ko_tui.ovn.output.dump_flows import OpenFlow, Rate, rates
@@ -30,6 +29,7 @@ from ko_tui.screens.flows.openflow_filter import filter_flows
 from ko_tui.screens.frame.jumps import open_logical_flow
 from ko_tui.screens.frame.links import flow_object
 from ko_tui.screens.frame.tasks import TYPING_PAUSE
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.commands import Command, logs_command
 from ko_tui.widgets.shortcuts import Shortcut
 

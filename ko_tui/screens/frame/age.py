@@ -6,9 +6,9 @@ from datetime import datetime
 from itertools import takewhile
 from typing import TYPE_CHECKING, Any
 
-from ko_tui.i18n import tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Piece
+from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import from_recorded, now
 
 if TYPE_CHECKING:

@@ -11,7 +11,6 @@ from textual.reactive import Reactive
 from textual.widget import Widget
 
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.screens.frame.app_commands import AppCommands
 from ko_tui.screens.frame.content import ContentScreen
@@ -24,6 +23,7 @@ from ko_tui.screens.frame.navigator import Navigator
 from ko_tui.screens.frame.prompt.command_prompt import COMMAND_SIGN, parse_command
 from ko_tui.screens.frame.title_line import TitleLine
 from ko_tui.screens.registry import keys_of
+from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import now
 from ko_tui.widgets.bars import Banner, CrumbBar, KeyBar, ModeBar
 from ko_tui.widgets.commands import EVERYWHERE, Command, bindings

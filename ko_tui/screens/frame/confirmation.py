@@ -7,10 +7,10 @@ from collections.abc import Callable, Sequence
 from textual.app import ComposeResult
 from textual.widgets import Input
 
-from ko_tui.i18n import tr
 from ko_tui.render.lines import BLANK, Line
 from ko_tui.screens.frame.dialogs import Window
 from ko_tui.screens.frame.worker import WorkerScreen
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import visible
 
 

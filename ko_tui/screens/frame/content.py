@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from ko_tui.i18n import tr
 from ko_tui.render.lines import Line, Piece
 from ko_tui.screens.frame.worker import WorkerScreen
+from ko_tui.texts.i18n import tr
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.side_pane import SidePane

@@ -6,7 +6,7 @@ import time
 from collections.abc import Collection
 from typing import TYPE_CHECKING, Protocol
 
-from ko_tui.i18n import N_
+from ko_tui.texts.i18n import N_
 
 if TYPE_CHECKING:  # the first paint does without the backend
     from ko_tui.backend.access.cluster.connection import Cluster

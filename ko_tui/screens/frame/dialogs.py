@@ -12,9 +12,9 @@ from textual.containers import VerticalScroll
 from textual.screen import ModalScreen
 from textual.widgets import Static
 
-from ko_tui.i18n import tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import visible
 from ko_tui.widgets.content import FoldedText
 from ko_tui.widgets.panel import Panel

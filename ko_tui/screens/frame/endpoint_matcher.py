@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import is_address
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.choice_list import MAX_CHOICES, ChoiceItem
 
 if TYPE_CHECKING:

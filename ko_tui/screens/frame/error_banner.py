@@ -5,10 +5,10 @@ from __future__ import annotations
 from textual.timer import Timer
 
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line
 from ko_tui.screens.frame.content import ContentScreen
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import one_line
 from ko_tui.widgets.bars import Banner
 from ko_tui.widgets.line_view import LineView

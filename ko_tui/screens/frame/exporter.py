@@ -6,11 +6,11 @@ import os
 import time
 from pathlib import Path
 
-from ko_tui.i18n import tr
 from ko_tui.screens.frame.content import ContentScreen
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.screens.frame.prompt.file_names import expand_home
 from ko_tui.screens.registry import make_screen
+from ko_tui.texts.i18n import tr
 from ko_tui.util.files import short_path, write_file
 
 

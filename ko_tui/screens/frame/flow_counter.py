@@ -7,10 +7,10 @@ from collections.abc import Callable
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.flows.counts import CountedFlows, FlowCounts, count_packets
-from ko_tui.i18n import tr
 from ko_tui.screens.frame.pacing import IDLE_AFTER_SECONDS, busy_seconds, is_shown
 from ko_tui.screens.frame.tasks import TYPING_PAUSE
 from ko_tui.screens.frame.worker import WorkerScreen
+from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import now
 
 IDLE_SECONDS = 30.0  # between readings: 10 execs a minute for five nodes

@@ -16,12 +16,12 @@ from textual.screen import Screen
 from textual.widget import Widget
 from textual.widgets import KeyPanel, Static
 
-from ko_tui.i18n import N_, tr
 from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import adapt_glyphs
 from ko_tui.render.lines import padded
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.registry import commands_here
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.commands import EVERYWHERE, Command
 from ko_tui.widgets.content import content
 from ko_tui.widgets.line_view import MOVES

@@ -7,13 +7,13 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from ko_tui.i18n import tr
 from ko_tui.render.folding import FRAME
 from ko_tui.render.lines import Line
 from ko_tui.screens.frame.content import ContentScreen
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.screens.frame.prompt.file_names import expand_home
 from ko_tui.screens.registry import make_screen
+from ko_tui.texts.i18n import tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster

@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING
 from ko_tui.backend.model.flows.logical import datapaths
 from ko_tui.backend.model.flows.pipeline import TracedFlows
 from ko_tui.errors import ClusterError, KoError
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.dataflow import omitted_tables
 from ko_tui.ovn.output.dump_flows import logical_keys
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.registry import make_screen
+from ko_tui.texts.i18n import tr
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import asyncio
 
-from ko_tui.i18n import plural, tr
 from ko_tui.screens.frame.content import ContentScreen
+from ko_tui.texts.i18n import plural, tr
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.search import LineSearch
 

@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Any
 from textual.timer import Timer
 
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
 from ko_tui.screens.frame.content import ContentScreen
 from ko_tui.screens.frame.error_banner import ErrorBanner
 from ko_tui.screens.frame.pacing import is_shown, seconds_until_due
+from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import now
 from ko_tui.util.login import retry_login
 

@@ -8,11 +8,11 @@ from functools import partial
 
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.commands.whois.owners import Owner, read_index
-from ko_tui.i18n import tr
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.prompt.advice import advised_command
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.screens.registry import make_screen
+from ko_tui.texts.i18n import tr
 
 
 def open_named(screen: BaseScreen, text: str) -> None:

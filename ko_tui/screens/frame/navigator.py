@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from ko_tui.i18n import tr
 from ko_tui.screens.frame.content import ContentScreen
 from ko_tui.screens.frame.dialogs import QuitChoice
 from ko_tui.screens.registry import make_screen
+from ko_tui.texts.i18n import tr
 from ko_tui.widgets.commands import FORM_WORDS
 
 

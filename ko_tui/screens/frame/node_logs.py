@@ -12,10 +12,10 @@ from textual.widget import Widget
 
 from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.model.facts.daemon_logs import TAIL, LogLine, daemon_pods, new_lines, read_daemon_logs
-from ko_tui.i18n import N_, tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Tone, text_lines
 from ko_tui.screens.frame.text import TextScreen, line_count_text
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.clock import now
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import Command

@@ -8,9 +8,9 @@ from typing import Any
 from textual.screen import Screen
 
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Tone
+from ko_tui.texts.i18n import tr
 from ko_tui.widgets.prompt import PromptLine
 
 

@@ -11,7 +11,6 @@ from textual.widget import Widget
 from ko_tui.backend.commands.why.objects import ObjectReport, ServiceReport
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS
-from ko_tui.i18n import N_, tr
 from ko_tui.render.blocks import block_lines
 from ko_tui.render.cells import share_rows
 from ko_tui.render.folding import FRAME, folded
@@ -22,6 +21,7 @@ from ko_tui.render.why import render_why
 from ko_tui.screens.frame.output import OutputScreen
 from ko_tui.screens.frame.text import FIND
 from ko_tui.screens.pods.links import open_policy, rows_of
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.shortcuts import Shortcut

@@ -7,20 +7,20 @@ from typing import TYPE_CHECKING, ClassVar
 
 from ko_tui.backend.commands.whois.owners import Owner, read_index
 from ko_tui.backend.model.crashes import collecting_crashes
-from ko_tui.i18n import N_, tr
 from ko_tui.render.folding import FRAME, is_table
 from ko_tui.render.lines import Line, plain
 from ko_tui.screens.frame.demo_guide import note_results
 from ko_tui.screens.frame.named_objects import open_owner
 from ko_tui.screens.frame.prompt.inline_query import LineCollector, run_inline
 from ko_tui.screens.frame.text import FIND, TextScreen, line_count_text
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import one_line
 from ko_tui.widgets.commands import Command, object_command
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
-    from ko_tui.query_parser import ParsedCommand
+    from ko_tui.command_line.query_parser import ParsedCommand
     from ko_tui.screens.frame.links import ObjectLookup
 
 STREAM_SECONDS = 1.0

@@ -13,12 +13,12 @@ from ko_tui.backend.commands.whois.owners import Owner
 from ko_tui.backend.commands.whois.query import WhoisResult, whois
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.glossary import term_names
 from ko_tui.render.whois import owner_details, whois_lines
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.help import palette_rows
 from ko_tui.screens.frame.named_objects import open_owner
+from ko_tui.texts.i18n import tr
 
 MIN_QUERY_LENGTH = 3
 MAX_OBJECTS = 30

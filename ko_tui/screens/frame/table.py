@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Generic, TypeVar
 
 from textual.widget import Widget
 
-from ko_tui.i18n import N_, tr
 from ko_tui.screens.frame.base import BaseScreen
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.panel import Group, ListPanel

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 from textual.message import Message
 
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.source import Cancel

@@ -7,11 +7,11 @@ from typing import ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.folding import FRAME
 from ko_tui.render.highlight import colour_for
 from ko_tui.render.lines import Line
 from ko_tui.screens.frame.base import BaseScreen
+from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.shortcuts import Shortcut

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from ko_tui.i18n import N_
 from ko_tui.render.columns import Column
 from ko_tui.render.database_log import moment_text
+from ko_tui.texts.i18n import N_
 from ko_tui.widgets.line_table import LineTable
 
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ko_tui.i18n import tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Piece, cut
 from ko_tui.screens.frame.age import age_piece, content_time, is_old
 from ko_tui.screens.frame.content import ContentScreen
+from ko_tui.texts.i18n import tr
 from ko_tui.widgets.bars import CrumbBar, age_text
 from ko_tui.widgets.commands import BY_MODE
 

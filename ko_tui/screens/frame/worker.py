@@ -8,7 +8,6 @@ from contextlib import nullcontext
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
-from ko_tui.i18n import tr
 from ko_tui.screens.frame.notices import Notices
 from ko_tui.screens.frame.tasks import (
     Activity,
@@ -21,6 +20,7 @@ from ko_tui.screens.frame.tasks import (
     new_cancel,
 )
 from ko_tui.screens.registry import make_screen
+from ko_tui.texts.i18n import tr
 from ko_tui.util.login import retry_login
 from ko_tui.widgets.prompt import PromptLine
 from ko_tui.widgets.textual_compat import CompatScreen

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from ko_tui.i18n import tr
 from ko_tui.screens.frame.content import ContentScreen
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
+from ko_tui.texts.i18n import tr
 from ko_tui.widgets.input_history import InputHistory
 from ko_tui.widgets.live_table import LiveTable
 

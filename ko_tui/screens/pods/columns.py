@@ -8,11 +8,11 @@ from dataclasses import replace  # noqa: TID251  # msgspec is loaded after the f
 from typing import TYPE_CHECKING
 
 from ko_tui.backend.commands.pod_states.row_state import CELL_TITLES
-from ko_tui.i18n import N_
 from ko_tui.render.columns import Column, node_column
 from ko_tui.render.endpoint import state_piece, state_rank
 from ko_tui.render.lines import Piece, Tone
 from ko_tui.screens.pods.filter import SHORT_KINDS
+from ko_tui.texts.i18n import N_
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.endpoints import Endpoint

@@ -5,10 +5,10 @@ from __future__ import annotations
 import shlex
 from typing import TYPE_CHECKING
 
-from ko_tui.i18n import tr
 from ko_tui.screens.frame.links import object_of_endpoint
 from ko_tui.screens.frame.table import TableScreen
 from ko_tui.screens.registry import make_screen
+from ko_tui.texts.i18n import tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster

@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING
 from textual.timer import Timer
 
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_, tr
 from ko_tui.render.endpoint import endpoint_lines
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line
 from ko_tui.screens.frame.worker import WorkerScreen
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.link_pane import LinkPane
 
 if TYPE_CHECKING:

@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import canonical_address
+from ko_tui.texts.i18n import tr
 from ko_tui.util.filters import REGEX_SIGN, read_filter
 from ko_tui.util.regex import regex
 

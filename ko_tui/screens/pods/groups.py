@@ -9,9 +9,9 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from ko_tui.backend.commands.pod_states.row_state import CELL_TITLES
-from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.endpoint import state_piece, state_rank
 from ko_tui.render.lines import Piece
+from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:

@@ -13,8 +13,7 @@ from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.query_fields import query_words
 from ko_tui.backend.commands.reach.query import ReachQuery
 from ko_tui.backend.paths.reach.openings import Opening, OpenPorts
-from ko_tui.i18n import N_, tr
-from ko_tui.query_parser import CommandLineParser
+from ko_tui.command_line.query_parser import CommandLineParser
 from ko_tui.render.columns import Column
 from ko_tui.render.reach.open_ports import (
     open_ports_scope,
@@ -28,6 +27,7 @@ from ko_tui.screens.frame.jumps import open_trace
 from ko_tui.screens.frame.screen_query import run_query
 from ko_tui.screens.frame.table import TableScreen, filter_command
 from ko_tui.screens.registry import make_screen
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.panel import ListPanel

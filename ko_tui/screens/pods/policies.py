@@ -10,13 +10,13 @@ from textual.widget import Widget
 from ko_tui.backend.commands.whois.owners import Owner, read_index
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS
 from ko_tui.backend.network.policies.selected_pods import selected_pods
-from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.render.columns import Column
 from ko_tui.render.lines import Line, points, section, text_lines
 from ko_tui.render.links import link
 from ko_tui.screens.frame.table import DetailsScreen, filter_command, pane_command
 from ko_tui.screens.pods.links import rows_of
+from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.link_pane import LinkPane

@@ -24,12 +24,12 @@ from ko_tui.backend.model.names.selection import pod_filter
 from ko_tui.backend.model.names.syntax import parse_resource
 from ko_tui.backend.network.services.related_objects import backends_of, services_of
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
 from ko_tui.render.endpoint import interface_lines, related_lines, row_lines
 from ko_tui.render.lines import Line, plain
 from ko_tui.render.report import step_lines
 from ko_tui.render.whois import whois_lines
 from ko_tui.screens.frame.tasks import TYPING_PAUSE
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 from ko_tui.widgets.bars import age_text
 

@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING
 from rich.cells import cell_len
 
 from ko_tui.backend.commands.pod_states.row_state import CELL_TITLES
-from ko_tui.i18n import tr
 from ko_tui.render.cells import CellWriter
 from ko_tui.render.endpoint import state_piece
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, Tone, cut, cut_line, padded, plain
 from ko_tui.screens.pods.columns import cell_of
 from ko_tui.screens.pods.groups import PodGroup
+from ko_tui.texts.i18n import tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.endpoints import Endpoint

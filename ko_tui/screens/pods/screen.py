@@ -11,7 +11,6 @@ from textual.timer import Timer
 from textual.widget import Widget
 
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import Piece
 from ko_tui.screens.frame.demo_guide import FIRST_POD, show_hint
 from ko_tui.screens.frame.links import object_of_endpoint
@@ -27,6 +26,7 @@ from ko_tui.screens.pods.rows import group_sentence, row_sentence
 from ko_tui.screens.pods.states import StateReader
 from ko_tui.screens.pods.table import PodTable
 from ko_tui.screens.pods.updates import InventoryChanged, InventoryUpdates
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.clock import now
 from ko_tui.widgets.bars import KeyBar, SentenceBar
 from ko_tui.widgets.commands import Command, logs_command, object_command

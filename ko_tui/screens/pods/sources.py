@@ -10,7 +10,6 @@ from textual.widget import Widget
 
 from ko_tui.backend.commands.reach.query import ReachQuery
 from ko_tui.backend.paths.reach.result import Reach
-from ko_tui.i18n import N_, tr
 from ko_tui.render.columns import Column, node_column
 from ko_tui.render.reach.sources import reach_groups, reach_reason, reach_state, reach_summary
 from ko_tui.screens.frame.age import taken_below
@@ -18,6 +17,7 @@ from ko_tui.screens.frame.jumps import open_trace
 from ko_tui.screens.frame.links import object_of_endpoint
 from ko_tui.screens.frame.screen_query import run_query
 from ko_tui.screens.frame.table import TableScreen, filter_command
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.panel import ListPanel

@@ -11,12 +11,12 @@ from typing import TYPE_CHECKING
 from textual.timer import Timer
 
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
 from ko_tui.render.lines import Piece
 from ko_tui.screens.frame.age import age_piece, is_old
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.pacing import busy_seconds, is_shown
 from ko_tui.screens.frame.tasks import short_switch_interval
+from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import now
 from ko_tui.widgets.bars import age_text
 

@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING
 from textual import events
 
 from ko_tui.backend.commands.pod_states.row_state import CELL_TITLES
-from ko_tui.i18n import N_, tr
 from ko_tui.render.cells import CellWriter
 from ko_tui.render.lines import Line
 from ko_tui.render.status.signs import RANKS
 from ko_tui.screens.pods.columns import default_columns, optional_columns, sized_columns
 from ko_tui.screens.pods.groups import GroupKey, Outline, PodGroup, make_groups
 from ko_tui.screens.pods.rows import MARGIN, RowWriter
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.filters import Filter
 from ko_tui.widgets.line_table import SAMPLE_ROWS
 from ko_tui.widgets.live_table import LiveTable

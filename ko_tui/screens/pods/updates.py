@@ -11,9 +11,9 @@ from msgspec.structs import replace
 from textual.message import Message
 
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_, tr
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.tasks import cancel_in_background, new_cancel
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.clock import now
 
 if TYPE_CHECKING:

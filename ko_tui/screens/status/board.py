@@ -9,9 +9,9 @@ from textual.app import ComposeResult
 from textual.containers import Horizontal
 from textual.widget import Widget
 
-from ko_tui.i18n import N_, tr
 from ko_tui.render.status.banner import Headline
 from ko_tui.render.status.heights import BORDER
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.panel import Group, Panel
 from ko_tui.widgets.status import BlockList, StatusBanner, StatusPart, Summary
 

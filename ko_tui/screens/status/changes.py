@@ -11,8 +11,7 @@ from textual.widget import Widget
 from ko_tui.backend.commands.changes.effect import change_effect
 from ko_tui.backend.commands.changes.query import Changes, ChangesResult
 from ko_tui.backend.commands.query import to_json
-from ko_tui.i18n import N_, join, plural, tr
-from ko_tui.query_parser import CommandLineParser
+from ko_tui.command_line.query_parser import CommandLineParser
 from ko_tui.render.changes import detail_lines, effect_lines
 from ko_tui.render.columns import Column
 from ko_tui.render.database_log import log_caveats, moment_text
@@ -22,6 +21,7 @@ from ko_tui.screens.frame.prompt.words import split_filter, split_words
 from ko_tui.screens.frame.screen_query import run_query
 from ko_tui.screens.frame.table import DetailsScreen, filter_command, pane_command
 from ko_tui.screens.frame.timeline import TimeLine
+from ko_tui.texts.i18n import N_, join, plural, tr
 from ko_tui.util.clock import now
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets.commands import Command, object_command

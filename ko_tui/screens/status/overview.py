@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from ko_tui.i18n import N_
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.tasks import short_switch_interval
+from ko_tui.texts.i18n import N_
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.shortcuts import Shortcut

@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.i18n import N_
 from ko_tui.render.status.health import health_lines, health_sections
 from ko_tui.screens.frame.named_objects import open_named
 from ko_tui.screens.status.overview import FIND, PAUSE, OverviewScreen
+from ko_tui.texts.i18n import N_
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.text_view import TextView
 

@@ -9,13 +9,13 @@ from msgspec.structs import replace
 
 from ko_tui.backend.commands.ko.tcpdump.merger import PacketMerger
 from ko_tui.backend.model.packets.decode import EndpointPacket
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.labels import address_label
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.packet import split_port, with_port
 from ko_tui.render.folding import folded
 from ko_tui.render.ko.tcpdump import time_of_day
 from ko_tui.render.lines import Line, plain
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 from ko_tui.widgets.text_view import TextView
 

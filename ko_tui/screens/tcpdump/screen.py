@@ -16,10 +16,9 @@ from ko_tui.backend.model.flows.pipeline import cached_endpoints
 from ko_tui.backend.model.names.lookup import find_nic
 from ko_tui.backend.model.names.trace_names import trace_names
 from ko_tui.backend.model.packets.capture import CaptureRequest, capture, check_filter
+from ko_tui.command_line.query_parser import CommandLineParser
 from ko_tui.errors import KoError, UsageError
-from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.packet import split_port
-from ko_tui.query_parser import CommandLineParser
 from ko_tui.render.ko.tcpdump import packet_details, trace_line
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.form import FormScreen
@@ -27,6 +26,7 @@ from ko_tui.screens.frame.prompt.command_routes import qualified
 from ko_tui.screens.frame.prompt.file_names import complete_path, expand_home
 from ko_tui.screens.frame.prompt.words import split_words
 from ko_tui.screens.tcpdump.packet_list import PacketList, highlight_packet
+from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.util.files import check_free
 from ko_tui.widgets.choice_list import ChoiceList, matches_title
 from ko_tui.widgets.commands import Command

@@ -16,7 +16,6 @@ from ko_tui.backend.paths.trace.engine import EngineProposal, propose_engine
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import TraceRequest, parse_line
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_, tr
 from ko_tui.render.trace.commands import trace_command
 from ko_tui.screens.frame.content import paragraph_lines
 from ko_tui.screens.frame.demo_guide import show_hint
@@ -29,6 +28,7 @@ from ko_tui.screens.trace.packet_form import PacketForm
 from ko_tui.screens.trace.preview import Previewer
 from ko_tui.screens.trace.recent import recent_traces, recorded_traces, remember_trace
 from ko_tui.screens.trace.result import TraceScreen
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.choice_list import ChoiceItem, ChoiceList, matches_title
 from ko_tui.widgets.commands import FORM_WORDS, Command
 from ko_tui.widgets.form import Field, FieldInput

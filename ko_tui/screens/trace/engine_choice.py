@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from ko_tui.i18n import tr
 from ko_tui.render.lines import Line
 from ko_tui.render.trace.plan import engine_lines
 from ko_tui.screens.frame.form import FormScreen
 from ko_tui.screens.trace.fields import BY_NAME
+from ko_tui.texts.i18n import tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.paths.trace.engine import EngineProposal

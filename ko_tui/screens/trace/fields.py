@@ -15,8 +15,8 @@ from ko_tui.backend.paths.trace.request import (
     with_settings,
 )
 from ko_tui.errors import KoError, UsageError
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import TRANSPORTS
+from ko_tui.texts.i18n import N_, tr
 
 ENDPOINT_FIELDS = ("source", "destination")
 PROTOCOLS = ("tcp", "udp", "icmp", "sctp", "arp-request", "arp-reply", "nd-ns")

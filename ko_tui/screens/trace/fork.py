@@ -17,7 +17,6 @@ from ko_tui.backend.model.names.lookup import cached_names
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.debugger.fork import compare_connections, trace_beside, trace_on_copy
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.trace.comparison import TraceComparison
 from ko_tui.render.lines import Line, plain
 from ko_tui.render.trace.fork import comparison_lines, fork_head, pair_cards
@@ -26,6 +25,7 @@ from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.screen_query import TaskFrontend
 from ko_tui.screens.registry import make_screen
 from ko_tui.screens.trace.recent import remember_trace
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.content import content
 from ko_tui.widgets.fork_view import ForkView

@@ -9,13 +9,13 @@ from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.tracing import trace_whole_reply
 from ko_tui.backend.paths.trace.request import parse_other
-from ko_tui.i18n import tr
 from ko_tui.render.lines import text_lines
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.screens.registry import make_screen
 from ko_tui.screens.trace.fork import open_fork, show_fork
 from ko_tui.screens.trace.recent import remember_trace
 from ko_tui.screens.trace.verdict import VerdictScreen
+from ko_tui.texts.i18n import tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster

@@ -9,7 +9,6 @@ from textual.containers import Grid
 
 from ko_tui.backend.model.names.lookup import AllowedPorts, first_port
 from ko_tui.backend.model.names.syntax import is_indirect_name
-from ko_tui.i18n import tr
 from ko_tui.ovn.packet import is_address
 from ko_tui.screens.frame.form import FormScreen
 from ko_tui.screens.trace.fields import (
@@ -20,6 +19,7 @@ from ko_tui.screens.trace.fields import (
     values_in_error,
     values_of,
 )
+from ko_tui.texts.i18n import tr
 from ko_tui.widgets.form import Field, FieldInput
 
 if TYPE_CHECKING:

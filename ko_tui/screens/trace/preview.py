@@ -15,10 +15,10 @@ from ko_tui.backend.network.services.endpoints import backend_pods
 from ko_tui.backend.paths.connection.preview import adapt_plan, can_adapt, trace_by_flows
 from ko_tui.backend.paths.connection.tracing import trace_whole_path
 from ko_tui.backend.paths.trace.plan import preview_plan
-from ko_tui.i18n import tr
 from ko_tui.render.lines import BLANK, Line
 from ko_tui.render.trace.plan import plan_lines, problem_lines, waiting_lines
 from ko_tui.render.trace.preview import preview_lines
+from ko_tui.texts.i18n import tr
 from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:

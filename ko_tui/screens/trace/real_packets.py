@@ -12,7 +12,7 @@ from ko_tui.backend.access.recorded import RecordedPackets
 from ko_tui.backend.commands.query import Probe, check_need
 from ko_tui.backend.paths.trace.recorded import packets_not_recorded, recorded_packets
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster

@@ -9,9 +9,9 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.access.recorded import RecordedConnection
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.trace.recorded import recorded_connections
-from ko_tui.i18n import tr
 from ko_tui.ovn.packet import split_port
 from ko_tui.screens.frame.worker import WorkerScreen
+from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import from_recorded
 from ko_tui.widgets.bars import age_text
 from ko_tui.widgets.choice_list import ChoiceItem

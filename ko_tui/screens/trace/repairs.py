@@ -6,11 +6,11 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar
 
-from ko_tui.i18n import tr
 from ko_tui.render.fix.repairs import manifest_warnings, repair_heading, repair_manifest, summary_line
 from ko_tui.render.lines import Line, plain
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.screens.frame.text import TextScreen
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import one_line
 from ko_tui.util.files import short_path
 

@@ -19,7 +19,6 @@ from ko_tui.backend.paths.connection.rows import WholePath
 from ko_tui.backend.paths.connection.service import show_endpoint
 from ko_tui.backend.paths.debugger.fork import trace_beside
 from ko_tui.backend.paths.trace.recorded import connection_key, has_whole_path, recorded_packets
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import ExplainedStage, Weight
 from ko_tui.ovn.explain.trace.comparison import compare
 from ko_tui.render.lines import plain
@@ -37,6 +36,7 @@ from ko_tui.screens.trace.rivals import StageRivals
 from ko_tui.screens.trace.saving import ConnectionExporter
 from ko_tui.screens.trace.verdict import VerdictScreen
 from ko_tui.screens.trace.watches import Watches
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.commands import Command, logs_command, object_command
 from ko_tui.widgets.rail_view import RailView
 from ko_tui.widgets.shortcuts import Shortcut

@@ -24,12 +24,12 @@ from ko_tui.backend.paths.debugger.rivals import (
     list_rivals,
     name_owners,
 )
-from ko_tui.i18n import tr
 from ko_tui.ovn.simulate.rivals import Rival
 from ko_tui.render.trace.rivals import lost_text
 from ko_tui.screens.frame.flow_counter import FlowCounter
 from ko_tui.screens.trace.fork import open_fork
 from ko_tui.screens.trace.verdict import VerdictScreen
+from ko_tui.texts.i18n import tr
 from ko_tui.widgets.trace_view import TraceView
 
 _TOPIC = "rivals"

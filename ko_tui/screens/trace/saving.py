@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING
 
 from ko_tui.backend.commands.query import Live, Probe, check_need
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
 from ko_tui.screens.frame.exporter import Exporter
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.screens.trace.real_packets import TOPIC
+from ko_tui.texts.i18n import tr
 from ko_tui.util.files import short_path
 
 if TYPE_CHECKING:

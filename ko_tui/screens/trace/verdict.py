@@ -16,7 +16,6 @@ from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.outdated import trace_requested_datapath
 from ko_tui.backend.paths.trace.recorded import time_text
-from ko_tui.i18n import for_shell, tr
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.trace import export
 from ko_tui.render.trace.commands import shell_commands
@@ -24,6 +23,7 @@ from ko_tui.render.trace.head import head_lines
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.screen_query import TaskFrontend
 from ko_tui.screens.trace.recent import remember_trace
+from ko_tui.texts.i18n import for_shell, tr
 from ko_tui.util.clock import to_record
 from ko_tui.util.escaping import visible
 from ko_tui.widgets.content import show_folded

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from ko_tui.backend.paths.debugger.rivals import count_testers
-from ko_tui.i18n import plural, tr
 from ko_tui.ovn.explain.dataflow import (
     find_next_reader,
     find_setter,
@@ -20,6 +19,7 @@ from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.versions import DEFAULT
 from ko_tui.render.trace.watches import Watch
 from ko_tui.screens.trace.verdict import VerdictScreen
+from ko_tui.texts.i18n import plural, tr
 from ko_tui.widgets.rail_view import RailView
 
 MAX_PINNED = 3

@@ -12,7 +12,6 @@ from ko_tui.backend.commands.when.connection_history import (
     StateChange,
 )
 from ko_tui.backend.commands.when.query import When, WhenResult
-from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.trace.rail import make_rail
 from ko_tui.render.columns import Column
@@ -24,6 +23,7 @@ from ko_tui.screens.frame.screen_query import run_query
 from ko_tui.screens.frame.table import DetailsScreen
 from ko_tui.screens.frame.timeline import TimeLine
 from ko_tui.screens.trace.fork import show_fork
+from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane

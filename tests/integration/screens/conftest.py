@@ -27,11 +27,11 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.config import Settings
-from ko_tui.i18n import set_language
 from ko_tui.render.glyphs import use_glyphs
 from ko_tui.screens.frame.app.timing import Timing
 from ko_tui.screens.frame.help import palette_rows
 from ko_tui.screens.trace.result import TraceScreen
+from ko_tui.texts.i18n import set_language
 from ko_tui.widgets.bars import KeyBar, age_text
 from ko_tui.widgets.commands import ScreenMode
 from tests.integration.screens.driving import _watch_commands  # noqa: F401 (a fixture for every test here)

@@ -10,7 +10,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import NETWORK_POLICIES, ForbiddenError, Resource, UnknownNameError
 from ko_tui.backend.commands.workloads import DNS_NOT_CHECKED
 from ko_tui.config import Settings
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from tests.integration.screens.conftest import Driven, Running, open_demo
 from tests.support.saved import DOUBT, open_model, put_in_doubt, uncached
 

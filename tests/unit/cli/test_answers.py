@@ -9,7 +9,7 @@ import pytest
 
 from ko_tui.backend.model.names.syntax import join_kinds
 from ko_tui.cli.entry import main
-from ko_tui.i18n import join
+from ko_tui.texts.i18n import join
 
 _LOG = "E1201 10:00:00.000000 1 pod.go:50]"
 

@@ -28,13 +28,13 @@ from ko_tui.backend.commands.query import (
     to_json,
 )
 from ko_tui.backend.model.database_log.past_state import cluster_at
+from ko_tui.command_line.queries import QUERIES
+from ko_tui.command_line.query_loader import load_query, load_renderer
+from ko_tui.command_line.query_parser import ArgumentsError, CommandLineParser, QueryParser
 from ko_tui.errors import NotConfirmed, PolicyRefusal, UsageError
-from ko_tui.i18n import Phrase
-from ko_tui.queries import QUERIES
-from ko_tui.query_loader import load_query, load_renderer
-from ko_tui.query_parser import ArgumentsError, CommandLineParser, QueryParser
 from ko_tui.render.lines import Line, plain
 from ko_tui.screens.frame.prompt.inline_query import LineCollector, help_lines, run_inline
+from ko_tui.texts.i18n import Phrase
 from tests.support.saved import MODEL_FILE
 
 

@@ -12,8 +12,8 @@ from rich.cells import cell_len
 from docs import reference
 from ko_tui.cli.command_parser import CommandParser, parse_command
 from ko_tui.cli.help import overview
-from ko_tui.i18n import set_language, tr
-from ko_tui.queries import QUERIES
+from ko_tui.command_line.queries import QUERIES
+from ko_tui.texts.i18n import set_language, tr
 from tests.support.folders import ROOT
 
 RECORDED = sorted((ROOT / "tests").glob("**/__snapshots__/test_outputs/*-en-json*"))

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.i18n import set_language, tr
-from ko_tui.queries import QUERIES
+from ko_tui.command_line.queries import QUERIES
+from ko_tui.texts.i18n import set_language, tr
 
 
 @pytest.mark.parametrize(

@@ -12,9 +12,9 @@ import pytest
 
 from ko_tui.backend.access.snapshot.archive import Archive, write_archive
 from ko_tui.cli.entry import main
-from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.records import records
 from ko_tui.ovn.ovsdb.writer import file_record
+from ko_tui.texts.i18n import tr
 from ko_tui.util.templates import fill
 from tests.support.saved import MODEL_FILE
 

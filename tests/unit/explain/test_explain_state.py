@@ -9,9 +9,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ko_tui.backend.commands.explain.text import explain_text
-from ko_tui.i18n import set_language
 from ko_tui.ovn.explain.outputs.explain import EXPLAINERS, explain_state
 from ko_tui.ovn.explain.outputs.model import ExplainedState
+from ko_tui.texts.i18n import set_language
 from tests.support.folders import FIXTURES
 
 STATES = FIXTURES / "states"

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.catalog import text_for
 from ko_tui.ovn.explain.clues import line_clue, sentences, text_clues
 from ko_tui.ovn.explain.logs.messages import LogMessage, parse_messages
 from ko_tui.ovn.explain.logs.other_lines import OtherLines
 from ko_tui.ovn.explain.logs.summary import explain_log
 from ko_tui.ovn.output.kubectl import parse_events
+from ko_tui.texts.catalog import text_for
 
 KLOG = "E0112 07:00:30.000000       7 pod.go:76] "
 FATAL = "F0112 07:00:30.000000       7 pod.go:76] "

@@ -9,15 +9,15 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.commands.explain.text import explain_text
-from ko_tui.catalog import read_texts
 from ko_tui.cli.entry import main
-from ko_tui.i18n import LANGUAGES, set_language
 from ko_tui.ovn.explain import catalogue
 from ko_tui.ovn.explain.logs.messages import group_messages, parse_messages
 from ko_tui.ovn.explain.logs.summary import explain_log
 from ko_tui.ovn.explain.outputs.explain import explain_state
 from ko_tui.render.explain.sections import explanation_lines
 from ko_tui.render.lines import plain
+from ko_tui.texts.catalog import read_texts
+from ko_tui.texts.i18n import LANGUAGES, set_language
 from ko_tui.util.data_files import load_toml
 from tests.support.folders import FIXTURES
 from tests.support.startup_records import RECORDS

@@ -15,9 +15,9 @@ from ko_tui.backend.commands.map.query import NetworkMap, network_map
 from ko_tui.backend.network.ports.binding import GatewayUnbound
 from ko_tui.backend.network.subnets.vpcs import OneWayPeering, SubnetsOverlap
 from ko_tui.cli.entry import main
-from ko_tui.i18n import set_language
 from ko_tui.render.lines import plain
 from ko_tui.render.map import map_lines
+from ko_tui.texts.i18n import set_language
 from tests.support.changed_model import NO_NODE, changed_model
 from tests.support.saved import ON_MODEL
 

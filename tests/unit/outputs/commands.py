@@ -1,7 +1,7 @@
 """The command lines whose output on the demo is recorded. Each runs in ``inputs/``."""
 
-from ko_tui.queries import QUERIES
-from ko_tui.query_loader import load_query
+from ko_tui.command_line.queries import QUERIES
+from ko_tui.command_line.query_loader import load_query
 
 WITH_JSON = {
     "trace-delivered": "trace default/client default/server icmp",

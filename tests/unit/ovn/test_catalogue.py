@@ -8,7 +8,6 @@ import re
 import pytest
 
 from docs.ovn_for_humans import document
-from ko_tui.i18n import LANGUAGES, pick_language, translate
 from ko_tui.ovn.explain.catalogue import meaning_of, read_data
 from ko_tui.ovn.explain.openflow.tables import openflow_table
 from ko_tui.ovn.explain.registers import find_register
@@ -17,6 +16,7 @@ from ko_tui.ovn.explain.values import describe_value
 from ko_tui.ovn.language import symbols
 from ko_tui.ovn.language.action_forms import ALL_FORMS
 from ko_tui.ovn.versions import KNOWN, nearest
+from ko_tui.texts.i18n import LANGUAGES, pick_language, translate
 from tests.support.folders import FIXTURES, ROOT
 from tests.support.texts import translated_texts
 from tests.unit.explain_fixtures import table_rows

@@ -10,13 +10,13 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from ko_tui.i18n import current_language
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.to_json import to_json
 from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.explain.trace.symbolic_packet import RunningPacket, packet_from_flow
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.ovn_trace import parse
+from ko_tui.texts.i18n import current_language
 from tests.support.folders import FIXTURES
 from tests.support.texts import translated_texts
 from tests.unit.explain_fixtures import VERSIONS, traces

@@ -8,8 +8,8 @@ from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.cli.entry import main
 from ko_tui.cli.messages import confirm
-from ko_tui.i18n import set_language, tr
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import set_language, tr
 from tests.support.folders import FIXTURES
 from tests.support.saved import ON_MODEL, open_model
 

@@ -6,14 +6,14 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from ko_tui.catalog import text_for
-from ko_tui.i18n import set_language
 from ko_tui.ovn.explain.actions import action_sentences
 from ko_tui.ovn.explain.flow import explain_flow, explain_lines
 from ko_tui.ovn.explain.match import MatchContext, match_sentence
 from ko_tui.ovn.explain.model import Sentence
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.texts.catalog import text_for
+from ko_tui.texts.i18n import set_language
 from tests.support.folders import FIXTURES
 from tests.unit.explain_fixtures import lflow_lists
 

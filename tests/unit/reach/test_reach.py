@@ -21,9 +21,9 @@ from ko_tui.backend.paths.trace import gateway
 from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.nat_rules import NatRule
+from ko_tui.texts.i18n import tr
 from tests.support.changed_model import Change, changed_model
 from tests.support.saved import ON_MODEL, open_model
 

@@ -9,9 +9,9 @@ import pytest
 from ko_tui.backend.commands.report_result import report_result
 from ko_tui.backend.model.finding import Finding, Report, Severity, unread
 from ko_tui.backend.model.problem import Problem
-from ko_tui.i18n import tr
 from ko_tui.render.lines import plain
 from ko_tui.render.report import report_lines
+from ko_tui.texts.i18n import tr
 from tests.support.problem_examples import subclasses_in_network
 from tests.support.texts import PACKAGE
 

@@ -12,13 +12,13 @@ from hypothesis import strategies as st
 from ko_tui.backend.paths.trace.ofproto_comparison import compare_with_logical
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, NodePass
 from ko_tui.backend.paths.trace.ofproto_passes import name_lookups, read_lookups
-from ko_tui.i18n import set_language
 from ko_tui.ovn.explain.openflow.datapath_actions import describe_datapath_actions
 from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.output.ofproto_trace import OfBlock, parse
 from ko_tui.ovn.output.ovn_trace import parse as parse_logical
 from ko_tui.ovn.output.sent_packets import OuterHeader, read_tunnel, sent_packets
 from ko_tui.ovn.ovs_flow import read_flow
+from ko_tui.texts.i18n import set_language
 from tests.support.folders import FIXTURES
 from tests.support.rendered import holds_lookups
 

@@ -6,7 +6,7 @@ import pytest
 
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.what_if.query import WhatIf
-from ko_tui.query_parser import ArgumentsError, QueryParser
+from ko_tui.command_line.query_parser import ArgumentsError, QueryParser
 
 
 def parse(line: str) -> object:

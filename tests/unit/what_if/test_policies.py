@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.commands.what_if.trial import AppliedChange
 from ko_tui.backend.model.finding import Severity
-from ko_tui.i18n import Phrase
+from ko_tui.texts.i18n import Phrase
 from tests.support.recordings import load_recordings
 from tests.support.replay.replay import Step, predict, replay
 from tests.support.replay.row_facts import differences

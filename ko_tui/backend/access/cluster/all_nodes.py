@@ -14,7 +14,7 @@ from ko_tui.backend.access.cluster.runner import CommandRun, RunInPod
 from ko_tui.backend.access.progress import step
 from ko_tui.backend.access.source import Cancel, ExecCancelledError, ExecTimeoutError, PodRef, program_name
 from ko_tui.errors import ClusterError, KoError
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 T = TypeVar("T")
 K = TypeVar("K")

@@ -19,7 +19,7 @@ from msgspec import Struct, field
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.ipsec_keys import hide_typed_key
 from ko_tui.backend.access.source import SourceInfo
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.files import locked, state_path
 
 AUDIT_FILE = "audit.jsonl"

@@ -65,9 +65,9 @@ from ko_tui.backend.access.source import (
     check_login,
 )
 from ko_tui.errors import ClusterError, KoError
-from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.texts.i18n import tr
 
 # Maximum ages in the cache, in seconds.
 ROWS_AGE = 10.0

@@ -8,7 +8,7 @@ from contextvars import copy_context
 from typing import ParamSpec, TypeVar
 
 from ko_tui.backend.access.source import RequestCancelledError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 P = ParamSpec("P")
 T = TypeVar("T")

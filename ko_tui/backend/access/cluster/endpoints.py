@@ -19,8 +19,8 @@ from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import NETWORK_ANNOTATIONS, Pod
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER, KubeObject
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import canonical_text, in_networks, split_addresses
+from ko_tui.texts.i18n import tr
 from ko_tui.util.sharing import shared
 
 EndpointKind = Literal["pod", "attachment", "vm", "node", "service", "address"]

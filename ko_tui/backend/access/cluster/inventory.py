@@ -22,7 +22,7 @@ from ko_tui.backend.access.source import (
     Source,
 )
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import now
 
 ENDPOINTS_OF: Mapping[Resource, Callable[[KubeObject], Iterable[Endpoint]]] = {

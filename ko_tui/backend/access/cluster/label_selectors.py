@@ -10,7 +10,7 @@ import msgspec
 
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 ObjectFilter = Callable[[KubeObject], bool]

@@ -18,7 +18,7 @@ from ko_tui.backend.access.cluster.runner import MAX_FILE_OUTPUT, CommandRun, Ru
 from ko_tui.backend.access.replicas.cluster_access import ClusterAccess
 from ko_tui.backend.access.source import Cancel, ExecCancelledError, ExecError, PodRef, ProgramStartError
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 RECONNECT_SECONDS = 90.0  # how long to wait for a lost API server
 RETRY_SECONDS = 1.0

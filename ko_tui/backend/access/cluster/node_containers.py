@@ -15,7 +15,7 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import PodRef
 from ko_tui.errors import ClusterError
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 NODE_AGENT = "kubectl-ko-node-agent"
 PLAIN_READ = ("cat",)  # stands for the commands that any user can run

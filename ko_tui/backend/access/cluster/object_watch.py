@@ -13,7 +13,7 @@ from ko_tui.backend.access.cluster.object_list import ObjectList, ObjectScope
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import ApiUnavailableError, Cancel, Listing, Source, WatchEvent
 from ko_tui.errors import ClusterError, KoError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import now
 
 IDLE_SECONDS = 900.0  # a watch whose objects were not read for this long ends

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING
 from msgspec import Struct, field
 
 from ko_tui.backend.access.guard.modes import Mode
-from ko_tui.i18n import Phrase
-from ko_tui.queries import QUERIES
+from ko_tui.command_line.queries import QUERIES
+from ko_tui.texts.i18n import Phrase
 from ko_tui.util.durations import parse_duration
 from ko_tui.util.regex import regex
 

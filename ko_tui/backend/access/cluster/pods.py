@@ -20,7 +20,7 @@ from ko_tui.backend.access.source import (
     Source,
 )
 from ko_tui.errors import ClusterError
-from ko_tui.i18n import N_, plural, tr
+from ko_tui.texts.i18n import N_, plural, tr
 
 # Values of the label "app".
 CENTRAL = "ovn-central"

@@ -29,7 +29,7 @@ from ko_tui.backend.access.source import (
     check_server,
 )
 from ko_tui.errors import ClusterError, UsageError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 _CENTRAL_SELECTOR = f"app={CENTRAL}"
 _SERVICE_LABEL = "kubernetes.io/service-name"

@@ -9,10 +9,10 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.access.cluster.inventory import Inventory
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import parse_network
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row, many
+from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import now
 
 

@@ -17,7 +17,7 @@ from ko_tui.backend.access.guard.check import Decision, check
 from ko_tui.backend.access.guard.modes import ALLOW_WRITE, READ_ONLY, Mode
 from ko_tui.backend.access.guard.tables import COMMANDS, OPTIONS
 from ko_tui.errors import PolicyRefusal, UsageError
-from ko_tui.i18n import join, tr
+from ko_tui.texts.i18n import join, tr
 from ko_tui.util.regex import regex
 
 ToolLocation = Literal["nb", "sb", "ic-nb", "ic-sb", "node"]

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.errors import ClusterError
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.output.daemon_errors import STUCK, daemon_of, tool_timed_out
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.regex import regex
 
 _NOT_LEADER = regex(r"database connection failed|not cluster leader|connection to database lost")

@@ -6,7 +6,7 @@ import re
 import unicodedata
 from collections.abc import Mapping, Sequence
 
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 MAX_ARGUMENTS = 512
 MAX_LENGTH = 64 * 1024  # characters of all arguments together

@@ -17,7 +17,7 @@ from ko_tui.backend.access.guard.batch import MAX_COMMANDS, is_small_read, split
 from ko_tui.backend.access.guard.checkers import CHECKERS, CheckedCall
 from ko_tui.backend.access.guard.modes import ALLOW_WRITE, READ_ONLY, STRICT, Mode
 from ko_tui.errors import PolicyRefusal
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 _TIME_LIMIT = regex(tables.TIME_LIMIT)

@@ -22,7 +22,7 @@ from ko_tui.backend.access.guard.arguments import (
     options_first,
     refuse_options,
 )
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 TIMEOUT_S = 30

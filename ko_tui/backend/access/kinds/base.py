@@ -14,7 +14,7 @@ from msgspec.structs import force_setattr
 from ko_tui.backend.access.objects import HasMetadata, KubeObject, Metadata
 from ko_tui.backend.access.source import JsonObject, Resource
 from ko_tui.errors import ClusterError
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.decoders import convert_without_nulls
 
 DEFAULT_VPC = "ovn-cluster"

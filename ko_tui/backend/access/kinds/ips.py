@@ -7,8 +7,8 @@ from msgspec import field
 from ko_tui.backend.access.kinds.base import AddressHolder, Part, ReferenceField, TypedObject
 from ko_tui.backend.access.kinds.subnets import Count, parse_count
 from ko_tui.backend.access.source import kube_ovn
-from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import merge_lists, split_list
+from ko_tui.texts.i18n import N_
 
 
 class IPSpec(Part, frozen=True):

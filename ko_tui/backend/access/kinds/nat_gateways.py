@@ -14,8 +14,8 @@ from ko_tui.backend.access.kinds.base import (
     TypedObject,
 )
 from ko_tui.backend.access.source import kube_ovn
-from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import merge_lists, split_list
+from ko_tui.texts.i18n import N_
 
 _QOS_POLICY = ReferenceField("qosPolicy", "QoSPolicy", N_("Its bandwidth is not limited."), holds=True)
 

@@ -8,8 +8,8 @@ from msgspec import field
 from ko_tui.backend.access.kinds.base import NO_NEW_PODS, Part, ReferenceField, TypedObject
 from ko_tui.backend.access.kinds.containers import Container, ContainerPort, ContainerStatus, SecurityContext
 from ko_tui.backend.access.source import NAMESPACES, NET_ATTACH_DEFS, PODS, JsonObject
-from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import canonical_text
+from ko_tui.texts.i18n import N_
 from ko_tui.util.decoders import json_decoder
 
 DEFAULT_NETWORK_ANNOTATION = "v1.multus-cni.io/default-network"

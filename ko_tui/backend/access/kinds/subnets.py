@@ -16,8 +16,8 @@ from ko_tui.backend.access.kinds.base import (
 )
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.access.source import SUBNETS, JsonObject, kube_ovn
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import parse_networks, split_list
+from ko_tui.texts.i18n import N_, tr
 
 Count = int | float | str | None
 """A number of addresses. Kube-OVN writes it as a number or as a string, depending on its release."""

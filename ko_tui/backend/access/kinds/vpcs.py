@@ -6,7 +6,7 @@ from msgspec import field
 
 from ko_tui.backend.access.kinds.base import NO_NAT, Part, ReferenceField, TypedObject
 from ko_tui.backend.access.source import VPCS, JsonObject, kube_ovn
-from ko_tui.i18n import N_
+from ko_tui.texts.i18n import N_
 
 
 class VpcStaticRoute(Part, frozen=True):

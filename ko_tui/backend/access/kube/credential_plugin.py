@@ -29,7 +29,7 @@ from ko_tui.backend.access.kube.kubeconfig_fields import ClusterEntry, Kubeconfi
 from ko_tui.backend.access.kube.plugin_process import OUTPUT_LIMIT, STDERR, STDIN, PluginProcess, find_program
 from ko_tui.backend.access.source import LoginError
 from ko_tui.errors import reason_of
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.decoders import convert, json_decoder
 from ko_tui.util.login import LoginTerminal
 from ko_tui.util.regex import regex

@@ -15,7 +15,7 @@ from ko_tui.backend.access.kube.api_errors import JSON_ERRORS, unparsable_respon
 from ko_tui.backend.access.kube.shared_fields import NUMEROUS, with_shared_fields
 from ko_tui.backend.access.objects import KubeObject, ManagedFields, Metadata
 from ko_tui.backend.access.source import Resource
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.decoders import convert, json_decoder, without_nulls
 from ko_tui.util.garbage import gc_paused
 

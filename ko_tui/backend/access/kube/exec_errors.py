@@ -22,7 +22,7 @@ from ko_tui.backend.access.source import (
     ProxyRefusalError,
 )
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.regex import regex
 

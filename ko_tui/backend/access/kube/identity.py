@@ -23,7 +23,7 @@ from ko_tui.backend.access.kube.kubeconfig_fields import ClusterEntry, Kubeconfi
 from ko_tui.backend.access.kube.tls import tls_context, trusting_context
 from ko_tui.backend.access.kube.urls import proxy_url, server_url
 from ko_tui.errors import reason_of, register_secrets
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 USER_AGENT = f"ko-tui/{__version__}"
 MAX_IDLE_CONNECTIONS = 16

@@ -10,7 +10,7 @@ from typing import Any
 from msgspec import Struct, field
 
 from ko_tui.errors import UsageError
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 
 class KubeconfigError(UsageError):

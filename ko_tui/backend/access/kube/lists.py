@@ -12,7 +12,7 @@ from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.priority import yield_to_foreground
 from ko_tui.backend.access.progress import step
 from ko_tui.backend.access.source import ApiUnavailableError, Cancel, Listing, NotFoundError, Resource
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 PAGE_SIZE = 500
 MAX_RESTARTS = 2

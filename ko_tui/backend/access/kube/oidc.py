@@ -22,7 +22,7 @@ from ko_tui.backend.access.kube.kubeconfig_fields import KubeconfigError
 from ko_tui.backend.access.kube.plugin_process import POLL_S, find_program
 from ko_tui.backend.access.source import Cancel, LoginError, RequestCancelledError
 from ko_tui.errors import reason_of
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.files import try_lock
 

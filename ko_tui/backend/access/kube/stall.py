@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import ClassVar
 
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 
 class StallDetector:

@@ -12,7 +12,7 @@ from urllib3.exceptions import InsecureRequestWarning
 
 from ko_tui.backend.access.kube.kubeconfig_fields import KubeconfigError
 from ko_tui.errors import reason_of
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 # Validity (RFC 5280, 4.1.2.5) in DER: two UTCTimes, of which the second is the expiry.

@@ -11,7 +11,7 @@ from typing import cast
 
 from websocket import ABNF, WebSocket, WebSocketProtocolException
 
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 MESSAGE_LIMIT = 16 * 1024 * 1024  # bytes; a kubelet's messages have 32 KiB
 

@@ -13,8 +13,8 @@ from ko_tui.backend.access.cluster.cache import TtlCache
 from ko_tui.backend.access.cluster.runner import CommandRun, RunOptions
 from ko_tui.backend.access.source import ExecInterruptedError, ExecTimeoutError, PodRef, program_name
 from ko_tui.errors import ClusterError
-from ko_tui.i18n import tr
 from ko_tui.ovn.output.daemon_errors import tool_timed_out
+from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import now
 
 HEAVY_SECONDS = 3.0  # with Kube-OVN's election timer of 5 s, a shorter read cannot cause an election

@@ -31,8 +31,8 @@ from ko_tui.backend.access.source import (
     is_inconclusive,
 )
 from ko_tui.errors import KoError, PolicyRefusal
-from ko_tui.i18n import tr
 from ko_tui.ovn.output.cluster_status import RaftStatus, parse_status
+from ko_tui.texts.i18n import tr
 
 LEADER_AGE = 10.0  # seconds for which the leader is cached
 LEADER_ATTEMPTS = 3

@@ -17,8 +17,8 @@ from ko_tui.backend.access.progress import step
 from ko_tui.backend.access.replicas.cluster_access import ClusterAccess
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName, database_path
 from ko_tui.backend.access.source import Cancel, ExecOutputLimitError, OnBytes, PodRef
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.ovsdb.records import damaged_file_error
+from ko_tui.texts.i18n import N_, tr
 
 DOWNLOAD_SECONDS = 180.0
 MAX_BYTES = 2 << 30  # of a database in memory

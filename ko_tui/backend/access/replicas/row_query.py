@@ -13,10 +13,10 @@ from msgspec import Struct
 
 from ko_tui.backend.access.replicas.databases import SCHEMA, SOCKETS, DatabaseName
 from ko_tui.errors import ClusterError, UsageError
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.canonical_rows import canonical_row
 from ko_tui.ovn.ovsdb.query import UUID
 from ko_tui.ovn.ovsdb.rows import Row, value
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.regex import regex
 from ko_tui.util.sharing import interned

@@ -24,8 +24,8 @@ import msgspec
 from ko_tui.backend.access.recorded import RecordedConnection
 from ko_tui.backend.access.source import RequestCancelledError, SnapshotError
 from ko_tui.errors import reason_of
-from ko_tui.i18n import encode_phrase, tr
 from ko_tui.ovn.ovsdb.database import DECODE_ERRORS
+from ko_tui.texts.i18n import encode_phrase, tr
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.files import NewFile
 from ko_tui.util.regex import regex

@@ -20,8 +20,8 @@ from ko_tui.backend.access.source import (
     Source,
     SourceInfo,
 )
-from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import Database
+from ko_tui.texts.i18n import tr
 
 ChangedObjects = Mapping[tuple[Resource, str], KubeObject | None]
 """The objects after a change, by kind and key. A deleted object is None."""

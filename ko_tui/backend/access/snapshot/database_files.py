@@ -7,8 +7,8 @@ from pathlib import Path
 
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
 from ko_tui.backend.access.source import SnapshotError
-from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.file import schema_name
+from ko_tui.texts.i18n import tr
 
 _DATABASES: dict[str, DatabaseName] = {SCHEMA["nb"]: "nb", SCHEMA["sb"]: "sb"}
 

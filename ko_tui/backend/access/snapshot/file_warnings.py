@@ -7,9 +7,9 @@ from pathlib import Path
 
 from ko_tui.backend.access.snapshot.archive import SnapshotManifest
 from ko_tui.backend.access.source import ALTERED_MATCH, FileWarning
-from ko_tui.i18n import plural, tr
 from ko_tui.ovn.ovsdb.file import count_maybe_uncommitted
 from ko_tui.ovn.ovsdb.records import DatabaseFileError, truncation_warning
+from ko_tui.texts.i18n import plural, tr
 
 
 def file_warnings(path: Path) -> Iterator[FileWarning]:

@@ -10,10 +10,10 @@ from typing import NamedTuple
 import msgspec
 
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.notation import NO_PAIRS, StringMap
 from ko_tui.ovn.simulate.flow_locations import flows_by_datapath
+from ko_tui.texts.i18n import tr
 from ko_tui.util.decoders import json_decoder
 
 _NAME_KEYS = ("name", "name2", "logical-switch", "logical-router")

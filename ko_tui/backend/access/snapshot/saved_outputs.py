@@ -10,9 +10,9 @@ import msgspec
 
 from ko_tui.backend.access.guard.tables import LIST_NFT_TABLES
 from ko_tui.backend.access.snapshot.archive import Archive, SavedRun
-from ko_tui.i18n import tr
 from ko_tui.ovn.linux.netlink import parse_nft_tables
 from ko_tui.ovn.ovsdb.rows import parse_table
+from ko_tui.texts.i18n import tr
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.regex import regex
 

@@ -16,12 +16,12 @@ from ko_tui.backend.access.snapshot.saved_values import (
     json_value,
 )
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb import query
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.order import row_order
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.ovsdb.schema import ColumnType
+from ko_tui.texts.i18n import tr
 
 ToolOptions = Mapping[str, str | None]
 """The values of options by their names."""

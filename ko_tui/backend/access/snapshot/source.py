@@ -45,12 +45,12 @@ from ko_tui.backend.access.source import (
     WatchEvent,
 )
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
 from ko_tui.ovn.output.dump_flows import parse_dump
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import DEMO, load, read
 from ko_tui.ovn.ovsdb.query import normalize_name
 from ko_tui.ovn.ovsdb.writer import standalone_file
+from ko_tui.texts.i18n import tr
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.regex import regex
 

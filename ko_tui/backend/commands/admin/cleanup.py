@@ -10,7 +10,7 @@ from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.query import Frontend, Query, Result, option
 from ko_tui.backend.commands.temporary.journal import RunJournal
 from ko_tui.backend.commands.temporary.leftovers import find_leftovers, remove_leftovers
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 
 class CleanupResult(Result, frozen=True):

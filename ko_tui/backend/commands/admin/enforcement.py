@@ -10,7 +10,7 @@ from ko_tui.backend.access.guard.tables import POLICY_REVISION, POLICY_TEST
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import Cancel, NotInProfileError
 from ko_tui.errors import ClusterError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 TEST_SECONDS = 8
 

@@ -19,7 +19,7 @@ from ko_tui.backend.commands.query import Frontend, Query, Result, all_ok
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_, abbreviate, tr
+from ko_tui.texts.i18n import N_, abbreviate, tr
 
 _INSTALL = N_(
     "Ask an administrator to add this user to the profile's group, and to complete both steps of: {command}"

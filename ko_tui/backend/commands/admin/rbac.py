@@ -13,7 +13,7 @@ from ko_tui.backend.access.guard.rbac import Profile, grant_command, rbac_object
 from ko_tui.backend.access.guard.tables import FIXED, PINGER
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.query import Frontend, Query, TextResult, option
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 _INDENT = "    "
 

@@ -26,8 +26,8 @@ from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.backend.model.names.printed_names import unshortened_key
 from ko_tui.backend.model.names.syntax import from_dns_name, parse_resource
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.changes.northbound import ChangeSet
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.arguments import OUTPUT
 from ko_tui.util.escaping import utc_time
 from ko_tui.util.short_names import is_shortened

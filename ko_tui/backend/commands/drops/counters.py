@@ -26,10 +26,10 @@ from ko_tui.backend.model.flows.openflow import ovs_nodes
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.nodes.tunnels import device_problem
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.objects import object_json, owner_label
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.dump_flows import OpenFlow, logical_keys
+from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import now
 from ko_tui.util.regex import regex
 

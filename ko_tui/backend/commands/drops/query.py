@@ -16,7 +16,7 @@ from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.names.name_suggestions import require_node
 from ko_tui.backend.model.names.printed_names import whole_name
 from ko_tui.errors import UsageError
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.clock import now, to_record
 from ko_tui.util.durations import parse_duration
 from ko_tui.util.escaping import utc_time

@@ -38,9 +38,7 @@ from ko_tui.backend.model.flows.services import services_by_address
 from ko_tui.backend.model.flows.shared import SharedFlows, shared_flows
 from ko_tui.backend.model.names.lookup import owner_of_port
 from ko_tui.backend.model.session_state import Explanations, session_state, state_since_refresh
-from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.row_owners import find_owner
@@ -51,6 +49,8 @@ from ko_tui.ovn.output.dump_flows import OpenFlow, logical_keys
 from ko_tui.ovn.output.trace_model import Outcome, Stage
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.catalog import text_for
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 OVS_COUNTERS = "Open vSwitch"  # the ``where`` of a counter of the datapath

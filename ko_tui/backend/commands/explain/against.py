@@ -9,10 +9,10 @@ from typing import Any
 from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
 from ko_tui.ovn.language.match_parser import ExpressionError
 from ko_tui.ovn.simulate.clauses import MicroflowError, evaluate
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
+from ko_tui.texts.i18n import tr
 
 
 def run_against(match: str | None, microflow: str, version: OvnVersion, frontend: Frontend) -> ExplainResult:

@@ -8,9 +8,9 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.names.application_errors import ErrorTarget, error_targets
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.packet import is_address
+from ko_tui.texts.i18n import tr
 
 DESTINATION = "explain.destination"
 _MAX_TARGETS = 3

@@ -9,13 +9,13 @@ from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.backend.commands.explain.sections import ExplainedSection
 from ko_tui.backend.commands.explain.text import ExplainContext, explain_text, is_long_log, split_outputs
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.logs.summary import explain_log
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.trace.comparison import compare
 from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.output import ovn_trace
 from ko_tui.ovn.versions import OvnVersion
+from ko_tui.texts.i18n import tr
 
 
 def explain_parts(parts: Iterator[str], version: OvnVersion | None) -> ExplainResult:

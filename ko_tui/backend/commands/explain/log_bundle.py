@@ -13,12 +13,12 @@ from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.backend.commands.explain.text import CHECK_CLUSTER, SKIPPED
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.errors import UsageError
-from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.explain.logs.messages import LogMessage, parse_messages, seconds_of
 from ko_tui.ovn.explain.logs.summary import explain_messages
 from ko_tui.ovn.explain.logs.waits import StartupWaits, Wait
 from ko_tui.ovn.explain.outputs.model import ExplainedState
 from ko_tui.ovn.explain.wording import first_names
+from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.regex import regex
 
 FIRST_FAILURE = "explain.first_failure"

@@ -8,8 +8,6 @@ from typing import ClassVar
 from msgspec import Struct
 from msgspec.structs import asdict, replace
 
-from ko_tui.catalog import find_text, text_for
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.openflow.datapath_actions import describe_datapath_actions
 from ko_tui.ovn.explain.openflow.explain import (
     ExplainedOpenFlow,
@@ -25,6 +23,8 @@ from ko_tui.ovn.output.ofproto_trace import OfBlock, OfRule, OfTrace, OfVerdict
 from ko_tui.ovn.output.sections import Section
 from ko_tui.ovn.ovs_flow import connection_fields, read_flow
 from ko_tui.ovn.versions import OvnVersion
+from ko_tui.texts.catalog import find_text, text_for
+from ko_tui.texts.i18n import N_, tr
 
 _HEADLINES = {
     OfVerdict.OUTPUT: N_("Sent out of {ports}"),

@@ -15,8 +15,8 @@ from ko_tui.backend.access.source import Cancel, ExecCancelledError
 from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.backend.commands.query import Frontend, Query, argument, option
 from ko_tui.errors import UsageError
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion, known_release
+from ko_tui.texts.i18n import N_, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster

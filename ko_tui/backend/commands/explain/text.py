@@ -13,7 +13,6 @@ from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.backend.commands.explain.sections import ExplainedSection, OutputKind, SectionContent
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.errors import UsageError
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.clues import text_clues
 from ko_tui.ovn.explain.flow import explain_lines
 from ko_tui.ovn.explain.flow_records import TruncatedJsonError, holds_records
@@ -40,6 +39,7 @@ from ko_tui.ovn.output.sections import (
 from ko_tui.ovn.ovs_flow import read_flow
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.regex import regex
 
 DISAGREEMENT = "explain.disagreement"

@@ -16,7 +16,7 @@ from ko_tui.backend.commands.what_if.copy_choice import choose_copy, pod_need
 from ko_tui.backend.commands.workloads import read_connection
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import UsageError
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 _NORTHD = N_("without a local ovn-northd")
 

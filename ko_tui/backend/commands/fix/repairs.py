@@ -43,8 +43,8 @@ from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.simulator_cache import lock_simulator
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import Protocol
+from ko_tui.texts.i18n import N_, tr
 
 MAX_REPAIRS = 3
 _MAX_CANDIDATES = 10

@@ -10,7 +10,7 @@ from ko_tui.backend.access.objects import Spec
 from ko_tui.backend.commands.what_if.edits import Edit
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy
 from ko_tui.backend.network.policies.repairs import wide_permissions
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 
 def wide_selections(edits: Iterable[Edit]) -> list[str]:

@@ -13,8 +13,8 @@ from ko_tui.backend.commands.follow.segments import (
     missing_packets,
 )
 from ko_tui.backend.model.finding import Finding, Severity
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import Protocol
+from ko_tui.texts.i18n import N_, tr
 
 _LARGE_SAMPLE = ENOUGH * 5  # packets, after which a small loss is no longer mistaken for none
 _CLEAR_LOSS = 4  # packets

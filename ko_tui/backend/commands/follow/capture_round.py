@@ -24,7 +24,7 @@ from ko_tui.backend.commands.follow.sampling import SampleRate, choose_sample_ra
 from ko_tui.backend.commands.follow.segments import is_full_speed, is_stalled
 from ko_tui.backend.model.finding import OnText, quiet
 from ko_tui.backend.model.packets.decode import RST
-from ko_tui.i18n import plural, tr
+from ko_tui.texts.i18n import plural, tr
 
 DEFAULT_SECONDS = 60.0  # to wait for enough packets
 IDLE_SECONDS = 10.0  # to wait for the first packet

@@ -29,7 +29,7 @@ from ko_tui.backend.network.nodes.devices import NicDown, NoJoinAddress
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.objects.subject import ObjectStatus
 from ko_tui.backend.network.ports.subject import Nic, needs_port
-from ko_tui.i18n import join
+from ko_tui.texts.i18n import join
 
 
 class LossEvidence(Struct, frozen=True):

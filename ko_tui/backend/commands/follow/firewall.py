@@ -20,8 +20,8 @@ from ko_tui.backend.model.unread import read_if_available
 from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.kernel import Kernel
 from ko_tui.backend.paths.connection.record import PathRecord
-from ko_tui.i18n import join, tr
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import join, tr
 
 
 def rule_cause(name: str, rule: KernelCounter) -> Finding:

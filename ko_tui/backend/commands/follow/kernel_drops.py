@@ -29,9 +29,9 @@ from ko_tui.backend.model.facts.chassis import tunnel_address
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.paths.connection.hosts import JOIN_DEVICE
 from ko_tui.backend.paths.connection.kernel import Kernel
-from ko_tui.i18n import tr
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.packet import Protocol
+from ko_tui.texts.i18n import tr
 
 MAX_RETRANSMISSIONS = 4  # of a lost packet, while its cause is searched
 _SHARE_TOLERANCE = 0.15  # between the share of requests without a reply, and that of undelivered packets

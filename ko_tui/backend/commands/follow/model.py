@@ -14,11 +14,11 @@ from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.finding import Finding, Severity, unread
 from ko_tui.backend.model.packets.decode import DecodedPacket, IcmpHeader, PacketId
 from ko_tui.backend.paths.connection.model import Connection
-from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
-from ko_tui.i18n import Phrase
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Packet, split_port
+from ko_tui.texts.catalog import text_for
+from ko_tui.texts.i18n import Phrase
 
 PLACEHOLDER_MAC = "0a:00:00:00:00:01"  # the destination MAC of a trace when the real one cannot be found
 FAILED_READ = "follow.not_checked"

@@ -26,7 +26,7 @@ from ko_tui.backend.model.facts.switch_ports import switch_ports
 from ko_tui.backend.model.facts.tunnel_devices import TUNNEL_DEVICES
 from ko_tui.backend.network.nodes.daemons import SwitchSilent
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 MAX_NODES = 30
 

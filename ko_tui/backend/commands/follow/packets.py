@@ -42,8 +42,8 @@ from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.tracing import trace_one_path
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.errors import ClusterError
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_, tr
 
 _WARM_UP_PACKETS = 3
 

@@ -25,9 +25,9 @@ from ko_tui.backend.paths.trace.ofproto import NoDatapathTrace, trace_datapath
 from ko_tui.backend.paths.trace.outdated import why_outdated
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.run import trace_leg
-from ko_tui.i18n import join, tr
 from ko_tui.ovn.output.trace_model import NOT_IN_TEXT
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import join, tr
 
 FROM_TRACE = "follow.trace"  # the key of a cause that repeats the verdict of the trace
 _OFPROTO_SECONDS = 5  # after which ovs-vswitchd counts as unresponsive

@@ -38,8 +38,8 @@ from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.paths.trace.plan import make_plan, prepare_trace
 from ko_tui.backend.paths.trace.request import TraceRequest, check_request, parse_words
 from ko_tui.errors import ClusterError, UsageError
-from ko_tui.i18n import tr
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import tr
 
 _MAX_SECONDS = 300
 

@@ -16,7 +16,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packets.errors import NoInterface
 from ko_tui.backend.model.packets.targets import find_capture_target
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 
 class Stacks(dict[str, Stack]):

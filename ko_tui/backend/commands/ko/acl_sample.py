@@ -25,10 +25,10 @@ from ko_tui.backend.model.flows.logical import datapaths
 from ko_tui.backend.model.flows.owners import NorthboundRows
 from ko_tui.backend.model.names.printed_names import whole_name
 from ko_tui.errors import ClusterError, KoError, UsageError
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.objects import object_json
 from ko_tui.ovn.explain.row_owners import find_owner
 from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.texts.i18n import tr
 
 _LISTENER = "/kube-ovn/kube-ovn-acl-sample"  # in Kube-OVN's image; it prints the cookie of each sample
 _LISTEN_SECONDS = 3600

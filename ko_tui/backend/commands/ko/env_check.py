@@ -23,8 +23,8 @@ from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.stack import NO_FORWARDING, Stack
 from ko_tui.backend.model.finding import Finding, OnFindings, Report, Severity, plain_facts, quiet
 from ko_tui.backend.model.unread import read_or
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.output.kernel_statistics import parse_protocol_statistics
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.regex import regex
 
 IPV4_SYSCTLS = "/proc/sys/net/ipv4"

@@ -12,7 +12,7 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import NODES, Cancel, ForbiddenError, NotInSnapshotError, PodRef
 from ko_tui.backend.model.finding import Finding, OnFindings, Report, Severity, unread
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 NodeChecker = Callable[[Cluster, str, PodRef, Cancel | None], list[Finding]]
 """Returns the checks of a node, given its name and a container in its network. Raises KoError."""

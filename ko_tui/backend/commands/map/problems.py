@@ -37,7 +37,7 @@ from ko_tui.backend.network.objects.subject import CHECKED_KINDS, Outlier
 from ko_tui.backend.network.ports.rows import SharedAddress
 from ko_tui.backend.network.ports.subject import Port
 from ko_tui.backend.network.row_checks import network_subjects
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 MapProblems = dict[tuple[str, str], list[Finding]]
 """By the kind and the name of an object. A gateway port has the kind GATEWAY_PORT."""

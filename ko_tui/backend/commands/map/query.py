@@ -36,8 +36,8 @@ from ko_tui.backend.model.slow_reads import list_in_parallel
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS
 from ko_tui.backend.network.settings.conditions import why_not_by_nodes
 from ko_tui.backend.network.subnets.vpcs import MAX_OVERLAPS_NAMED, overlapping_vpcs
-from ko_tui.i18n import abbreviate, plural, tr
 from ko_tui.ovn.ovsdb.rows import Row, many
+from ko_tui.texts.i18n import abbreviate, plural, tr
 
 
 class MapResult(Result, frozen=True):

@@ -18,7 +18,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.subnets.counters import LeakedAll, check_count, check_leaks
-from ko_tui.i18n import N_, abbreviate, join, tr
+from ko_tui.texts.i18n import N_, abbreviate, join, tr
 
 
 def explain_shortage(model: Model, refusal: Problem, subnets: Sequence[Subnet]) -> list[Finding]:

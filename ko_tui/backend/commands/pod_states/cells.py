@@ -33,8 +33,8 @@ from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.policies.written_rows.differences import PolicyDifference
 from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.texts.i18n import N_, join, tr
 
 _SERIOUS = (Severity.CRITICAL, Severity.WARNING)
 _WITHOUT_PORT = (RowState.STARTING.key, RowState.OTHER_CNI.key, RowState.PORT_ABSENT.key)

@@ -74,8 +74,8 @@ from ko_tui.backend.network.subnets.refusals.subject import NO_ADDRESS, PendingP
 from ko_tui.backend.network.subnets.refusals.subnets import NoSubnet, UnusableSubnet, lacking_subnet
 from ko_tui.backend.paths.trace.gateway_check import failed_gateway_check
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_, english, join, tr
 from ko_tui.ovn.explain.logs.messages import kube_ovn_message, parse_line
+from ko_tui.texts.i18n import N_, english, join, tr
 
 IPS = IP.resource
 GRACE_SECONDS = 10.0  # the time that a pod may be on its node without a network

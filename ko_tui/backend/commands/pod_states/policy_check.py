@@ -21,11 +21,11 @@ from ko_tui.backend.network.policies.decoding import POLICY_KINDS
 from ko_tui.backend.network.policies.port_acls import AttachedAcl, PortAcls
 from ko_tui.backend.network.policies.unchecked import unchecked_policies
 from ko_tui.backend.network.policies.written_rows.network_policies import is_node_group
-from ko_tui.i18n import N_, abbreviate, tr
 from ko_tui.ovn.explain.objects import external_id_object
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.row_names import POLICY_ID_KEYS, port_group_of
+from ko_tui.texts.i18n import N_, abbreviate, tr
 
 MAX_NAMED = 3  # policies in a title
 _TITLES = {

@@ -37,7 +37,7 @@ from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.launchers import Launcher
 from ko_tui.backend.network.ports.rows import Missing
 from ko_tui.backend.network.ports.subject import Port
-from ko_tui.i18n import english, tr
+from ko_tui.texts.i18n import english, tr
 
 NetworkStates = dict[str, Finding]
 """By the key of the endpoint."""

@@ -6,7 +6,7 @@ from enum import Enum
 from functools import cache
 from typing import TYPE_CHECKING
 
-from ko_tui.i18n import N_, current_language, tr
+from ko_tui.texts.i18n import N_, current_language, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.model.finding import Finding

@@ -15,7 +15,7 @@ from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy
 from ko_tui.backend.network.policies.summary import summarize_rules
 from ko_tui.backend.network.services.related_objects import RelatedObject
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 
 def policies_of(cluster: Cluster, endpoint: Endpoint) -> list[RelatedObject]:

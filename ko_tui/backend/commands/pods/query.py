@@ -34,7 +34,7 @@ from ko_tui.backend.model.names.selection import (
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.vms.endpoints import with_guests
 from ko_tui.errors import UsageError
-from ko_tui.i18n import N_, english, tr
+from ko_tui.texts.i18n import N_, english, tr
 from ko_tui.util.arguments import OUTPUT
 
 # The states that a cancelled read causes.

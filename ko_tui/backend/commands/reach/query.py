@@ -43,7 +43,7 @@ from ko_tui.backend.paths.reach.result import Reach, ReachState
 from ko_tui.backend.paths.reach.virtual_ips import unchecked_virtual_ips
 from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest, check_request, parse_words
 from ko_tui.errors import UsageError
-from ko_tui.i18n import N_, abbreviate, tr
+from ko_tui.texts.i18n import N_, abbreviate, tr
 from ko_tui.util.arguments import OUTPUT
 
 _GRID = N_("table of all Services")

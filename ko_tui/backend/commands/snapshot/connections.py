@@ -28,7 +28,7 @@ from ko_tui.backend.paths.trace.ofproto import trace_datapath
 from ko_tui.backend.paths.trace.recorded import connection_key
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import utc_time
 
 

@@ -28,7 +28,7 @@ from ko_tui.backend.paths.connection.round_trip import VERDICT_ERRORS
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.request import check_request, parse_line
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.files import check_free, replace_file, short_path, state_path
 from ko_tui.util.suggestions import did_you_mean, most_similar
 

@@ -100,8 +100,8 @@ from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.gateways.pods import record_gateways
 from ko_tui.errors import ClusterError, KoError, UsageError
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.ovsdb.writer import standalone_file
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.clock import now
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.escaping import utc_time

@@ -11,10 +11,10 @@ from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.round_trip import VERDICT_ERRORS
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import MISROUTED
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_, join, tr
 
 
 class ConnectionSummary(Struct, frozen=True):

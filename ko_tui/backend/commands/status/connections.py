@@ -15,9 +15,9 @@ from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.i18n import N_, abbreviate, join, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import Protocol
+from ko_tui.texts.i18n import N_, abbreviate, join, tr
 
 Target = Literal["gateway", "dns", "api"]
 TARGET_NAMES: Mapping[Target, str] = {"gateway": N_("Gateway"), "dns": "DNS", "api": N_("API server")}

@@ -45,8 +45,8 @@ from ko_tui.backend.network.services.rows import ServiceRows
 from ko_tui.backend.network.subnets.rows.differences import EgressRows, NatRows
 from ko_tui.backend.paths.diagnosis.model import SERVICE_SUMMARY
 from ko_tui.backend.paths.trace.targets import DNS_SERVICE
-from ko_tui.i18n import N_, abbreviate, join, plural, tr
 from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.texts.i18n import N_, abbreviate, join, plural, tr
 
 UNREACHABLE = "unreachable"
 """The family of these findings. The key ends in the first target that the pods do not reach."""

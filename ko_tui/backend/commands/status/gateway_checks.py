@@ -16,7 +16,7 @@ from ko_tui.backend.model.session_state import TracedExplanations, state_since_r
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.subnets.refusals.plugin import SetupFailed
 from ko_tui.backend.paths.trace.gateway_check import failed_gateway_check
-from ko_tui.i18n import join, tr
+from ko_tui.texts.i18n import join, tr
 
 MAX_TRACED = 5  # findings
 

@@ -21,8 +21,8 @@ from ko_tui.backend.paths.diagnosis.model import BETWEEN_NODES
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_, join, tr
 
 
 class _Traces(TracedExplanations[Finding]):

@@ -33,7 +33,7 @@ from ko_tui.backend.network.nodes.foreign_flows import NodeDrops
 from ko_tui.backend.network.nodes.logs import KeepsLogging
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.services.endpoints import NoEndpoints
-from ko_tui.i18n import N_, english, join, plural, tr
+from ko_tui.texts.i18n import N_, english, join, plural, tr
 
 # The parts of the state that other code looks up in Health.unread.
 TUNNELS = "tunnels"

@@ -40,7 +40,7 @@ from ko_tui.backend.model.simulator import update_southbound
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.connection.round_trip import follow_connections
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import now
 
 TURN_SECONDS = 300.0  # between the connections that an open screen follows

@@ -31,7 +31,7 @@ from ko_tui.backend.network.control_plane.unreached import Kubelets
 from ko_tui.backend.network.control_plane.workloads import all_components
 from ko_tui.backend.network.nodes.conditions import NotReady, check_conditions
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.i18n import N_
+from ko_tui.texts.i18n import N_
 
 
 class StatusPreview(Struct, frozen=True):

@@ -19,10 +19,10 @@ from ko_tui.backend.model.session_state import Explanations, state_since_refresh
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.difference import Difference, northbound_history
 from ko_tui.backend.network.objects.subject import kubectl_command
-from ko_tui.i18n import join, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import NULL
 from ko_tui.ovn.ovsdb.history import History, Transaction
+from ko_tui.texts.i18n import join, tr
 from ko_tui.util.escaping import utc_time
 
 MAX_EXPLAINED = 5  # findings for which the logs and events are searched

@@ -30,7 +30,7 @@ from ko_tui.backend.network.nodes.conditions import NotReady
 from ko_tui.backend.network.ports.binding import Unbound
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.network.subnets.rows.unowned import OldRow
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 
 def _problem_findings(health: Health) -> Iterator[Finding]:

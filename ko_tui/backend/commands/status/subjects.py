@@ -56,7 +56,7 @@ from ko_tui.backend.network.ports.records import NicRecords
 from ko_tui.backend.network.ports.row_differences import PortDifference
 from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
 from ko_tui.backend.network.subjects import ALL_SUBJECTS, CONTROL_PLANE
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 _PARTS = {
     "Chassis": CHASSIS,

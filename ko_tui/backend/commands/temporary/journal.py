@@ -17,7 +17,7 @@ from ko_tui.backend.access.source import (
     SERVICES,
     Resource,
 )
-from ko_tui.i18n import encode_phrase, plural, tr
+from ko_tui.texts.i18n import encode_phrase, plural, tr
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.files import locked, replace_file, state_path, writable
 

@@ -8,7 +8,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.temporary.leftovers import find_leftovers, remove_leftovers
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 
 def note_left(leftovers: Iterable[str], frontend: Frontend) -> None:

@@ -30,7 +30,7 @@ from ko_tui.backend.commands.temporary.manifests import (
 from ko_tui.backend.commands.temporary.run import require_write_access
 from ko_tui.backend.commands.temporary.undo import undo
 from ko_tui.backend.model.finding import OnText, quiet
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 
 def find_leftovers(cluster: Cluster) -> list[RunJournal]:

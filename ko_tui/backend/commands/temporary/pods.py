@@ -10,7 +10,7 @@ from ko_tui.backend.access.source import (
     PODS,
 )
 from ko_tui.backend.commands.rollout import RolloutStuckError, Waiter
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 POLL_SECONDS = 0.2
 # A container that waits for one of these reasons does not start without a change.

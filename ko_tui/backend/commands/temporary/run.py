@@ -28,7 +28,7 @@ from ko_tui.backend.commands.temporary.manifests import (
 from ko_tui.backend.commands.temporary.undo import undo
 from ko_tui.backend.model.finding import OnText, quiet
 from ko_tui.errors import PolicyRefusal, UsageError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.files import locked
 
 

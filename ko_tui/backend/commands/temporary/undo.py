@@ -23,7 +23,7 @@ from ko_tui.backend.commands.temporary.manifests import (
 from ko_tui.backend.commands.temporary.pods import POLL_SECONDS
 from ko_tui.backend.model.finding import OnText, quiet
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 GONE_SECONDS = 60.0
 """How long deleted objects may take to disappear."""

@@ -18,8 +18,8 @@ from ko_tui.backend.model.facts.routes import in_netns
 from ko_tui.backend.paths.connection.hosts import stack_of
 from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.errors import ClusterError
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import split_port
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.regex import regex
 
 TIMED_OUT = "ETIMEDOUT"

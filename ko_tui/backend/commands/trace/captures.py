@@ -17,9 +17,9 @@ from ko_tui.backend.model.packet_findings import verdict_finding, warning_note
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.recording import as_recorded, unless_outdated
 from ko_tui.backend.paths.hops import Hop
-from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.explain.model import Basis
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.escaping import utc_time
 
 

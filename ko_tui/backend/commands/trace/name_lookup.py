@@ -23,10 +23,10 @@ from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.backend.paths.trace.plan import make_plan, preview_plan
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.targets import DNS_SERVICE
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import Basis, Effect
 from ko_tui.ovn.packet import Protocol, is_address
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import tr
 
 DNS_LOOKUP = "dns_lookup"
 

@@ -22,7 +22,6 @@ from ko_tui.backend.paths.diagnosis.wording import note_text
 from ko_tui.backend.paths.trace.local import simulation_notes
 from ko_tui.backend.paths.trace.request import TraceRequest, with_settings
 from ko_tui.errors import KoError, UsageError, reason_of
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.northbound import NbRows
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace.explain import explain_trace
@@ -30,6 +29,7 @@ from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator, simulate_in_network
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import tr
 from ko_tui.util.decoders import json_decoder
 
 

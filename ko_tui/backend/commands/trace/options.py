@@ -17,7 +17,7 @@ from ko_tui.backend.paths.trace.request import (
     with_settings,
 )
 from ko_tui.errors import UsageError
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 _VIEWS = N_("other views")
 _METHOD = N_("how to trace")

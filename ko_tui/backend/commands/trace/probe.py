@@ -34,10 +34,10 @@ from ko_tui.backend.paths.connection.recording import as_recorded, unless_outdat
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.recorded import packets_not_recorded, recorded_packets
 from ko_tui.errors import KoError, UsageError
-from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.explain.model import Basis, Effect
 from ko_tui.ovn.packet import split_port
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.regex import regex
 
 ATTEMPTS_PER_ENDPOINT = 6  # an endpoint is then missed in less than 1 of 400 probes

@@ -36,10 +36,10 @@ from ko_tui.backend.paths.trace.recorded import recorded_connections
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.targets import DNS_SERVICE
 from ko_tui.errors import ClusterError
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import canonical_text
 from ko_tui.ovn.packet import is_address, split_port
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import tr
 
 _FILE = "/etc/resolv.conf"
 _MAX_SERVERS = 3  # as in resolv.conf(5)

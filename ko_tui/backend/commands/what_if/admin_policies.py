@@ -25,7 +25,7 @@ from ko_tui.backend.network.policies.rows import LOGGED_ACTIONS_ANNOTATION
 from ko_tui.backend.network.writers.manifests import ObjectManifest, cannot_apply
 from ko_tui.backend.network.writers.northbound import NorthboundTransaction
 from ko_tui.backend.network.writers.notes import selection_note
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 _ADDRESS_SET_NAME = regex(r"[a-zA-Z_.][a-zA-Z_.0-9]*")  # ovn-nb(5)

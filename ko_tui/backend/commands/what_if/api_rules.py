@@ -12,8 +12,8 @@ from ko_tui.backend.access.kinds.registry import WORKLOAD_KINDS
 from ko_tui.backend.commands.what_if.workload_rules import check_pod_spec, check_workload_spec
 from ko_tui.backend.network.writers.manifest_fields import InvalidFieldError, ManifestField
 from ko_tui.backend.network.writers.validation_context import ValidationContext
-from ko_tui.i18n import tr
 from ko_tui.ovn.packet import MAX_PORT
+from ko_tui.texts.i18n import tr
 
 _DNS_SUBDOMAIN = r"(?=.{1,253}$)[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*"
 _DNS_LABEL = r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?"

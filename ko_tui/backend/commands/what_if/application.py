@@ -31,9 +31,9 @@ from ko_tui.backend.network.writers.manifests import (
     left_out,
 )
 from ko_tui.backend.network.writers.northbound import NorthboundTransaction
-from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import DECODE_ERRORS
 from ko_tui.ovn.simulate.southbound import release_key, release_of
+from ko_tui.texts.i18n import tr
 
 _FIRST_OVN_WITH_PASS = (23, 6, 0)  # the release that added ACL tiers and the action pass
 _KINDS_WITH_ROWS_IN_NAMESPACES = ("NetworkPolicy", "Service", "Pod")

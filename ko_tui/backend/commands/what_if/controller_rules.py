@@ -17,7 +17,7 @@ from ko_tui.backend.network.writers.manifest_fields import InvalidFieldError, Ma
 from ko_tui.backend.network.writers.manifests import UnsupportedChangeError
 from ko_tui.backend.network.writers.validation_context import ValidationContext
 from ko_tui.backend.network.writers.vpcs import learns_from_peers
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 _MAX_OVN_PRIORITY = 32767
 _PORT_AS_TEXT = r"[1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5]"

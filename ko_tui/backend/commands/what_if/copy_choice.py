@@ -13,7 +13,7 @@ from ko_tui.backend.commands.temporary.run import require_write_access
 from ko_tui.backend.commands.what_if.database_copy import DatabaseCopy
 from ko_tui.backend.commands.what_if.ovn_copy import MissingProgramsError, OvnCopy
 from ko_tui.backend.commands.what_if.pod_copy import PodCopy, ovn_image
-from ko_tui.i18n import join, tr
+from ko_tui.texts.i18n import join, tr
 
 
 def pod_need() -> Write:

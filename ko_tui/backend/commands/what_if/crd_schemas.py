@@ -16,7 +16,7 @@ from ko_tui.backend.model.names.kinds import CUSTOM_GROUPS
 from ko_tui.backend.model.shared_facts import object_fact
 from ko_tui.backend.network.writers.manifest_fields import InvalidFieldError, ManifestField
 from ko_tui.errors import ClusterError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 _TYPES: Mapping[str, tuple[type, ...]] = {
     "object": (dict,),

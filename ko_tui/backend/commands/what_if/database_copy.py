@@ -19,9 +19,9 @@ from ko_tui.backend.access.source import Cancel, ExecCancelledError
 from ko_tui.backend.commands.what_if.route_ranking import has_stock_ranking, with_kube_ovn_ranking
 from ko_tui.backend.network.writers.northbound import NorthboundTransaction
 from ko_tui.errors import KoError, UsageError
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.writer import standalone_file
+from ko_tui.texts.i18n import N_, tr
 
 DATABASES: tuple[DatabaseName, ...] = ("nb", "sb")
 NORTHD_SECONDS = 120

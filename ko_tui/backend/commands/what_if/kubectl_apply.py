@@ -17,7 +17,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.model.names.kinds import LAST_APPLIED
 from ko_tui.backend.network.writers.manifests import ObjectManifest
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 _POD_MERGE_KEYS = {
     "containers": "name",

@@ -22,8 +22,8 @@ from ko_tui.backend.network.writers.nat_rules import check_unchanged_while_ready
 from ko_tui.backend.network.writers.northbound import NorthboundTransaction
 from ko_tui.backend.network.writers.notes import selection_note
 from ko_tui.backend.network.writers.validation_context import ValidationContext
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks
+from ko_tui.texts.i18n import tr
 
 _DEFAULT_EXTERNAL_SUBNET = "ovn-vpc-external-network"
 

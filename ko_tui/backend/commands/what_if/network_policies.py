@@ -36,7 +36,7 @@ from ko_tui.backend.network.policies.workloads import Workloads
 from ko_tui.backend.network.writers.manifests import ObjectManifest
 from ko_tui.backend.network.writers.northbound import VENDOR_IDS, NorthboundTransaction
 from ko_tui.backend.network.writers.notes import MAX_NAMED_PODS, selection_note
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 
 @if_enforced

@@ -36,9 +36,9 @@ from ko_tui.backend.network.subnets.refusals.subject import PendingPod
 from ko_tui.backend.network.writers.ipam import lowest_free_address, lowest_pool_address
 from ko_tui.backend.network.writers.manifests import ObjectManifest, UnsupportedChangeError, cannot_apply
 from ko_tui.backend.network.writers.topology_rows import of_family
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks, in_ranges, ip_field, split_addresses
 from ko_tui.ovn.packet import MAC
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 _KNOWN_SETTINGS = (

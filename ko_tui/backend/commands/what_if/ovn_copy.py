@@ -25,9 +25,9 @@ from ko_tui.backend.commands.what_if.database_copy import (
     raise_if_cancelled,
 )
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.growing_log import LogPosition, read_more
+from ko_tui.texts.i18n import N_, tr
 
 SCHEMAS = Path("/usr/share/ovn")
 _PROGRAMS = ("ovsdb-server", "ovn-northd", "ovn-nbctl")

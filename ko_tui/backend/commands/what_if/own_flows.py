@@ -14,8 +14,8 @@ from ko_tui.backend.commands.what_if.route_ranking import route_flows, with_kube
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.paths.reach.comparison import NetworkComparison, comparable_endpoints, compare
 from ko_tui.backend.paths.reach.network_state import NetworkState
-from ko_tui.i18n import plural, tr
 from ko_tui.ovn.ovsdb.database import Database
+from ko_tui.texts.i18n import plural, tr
 
 _Databases = Mapping[str, Database]
 _Callers = dict[str, frozenset[str]]

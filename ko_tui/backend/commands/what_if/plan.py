@@ -37,8 +37,8 @@ from ko_tui.backend.network.writers.manifests import (
     left_out,
 )
 from ko_tui.backend.network.writers.validation_context import ValidationContext
-from ko_tui.i18n import join, tr
 from ko_tui.ovn.ovsdb.database import DECODE_ERRORS
+from ko_tui.texts.i18n import join, tr
 
 _MAX_NAMED = 3
 _UNRELATED_KINDS = ("ConfigMap", "Secret", "ServiceAccount", "Role", "RoleBinding", "PersistentVolumeClaim")

@@ -29,9 +29,9 @@ from ko_tui.backend.commands.what_if.database_copy import (
 )
 from ko_tui.backend.model.finding import OnText, quiet
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import loads
+from ko_tui.texts.i18n import tr
 
 _LIFETIME_SECONDS = 1800  # the pod exits after this time, even if it is not removed
 _BASE_MEBIBYTES = 256

@@ -21,8 +21,8 @@ from ko_tui.backend.network.policies.rows import PolicyRows, why_ignored
 from ko_tui.backend.network.policies.workloads import Workloads
 from ko_tui.backend.network.writers.manifests import ObjectManifest, UnsupportedChangeError
 from ko_tui.backend.network.writers.northbound import NorthboundTransaction
-from ko_tui.i18n import tr
 from ko_tui.ovn.row_names import PolicyNames
+from ko_tui.texts.i18n import tr
 
 _Writer = Callable[[Cluster, ObjectManifest, NorthboundTransaction], None]
 

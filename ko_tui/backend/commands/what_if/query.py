@@ -23,7 +23,7 @@ from ko_tui.backend.network.writers.manifests import read_manifests, read_text
 from ko_tui.backend.paths.reach.comparison import Effect, NetworkComparison
 from ko_tui.backend.paths.reach.virtual_ips import unchecked_virtual_ips
 from ko_tui.errors import UsageError
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.arguments import OUTPUT
 
 _NBCTL_NAMES = ("nbctl", "ovn-nbctl")

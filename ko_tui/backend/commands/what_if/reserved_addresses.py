@@ -29,9 +29,9 @@ from ko_tui.backend.network.writers.topology_rows import (
     remove_port,
 )
 from ko_tui.backend.network.writers.validation_context import ValidationContext
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import parse_range
 from ko_tui.ovn.row_names import match_name
+from ko_tui.texts.i18n import tr
 
 _FOR_LOAD_BALANCER = "switch_lb_vip"
 _FOR_HOST = "kube_host_vm_vip"

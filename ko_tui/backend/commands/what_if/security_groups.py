@@ -28,9 +28,9 @@ from ko_tui.backend.network.policies.security_groups import (
 from ko_tui.backend.network.writers.manifests import ObjectManifest
 from ko_tui.backend.network.writers.northbound import NorthboundTransaction
 from ko_tui.backend.network.writers.notes import MAX_NAMED_PODS
-from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.row_names import security_group_port_group
+from ko_tui.texts.i18n import tr
 
 
 def put_security_group(_: Cluster, group: ObjectManifest, transaction: NorthboundTransaction) -> None:

@@ -19,8 +19,8 @@ from ko_tui.backend.network.writers.manifest_fields import InvalidFieldError, Ma
 from ko_tui.backend.network.writers.manifests import ObjectManifest
 from ko_tui.backend.network.writers.topology_rows import family_of
 from ko_tui.backend.network.writers.validation_context import ValidationContext
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks
+from ko_tui.texts.i18n import tr
 
 _ADDRESS_FIELDS = ("clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy")
 

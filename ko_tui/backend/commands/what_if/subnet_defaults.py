@@ -32,8 +32,8 @@ from ko_tui.backend.network.writers.reconciliation import stand_in_mac
 from ko_tui.backend.network.writers.topology_rows import is_ovn_subnet, of_family
 from ko_tui.backend.network.writers.underlay import routes_overlay_only
 from ko_tui.backend.network.writers.validation_context import ValidationContext
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks, parse_networks
+from ko_tui.texts.i18n import tr
 
 _SPECIAL_NETWORKS = (
     "0.0.0.0/32,127.0.0.0/8,169.254.0.0/16,224.0.0.0/4,255.255.255.255/32,::/128,::1/128,fe80::/10,ff00::/8"

@@ -14,8 +14,8 @@ from ko_tui.backend.network.writers.reconciliation import Reconciliation, reconc
 from ko_tui.backend.network.writers.topology_rows import SWITCH, SWITCH_PORT, is_ovn_subnet
 from ko_tui.backend.network.writers.vpc_external import put_external_ports
 from ko_tui.backend.network.writers.vpcs import sync_vpc
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks
+from ko_tui.texts.i18n import tr
 
 _NODE_FIELDS = ("natOutgoing", "natOutgoingPolicyRules", "externalEgressGateway", "policyRoutingTableID")
 _UNWATCHED_FIELDS = frozenset(

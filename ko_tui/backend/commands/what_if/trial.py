@@ -29,8 +29,8 @@ from ko_tui.backend.network.writers.manifests import ObjectManifest
 from ko_tui.backend.network.writers.notes import install_notes
 from ko_tui.backend.paths.reach.comparison import NetworkComparison, comparable_endpoints, compare
 from ko_tui.backend.paths.reach.network_state import NetworkState
-from ko_tui.i18n import tr
 from ko_tui.ovn.simulate.southbound import release_of
+from ko_tui.texts.i18n import tr
 
 _NEWEST_RELEASE = (99, 0)
 

@@ -20,7 +20,7 @@ from ko_tui.backend.network.writers.manifest_fields import InvalidFieldError, Ma
 from ko_tui.backend.network.writers.manifests import ObjectManifest, UnsupportedChangeError, cannot_apply
 from ko_tui.backend.network.writers.validation_context import ValidationContext
 from ko_tui.errors import ClusterError, UsageError
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.data_files import load_toml
 from ko_tui.util.decoders import convert
 

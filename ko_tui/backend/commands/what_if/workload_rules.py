@@ -15,7 +15,7 @@ from ko_tui.backend.network.policies.peers import NAMESPACE_NAME
 from ko_tui.backend.network.writers.manifest_fields import InvalidFieldError, ManifestField
 from ko_tui.backend.network.writers.manifests import ObjectManifest
 from ko_tui.backend.network.writers.validation_context import ValidationContext
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 _MUTABLE_POD_FIELDS = frozenset(
     {"activeDeadlineSeconds", "schedulingGates", "terminationGracePeriodSeconds", "tolerations"}

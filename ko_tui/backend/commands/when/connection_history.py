@@ -38,7 +38,6 @@ from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.backend.paths.trace.next_hop import PhysicalMacError, WrongGatewayError
 from ko_tui.backend.paths.trace.plan import UNKNOWN_MAC, make_plan
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.explain.changes.deltas import MERGE_SECONDS, UNFINISHED_SECONDS
 from ko_tui.ovn.explain.changes.northbound import ObjectChange, PossibleCause, find_possible_causes
@@ -48,6 +47,7 @@ from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.packet import with_port
 from ko_tui.ovn.simulate.simulator import Simulator
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_, tr
 
 _NODE_WRITER = "ovn-controller"  # the comment of its transactions
 _ChangeFinder = Callable[..., Sequence[PossibleCause]]

@@ -22,10 +22,10 @@ from ko_tui.backend.model.database_log.changes import last_writes
 from ko_tui.backend.model.database_log.log import PROPAGATION_SECONDS
 from ko_tui.backend.model.database_log.past_state import CLOCK_TOLERANCE
 from ko_tui.backend.model.unread import read_or
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.changes.northbound import ObjectChange, PossibleCause
 from ko_tui.ovn.explain.objects import describe_object
 from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 _MAX_PODS = 5  # of a Service, that are read and named

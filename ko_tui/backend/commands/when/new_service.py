@@ -10,9 +10,9 @@ from ko_tui.backend.access.source import SERVICES
 from ko_tui.backend.network.services.rows import ServiceRows
 from ko_tui.backend.paths.connection.tracing import trace_whole_path
 from ko_tui.backend.paths.trace.model import TracePlan
-from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.changes.northbound import ObjectChange
 from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.texts.i18n import join, tr
 
 
 def service_creation(cluster: Cluster, service: Endpoint) -> ObjectChange | None:

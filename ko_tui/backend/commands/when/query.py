@@ -27,7 +27,7 @@ from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import utc_time
 
 

@@ -21,13 +21,13 @@ from ko_tui.backend.paths.trace.next_hop import PhysicalMacError
 from ko_tui.backend.paths.trace.plan import UNKNOWN_MAC, make_plan
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.history import Transaction
 from ko_tui.ovn.simulate.flow_index import CompiledFlow
 from ko_tui.ovn.simulate.simulator import Simulator
 from ko_tui.ovn.simulate.southbound import TRACED_TABLES
 from ko_tui.ovn.simulate.visited_tables import StepsByTable, may_hit, steps_by_table
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 MATCH_TABLES = frozenset({"Logical_Flow", "Logical_DP_Group", "Address_Set", "Port_Group"})

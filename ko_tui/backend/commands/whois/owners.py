@@ -30,12 +30,12 @@ from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.model.vms.endpoints import with_guests
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy
 from ko_tui.backend.network.policies.summary import describe_subject, summarize_rules
-from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.ovn.addresses import canonical_address, in_networks
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import MAC, parse_mac, split_port
+from ko_tui.texts.catalog import text_for
 from ko_tui.util.short_names import is_shortened, matching_names
 
 _NAT_ROLES = frozenset({"floating_ip", "snat", "dnat"})

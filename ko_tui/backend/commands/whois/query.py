@@ -38,10 +38,10 @@ from ko_tui.backend.model.names.syntax import WORKLOADS, kind_of, parse_resource
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.model.vms.stopped import find_stopped_vm
 from ko_tui.errors import KoError, UsageError
-from ko_tui.i18n import join, tr
 from ko_tui.ovn.addresses import in_networks, in_ranges, parse_networks, split_addresses
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.ovn.packet import MAC
+from ko_tui.texts.i18n import join, tr
 from ko_tui.util.regex import regex
 
 _NAMESPACED = regex(r"(?:svc/)?([a-z0-9-]+)/[^/\s]+")

@@ -36,8 +36,8 @@ from ko_tui.backend.paths.connection.round_trip import follow_connections
 from ko_tui.backend.paths.diagnosis.model import BETWEEN_NODES
 from ko_tui.backend.paths.hops import PATH_UNREAD
 from ko_tui.errors import KoError
-from ko_tui.i18n import english, join, tr
 from ko_tui.ovn.packet import split_port
+from ko_tui.texts.i18n import english, join, tr
 
 NO_WAY_OUT = "connection.outside"
 PATH_NOT_CHECKED = "pod.unverified"

@@ -11,8 +11,8 @@ from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.pinger import pings_pass_tunnel
 from ko_tui.backend.paths.connection.model import Connection
-from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.model import Basis
+from ko_tui.texts.i18n import join, tr
 
 
 def why_unconfirmed(needed: NeededConnection, result: Connection) -> str:

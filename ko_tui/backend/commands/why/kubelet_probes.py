@@ -20,8 +20,8 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.connection.round_trip import follow_connections
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import Protocol
+from ko_tui.texts.i18n import N_, tr
 
 NOT_READY = "pod.not_ready"
 MAX_PROBES = 3

@@ -25,9 +25,9 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.model.vms.guest import read_guest
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import is_plain_address, split_addresses
 from ko_tui.ovn.packet import Protocol, is_address
+from ko_tui.texts.i18n import tr
 
 Purpose = Literal["gateway", "dns", "outside"]
 _PUBLIC_ADDRESSES = ("1.1.1.1", "2606:4700:4700::1111")  # only traced; the defaults of Kube-OVN's pinger

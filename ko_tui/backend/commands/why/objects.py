@@ -34,7 +34,7 @@ from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy
 from ko_tui.backend.network.policies.summary import describe_subject, summarize_rules
 from ko_tui.backend.network.settings.fields import MAX_LISTED, FieldEffect
 from ko_tui.errors import UsageError
-from ko_tui.i18n import abbreviate, join, tr
+from ko_tui.texts.i18n import abbreviate, join, tr
 from ko_tui.util.short_names import is_shortened, matching_names
 
 DIFFERING_FIELD = "setting.differs"

@@ -13,7 +13,7 @@ from ko_tui.backend.network.ports.binding import (
 from ko_tui.backend.network.ports.interface import NotUp
 from ko_tui.backend.network.ports.migration import TargetNotRequested
 from ko_tui.backend.network.ports.rows import Disabled, Missing
-from ko_tui.i18n import N_, english, tr
+from ko_tui.texts.i18n import N_, english, tr
 
 _PORT = N_("Logical switch port")
 _ADDRESS = N_("Address allocated")

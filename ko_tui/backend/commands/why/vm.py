@@ -38,9 +38,9 @@ from ko_tui.backend.network.ports.migration import check_released
 from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.packet import Protocol
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_, join, tr
 
 _RESOLVERS = {CLUSTER_DNS: N_("of the cluster"), NODE_DNS: N_("of the node")}
 _IPV4_ONLY = "vm.ipv4_only"

@@ -17,7 +17,7 @@ from ko_tui.backend.model.finding import PASSED, Finding, Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.vms.guest import allocated_ports, other_launchers
 from ko_tui.backend.network.ports.binding import Misplaced
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 
 def lifecycle_findings(model: Model, nic: Endpoint) -> Iterator[Finding]:

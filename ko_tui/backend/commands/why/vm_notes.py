@@ -9,7 +9,7 @@ from ko_tui.backend.access.kinds.vms import VmDefinition
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.vms.guest import Guest, GuestNic, reported_addresses, vm_definition
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 NOT_CONFIRMED = "vm.not_confirmed"
 _GUEST_SETTINGS = ("ip_address", "mac_address", "logical_switch", "ip_pool", "security_groups", "port_vips")

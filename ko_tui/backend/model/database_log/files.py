@@ -18,7 +18,7 @@ from ko_tui.backend.access.replicas.followers import find_reader
 from ko_tui.backend.access.source import Cancel, NotInSnapshotError, PodRef
 from ko_tui.backend.model.facts.members import probe_members
 from ko_tui.errors import ClusterError, UsageError
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 ASK_MB = 100
 """A larger file is downloaded only after a confirmation."""

@@ -20,9 +20,9 @@ from ko_tui.backend.model.database_log.consistency import is_far_from_saved
 from ko_tui.backend.model.database_log.files import NoHistory, fetch_log, log_cache_key, prefer_longest_log
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.northbound import HINT_LENGTH
 from ko_tui.ovn.ovsdb.history import MAX_CLOCK_SKEW, History, read_history
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 MAX_AGE = 60.0  # seconds for which the log of a live cluster is cached

@@ -13,9 +13,9 @@ from ko_tui.backend.model.database_log.log import read_database_logs, use_log
 from ko_tui.backend.model.database_log.times import parse_time
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.history import History
+from ko_tui.texts.i18n import tr
 
 NORTHD = "ovn-northd"  # the comment of its transactions
 NORTHD_SECONDS = 30.0  # that it may take to compute the flows of a change

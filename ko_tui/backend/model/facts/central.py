@@ -14,7 +14,7 @@ from ko_tui.backend.model.facts.members import PodRuns, member_commands, query_p
 from ko_tui.backend.model.facts.northd import NORTHD_STATUS
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import SkippedError
-from ko_tui.i18n import N_
+from ko_tui.texts.i18n import N_
 
 DISK_SPACE = ("df", "-m", "--output=avail,pcent", "/etc/ovn")
 

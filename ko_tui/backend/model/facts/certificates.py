@@ -14,7 +14,7 @@ from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.source import PodRef
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.errors import ClusterError, KoError
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import utc_time
 from ko_tui.util.regex import regex
 

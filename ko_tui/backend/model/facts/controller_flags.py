@@ -13,7 +13,7 @@ from msgspec import Struct
 
 from ko_tui.backend.access.kinds.base import DEFAULT_VPC
 from ko_tui.backend.access.kinds.containers import Container
-from ko_tui.i18n import N_
+from ko_tui.texts.i18n import N_
 from ko_tui.util.regex import regex
 
 # The spellings of Go's strconv.ParseBool.

@@ -11,7 +11,7 @@ from ko_tui.backend.access.cluster.label_selectors import OPERATORS, format_sele
 from ko_tui.backend.access.kinds.nodes import Node, Taint
 from ko_tui.backend.access.kinds.workloads import TemplateSpec, Toleration
 from ko_tui.backend.access.source import JsonObject
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 
 def placement_obstacles(spec: TemplateSpec, node: Node) -> Iterator[str]:

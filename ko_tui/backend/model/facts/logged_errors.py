@@ -30,8 +30,8 @@ from ko_tui.backend.model.problem import LoggedError
 from ko_tui.backend.model.shared_facts import log_fact
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_, english, join, tr
 from ko_tui.ovn.explain.logs.ending import Failure, LogEnding
+from ko_tui.texts.i18n import N_, english, join, tr
 from ko_tui.util.regex import regex
 
 MAX_QUOTED = 300  # characters of a log line or an event

@@ -17,8 +17,8 @@ from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.access.source import VMIS, JsonObject, NotFoundError
 from ko_tui.backend.model.names.kinds import LAST_APPLIED, PORT_SETTINGS, kubernetes_owner
 from ko_tui.errors import ClusterError
-from ko_tui.i18n import tr
 from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.texts.i18n import tr
 from ko_tui.util.decoders import json_decoder
 
 

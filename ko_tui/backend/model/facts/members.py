@@ -25,8 +25,8 @@ from ko_tui.backend.access.source import (
     advice_for_inconclusive,
 )
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
 from ko_tui.ovn.output.cluster_status import RaftStatus, parse_status
+from ko_tui.texts.i18n import tr
 
 SECONDS = 8.0
 SLOW_MS = 2000  # A member that takes this long to respond is shown as slow.

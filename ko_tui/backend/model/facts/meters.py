@@ -18,8 +18,8 @@ from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import ClusterError
-from ko_tui.i18n import tr
 from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.texts.i18n import tr
 
 SECONDS_BETWEEN_READS = 1.0
 

@@ -17,7 +17,7 @@ from ko_tui.backend.model.facts.programs import containers_without
 from ko_tui.backend.model.facts.routes import in_netns
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.errors import ClusterError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 KUBE_PROXY = "kube-proxy"  # the name of its table, and the label of its pods
 _NOT_FOUND = 127  # the exit status with which a snapshot saves a missing program

@@ -21,8 +21,8 @@ from ko_tui.backend.access.source import EVENTS, PodRef
 from ko_tui.backend.model.facts.clock import STARTUP_SECONDS, scheduled_seconds, seconds_since
 from ko_tui.backend.model.facts.daemon_logs import TAIL, LogLine, read_log, read_log_file
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.logs.ending import Failure, LogEnding, daemon_error, is_only_stacks, log_ending
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 RECENT_SECONDS = 600.0  # a container that ended before that has recovered

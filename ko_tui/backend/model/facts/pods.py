@@ -25,9 +25,9 @@ from ko_tui.backend.model.facts.routes import Link, in_netns, parse_links, route
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import split_addresses
 from ko_tui.ovn.linux.packet import OwnerId, SocketOwner
+from ko_tui.texts.i18n import N_
 
 T = TypeVar("T")
 

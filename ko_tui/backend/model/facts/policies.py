@@ -8,7 +8,7 @@ from functools import partial
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.source import NAMESPACES, SUBNETS, NotFoundError
-from ko_tui.i18n import join, plural, tr
+from ko_tui.texts.i18n import join, plural, tr
 
 
 def namespace_labels(cluster: Cluster, namespace: str) -> Mapping[str, str]:

@@ -14,7 +14,7 @@ import msgspec
 
 from ko_tui.backend.access.source import SourceInfo
 from ko_tui.errors import UsageError, reason_of
-from ko_tui.i18n import encode_phrase, tr
+from ko_tui.texts.i18n import encode_phrase, tr
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.escaping import utc_time
 from ko_tui.util.files import locked, replace_file, state_path, writable

@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 
 from ko_tui.backend.model.facts.restore_journal import PUT_BACK, RestoreJournal
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 
 def restore_command(journal: RestoreJournal, option: str) -> str:

@@ -7,7 +7,7 @@ from msgspec import Struct
 from ko_tui.backend.access.kinds.workloads import Workload
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import DAEMONSETS, Resource
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 
 class Rollout(Struct, frozen=True):

@@ -12,9 +12,9 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.source import PodRef
 from ko_tui.errors import ClusterError
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import parse_address
 from ko_tui.ovn.ovsdb.database import DECODE_ERRORS
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 # The errors of "ip route get". The last two stand for blackhole and prohibit routes.

@@ -6,10 +6,10 @@ from collections.abc import Sequence
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import canonical_text
 from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.packet import split_port
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 _MAX_LISTED = 5

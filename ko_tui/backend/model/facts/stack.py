@@ -31,7 +31,6 @@ from ko_tui.backend.model.facts.routes import KernelRoute, Link, in_netns, parse
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import UnreadError, read_if_available
-from ko_tui.i18n import tr
 from ko_tui.ovn.linux import listings
 from ko_tui.ovn.linux.ipsets import IpSet, parse_ipsets
 from ko_tui.ovn.linux.netfilter import Table, parse_tables
@@ -40,6 +39,7 @@ from ko_tui.ovn.linux.nftables import NftTable
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.linux.routing import Route, best_route, find_route, parse_routes
 from ko_tui.ovn.linux.rules import NOT_UNDERSTOOD, BaseChain, Rule
+from ko_tui.texts.i18n import tr
 from ko_tui.util.last_parsed import LastParsed
 
 T = TypeVar("T")

@@ -13,12 +13,12 @@ from typing import NamedTuple
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.replicas.row_query import RowQuery
 from ko_tui.backend.model.facts.ports import SWITCH_PORTS, disabled_query
-from ko_tui.catalog import text_for
-from ko_tui.i18n import tr
 from ko_tui.ovn.address_columns import is_route_hop
 from ko_tui.ovn.addresses import canonical_text, in_networks, is_plain_address, parse_network, parse_networks
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.ovsdb.rows import Row, many, referenced_rows
+from ko_tui.texts.catalog import text_for
+from ko_tui.texts.i18n import tr
 
 MAX_AGE = 60.0  # seconds
 NODE_PRIORITY = 30000  # of the policies for the addresses of nodes

@@ -15,10 +15,10 @@ from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.source import Cancel, NotInSnapshotError
 from ko_tui.errors import ClusterError
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import canonical_text, split_addresses
 from ko_tui.ovn.ovsdb.database import DECODE_ERRORS
 from ko_tui.ovn.ovsdb.rows import Row, parse_table
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 BRIDGE = "br-int"

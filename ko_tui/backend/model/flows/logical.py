@@ -18,11 +18,11 @@ from ko_tui.backend.access.cluster.question import THIS_QUESTION
 from ko_tui.backend.access.progress import step
 from ko_tui.backend.access.snapshot.saved_lflows import lflow_list
 from ko_tui.backend.access.source import Cancel
-from ko_tui.i18n import N_
 from ko_tui.ovn.output.lflow_list import FlowStore
 from ko_tui.ovn.ovsdb.query import find_rows
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.simulate.flow_locations import flows_by_datapath
+from ko_tui.texts.i18n import N_
 
 _BATCH_LINES = 5000
 

@@ -50,12 +50,12 @@ from ko_tui.backend.model.names.trace_names import object_of, trace_names, with_
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.model.vms.endpoints import guest_endpoint, with_guests
 from ko_tui.errors import ClusterError, KoError, UsageError
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.explain.objects import ObjectNames, pod_of_port, port_object
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import Protocol, is_address
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.regex import regex
 from ko_tui.util.short_names import is_shortened
 

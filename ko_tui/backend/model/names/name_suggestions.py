@@ -22,7 +22,7 @@ from ko_tui.backend.access.source import (
 from ko_tui.backend.model.names.syntax import KINDS_BY_ALIAS, describing_command, kind_of
 from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.suggestions import did_you_mean, most_similar
 
 LOOK_UP_IN_POD = N_("Use the IP address, or trace with --probe to look up the name in the source pod.")

@@ -16,7 +16,7 @@ from ko_tui.backend.model.names.past_pods import nics_at_the_time
 from ko_tui.backend.model.names.syntax import WORKLOADS, ResourceName, is_abbreviation, parse_resource
 from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 _MAX_LISTED = 5
 _PodT = TypeVar("_PodT", KubeObject, Endpoint)

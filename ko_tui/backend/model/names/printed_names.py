@@ -8,7 +8,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import NODES, PODS, SERVICES, Resource, UnknownNameError
 from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import UsageError
-from ko_tui.i18n import abbreviate, tr
+from ko_tui.texts.i18n import abbreviate, tr
 from ko_tui.util.short_names import is_shortened, matching_names
 from ko_tui.util.suggestions import did_you_mean
 

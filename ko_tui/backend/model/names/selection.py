@@ -12,7 +12,7 @@ from ko_tui.backend.model.names.name_suggestions import similar_namespace
 from ko_tui.backend.model.names.pod_lookup import workload_pods
 from ko_tui.backend.model.names.syntax import parse_resource
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.filters import read_filter
 from ko_tui.util.suggestions import did_you_mean
 

@@ -10,8 +10,8 @@ from urllib.parse import urlsplit
 
 from ko_tui.backend.model.names.application_errors import as_destination, error_target
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
 from ko_tui.ovn.packet import is_address, split_port
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 from ko_tui.util.short_names import is_shortened
 

@@ -24,7 +24,7 @@ from ko_tui.backend.model.packets.pcap import MAX_PACKET, CapturedPacket, NotPca
 from ko_tui.backend.model.packets.pcap_file import PcapFile
 from ko_tui.backend.model.packets.targets import CaptureTarget, find_capture_target
 from ko_tui.errors import KoError, UsageError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 SNAPLEN = 262  # bytes: all headers of a tunnelled packet, without its payload

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ko_tui.errors import ClusterError
-from ko_tui.i18n import N_
+from ko_tui.texts.i18n import N_
 
 
 class CaptureFailed(ClusterError):

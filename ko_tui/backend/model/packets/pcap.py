@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 
 from msgspec import Struct
 
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 LINKTYPE_ETHERNET = 1
 LINKTYPE_LINUX_SLL = 113

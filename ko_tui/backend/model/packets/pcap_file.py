@@ -8,7 +8,7 @@ from pathlib import Path
 
 from ko_tui.backend.model.packets.errors import CaptureFailed
 from ko_tui.backend.model.packets.pcap import PcapWriter
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.files import NewFile, writable
 
 

@@ -11,8 +11,8 @@ from ko_tui.backend.access.guard.tables import INTERFACE
 from ko_tui.backend.model.facts.switch_ports import interface_of
 from ko_tui.backend.model.packets.errors import NoInterface
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 _NETNS = regex(r"^/(?:var/)?run/netns/[A-Za-z0-9._-]+$")

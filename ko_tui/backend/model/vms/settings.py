@@ -6,7 +6,7 @@ from enum import Enum
 
 from msgspec import Struct
 
-from ko_tui.i18n import N_
+from ko_tui.texts.i18n import N_
 
 
 class Origin(Enum):

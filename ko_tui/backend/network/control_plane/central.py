@@ -27,8 +27,8 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.control_plane.raft_state import accepts_writes
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.output.northd_status import parse_northd
+from ko_tui.texts.i18n import N_, tr
 
 _MEMBERS: Mapping[DatabaseName, str] = {"nb": N_("northbound members"), "sb": N_("southbound members")}
 

@@ -28,7 +28,7 @@ from ko_tui.backend.network.control_plane.startup import PodFails
 from ko_tui.backend.network.control_plane.subject import Central
 from ko_tui.backend.network.control_plane.workloads import component_named
 from ko_tui.backend.network.nodes.daemons import Disconnected
-from ko_tui.i18n import N_
+from ko_tui.texts.i18n import N_
 
 _FAILED_HANDSHAKES = ("certificate", "database_down", "database_not_up", "protocol_mismatch")
 

@@ -16,7 +16,7 @@ from ko_tui.backend.network.control_plane.placement import omitted_nodes
 from ko_tui.backend.network.control_plane.raft_state import are_all_down
 from ko_tui.backend.network.control_plane.subject import Components
 from ko_tui.backend.network.control_plane.workloads import ComponentHealth, all_components, versions_of
-from ko_tui.i18n import N_
+from ko_tui.texts.i18n import N_
 
 
 class Unavailable(ComponentProblem, frozen=True):

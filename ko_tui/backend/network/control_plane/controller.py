@@ -34,7 +34,7 @@ from ko_tui.backend.network.control_plane.raft_state import are_unknown
 from ko_tui.backend.network.control_plane.subject import Components, RaftCluster
 from ko_tui.backend.network.control_plane.workloads import component_named
 from ko_tui.backend.network.daemon_errors import with_log
-from ko_tui.i18n import N_, format_duration, tr
+from ko_tui.texts.i18n import N_, format_duration, tr
 
 SUSPECT_AGE = 30.0  # seconds; an older lease may still be renewed, by a pod whose clock is behind
 RENEWAL_SECONDS = 10.0  # a running controller renews its lease within this time

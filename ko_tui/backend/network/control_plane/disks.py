@@ -13,7 +13,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.control_plane.subject import Central
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_
+from ko_tui.texts.i18n import N_
 from ko_tui.util.regex import regex
 
 MIN_FREE_MIB = 512  # a compaction writes a second copy of a file

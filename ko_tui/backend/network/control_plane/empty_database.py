@@ -21,7 +21,7 @@ from ko_tui.backend.network.control_plane.subject import NorthboundRows
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.nodes.conditions import NetworkUnavailable
 from ko_tui.backend.network.ports.rows import Missing
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.regex import regex
 
 _BACKUP = regex(r"backup \S+/ovnnb_db\.db to (\S+)")

@@ -18,7 +18,7 @@ from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.network.control_plane.central import known_members
 from ko_tui.backend.network.control_plane.raft_state import leads
 from ko_tui.backend.network.control_plane.subject import Central, Tables
-from ko_tui.i18n import N_, format_duration
+from ko_tui.texts.i18n import N_, format_duration
 
 MAX_MAC_BINDINGS = 20_000
 MAX_LOGICAL_FLOWS = 1_000_000

@@ -14,13 +14,13 @@ from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.rows import whole_northbound
 from ko_tui.backend.model.session_state import session_state
 from ko_tui.backend.network.control_plane.subject import NorthboundRows
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.address_columns import ADDRESS_COLUMNS, AddressColumn
 from ko_tui.ovn.explain.northbound import NbRow, NbRows
 from ko_tui.ovn.explain.row_owners import describe_row
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import Table
 from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.texts.i18n import N_, tr
 
 # What ovn-northd does, and the valid form, by the case of the column.
 _TEXTS = {

@@ -26,7 +26,7 @@ from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.control_plane.placement import OmitsNode, needs_pods
 from ko_tui.backend.network.control_plane.subject import Components
 from ko_tui.backend.network.services.proxy import ServiceProxy, installed_proxy
-from ko_tui.i18n import N_, join, tr
+from ko_tui.texts.i18n import N_, join, tr
 
 KUBE_PROXY = ServiceProxy.KUBE_PROXY.value
 

@@ -28,8 +28,8 @@ from ko_tui.backend.network.control_plane.subject import Central
 from ko_tui.backend.network.control_plane.workloads import is_central_stopped
 from ko_tui.backend.network.daemon_errors import with_log
 from ko_tui.backend.network.services.backends import Backend, backends_in, slices_of
-from ko_tui.i18n import N_, join, plural
 from ko_tui.ovn.addresses import in_family
+from ko_tui.texts.i18n import N_, join, plural
 
 _DATABASE_SERVICES: dict[str, DatabaseName] = {"ovn-nb": "nb", "ovn-sb": "sb"}
 _LABEL_DELAY = 10.0  # a leader steps down before it compacts its log, and the labels are written every 5 s

@@ -12,7 +12,7 @@ from ko_tui.backend.network.control_plane.central import central_namespace, have
 from ko_tui.backend.network.control_plane.subject import Northd
 from ko_tui.backend.network.control_plane.translation import Untranslated
 from ko_tui.backend.network.daemon_errors import with_log
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 
 class NoneActive(DaemonProblem, frozen=True):

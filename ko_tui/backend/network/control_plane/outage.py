@@ -17,7 +17,7 @@ from ko_tui.backend.network.nodes.registration import NoChassis
 from ko_tui.backend.network.subnets.counters import Miscounted
 from ko_tui.backend.network.subnets.ip_objects import OrphanedIp
 from ko_tui.backend.network.subnets.rows.differences import NatRows
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 _EFFECTS = {
     CENTRAL: N_("Without a quorum of its databases, the network cannot be changed."),

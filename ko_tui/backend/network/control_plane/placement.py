@@ -23,7 +23,7 @@ from ko_tui.backend.network.control_plane.outage import follows_from_daemon
 from ko_tui.backend.network.control_plane.startup import PodFails
 from ko_tui.backend.network.control_plane.subject import Components
 from ko_tui.backend.network.control_plane.workloads import all_components, component_pods
-from ko_tui.i18n import N_, join
+from ko_tui.texts.i18n import N_, join
 
 _ON_EACH_NODE = {OVS: OVS_LABELS, CNI: (CNI,)}  # with the labels of the pods that do this work
 

@@ -24,8 +24,8 @@ from ko_tui.backend.network.control_plane.raft_state import (
 )
 from ko_tui.backend.network.control_plane.subject import MemberProblem, RaftCluster, RaftProblem
 from ko_tui.backend.network.daemon_errors import with_log
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.output.cluster_status import RaftServer, quorum
+from ko_tui.texts.i18n import N_, tr
 
 MAX_LOG_LAG = 1_000  # Raft entries
 RAFT_PORTS: dict[DatabaseName, int] = {"nb": 6643, "sb": 6644}  # as Kube-OVN sets them up

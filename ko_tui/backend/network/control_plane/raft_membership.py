@@ -15,9 +15,9 @@ from ko_tui.backend.network.control_plane.raft_state import joined, leads, repor
 from ko_tui.backend.network.control_plane.subject import Central, MemberProblem, RaftCluster, RaftProblem
 from ko_tui.backend.network.control_plane.workloads import all_components
 from ko_tui.backend.network.daemon_errors import with_log
-from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.addresses import parse_networks
 from ko_tui.ovn.output.cluster_status import RaftStatus
+from ko_tui.texts.i18n import N_, join, tr
 
 _JOINING_ADVICE = {
     "": N_(

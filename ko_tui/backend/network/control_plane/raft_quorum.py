@@ -27,8 +27,8 @@ from ko_tui.backend.network.control_plane.subject import RaftCluster, RaftProble
 from ko_tui.backend.network.control_plane.workloads import PREVIOUS_LOG
 from ko_tui.backend.network.daemon_errors import with_log
 from ko_tui.backend.network.nodes.daemons import ControllerStopped, Disconnected
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.output.cluster_status import quorum
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.regex import regex
 
 # From ovn-appctl; only this differs between the databases.

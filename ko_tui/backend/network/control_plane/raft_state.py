@@ -6,8 +6,8 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
 from ko_tui.backend.model.facts.members import RaftMember
-from ko_tui.i18n import N_
 from ko_tui.ovn.output.cluster_status import RaftServer, RaftStatus, quorum
+from ko_tui.texts.i18n import N_
 
 # Values of "Status:" in the output of cluster/status.
 MEMBER = "cluster member"

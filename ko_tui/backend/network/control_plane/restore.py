@@ -21,7 +21,7 @@ from ko_tui.backend.network.control_plane.central import central_namespace
 from ko_tui.backend.network.control_plane.outage import waits_for_databases
 from ko_tui.backend.network.control_plane.subject import Central
 from ko_tui.backend.network.control_plane.workloads import component_named, is_central_stopped
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 
 class RestoreHealth(Struct, frozen=True):

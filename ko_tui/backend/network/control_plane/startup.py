@@ -25,7 +25,7 @@ from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.gateways.bgp import SpeakerStopped
 from ko_tui.backend.network.nodes.daemons import NEED_FLOWS
 from ko_tui.backend.network.subnets.refusals.plugin import SetupFailed
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 _TITLES = {
     "unscheduled": N_("No node can run a pod of {name}"),

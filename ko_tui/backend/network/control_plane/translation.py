@@ -32,7 +32,7 @@ from ko_tui.backend.network.control_plane.southbound import (
 )
 from ko_tui.backend.network.control_plane.subject import NorthboundRows
 from ko_tui.backend.network.daemon_errors import with_log
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 NORTHD_DELAY = 30.0  # seconds; a full run of ovn-northd takes about 10 in a large cluster
 MAX_LOG_MB = 32

@@ -24,7 +24,7 @@ from ko_tui.backend.network.control_plane.raft_state import (
 )
 from ko_tui.backend.network.control_plane.subject import CentralPart
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_
+from ko_tui.texts.i18n import N_
 from ko_tui.util.regex import regex
 
 _POD_IN_ERROR = regex(r" in \S+/\S+(?= (?:within|was) )")

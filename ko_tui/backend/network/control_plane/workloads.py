@@ -27,7 +27,7 @@ from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.rollout_state import rollout_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import read_or
-from ko_tui.i18n import join, tr
+from ko_tui.texts.i18n import join, tr
 
 PREVIOUS_LOG = join(" ", ["", "--previous"])  # as finished text, so that it is not quoted in a command
 _TLS_ON = EnvironmentVariable("ENABLE_SSL", "true")

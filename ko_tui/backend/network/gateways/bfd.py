@@ -21,11 +21,11 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.rows import read_rows
 from ko_tui.backend.model.unread import SkippedError
-from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import in_networks, parse_network
 from ko_tui.ovn.output.dump_flows import parse_dump
 from ko_tui.ovn.ovs_flow import match_fields
 from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.texts.i18n import N_
 
 BFD_SESSIONS = N_("BFD sessions")
 SILENT_SECONDS = 30  # at least; a working session detects a failure much sooner

@@ -23,7 +23,7 @@ from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_, join, tr
+from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.regex import regex
 
 BGP_SPEAKERS = N_("BGP speakers")

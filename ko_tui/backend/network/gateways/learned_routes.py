@@ -17,10 +17,10 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.gateways.routes import ROUTES, LogicalRouter
-from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_
 
 
 class LearnedLocal(Problem, frozen=True):

@@ -35,10 +35,10 @@ from ko_tui.backend.network.gateways.pods import (
 from ko_tui.backend.network.objects import readiness  # noqa: F401 (registers the check)
 from ko_tui.backend.network.objects.subject import ObjectStatus, kubectl_command
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.nat_rules import NatRule, has_rule
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_, tr
 
 GATEWAYS = N_("NAT gateways")
 

@@ -34,12 +34,12 @@ from ko_tui.backend.model.shared_facts import object_fact, pod_fact
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.gateways.stack import GatewayStack, run_in_gateway
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks, parse_networks
 from ko_tui.ovn.linux.netfilter import translating_rule
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.output.nat_rules import NatRule, read_rules, read_shared_rules
 from ko_tui.ovn.packet import split_port
+from ko_tui.texts.i18n import tr
 
 NAT_GATEWAY = "VpcNatGateway"
 FROM_VPC = 0x1  # the mark of a packet that came from the VPC

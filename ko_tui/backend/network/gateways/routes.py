@@ -26,11 +26,11 @@ from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.releases import is_recorded
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.objects.subject import OBJECT_DELAY
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_, tr
 
 ROUTES = N_("routes")
 _UNUSED_ROUTE_TEXTS = {

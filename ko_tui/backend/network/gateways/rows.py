@@ -31,10 +31,10 @@ from ko_tui.backend.network.subnets.rows.keys import PORT_GROUP, router_of
 from ko_tui.backend.network.subnets.rows.unowned import TRANSIT_SWITCH_KEY
 from ko_tui.backend.network.writers.egress_gateways import egress_group_name
 from ko_tui.backend.network.writers.topology_rows import ROUTE, ROUTER_PORT, SWITCH, SWITCH_PORT
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import canonical_text, split_addresses
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.texts.i18n import N_, tr
 
 
 class NoGatewayAddress(Difference, frozen=True):

@@ -12,8 +12,8 @@ from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.objects.subject import ObjectProblem
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_, tr
 
 
 class SubnetGateway(ObjectSubject, frozen=True):

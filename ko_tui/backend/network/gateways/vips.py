@@ -15,9 +15,9 @@ from ko_tui.backend.model.rows import read_rows
 from ko_tui.backend.network.gateways.routes import ROUTES
 from ko_tui.backend.network.gateways.subnet_gateways import is_in_service
 from ko_tui.backend.network.objects.subject import ObjectProblem, ObjectStatus
-from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import canonical_text, in_networks, ip_field, parse_address
 from ko_tui.ovn.ovsdb.rows import Row, many
+from ko_tui.texts.i18n import N_
 
 
 class UnroutedVip(ObjectProblem, frozen=True):

@@ -31,7 +31,7 @@ from ko_tui.backend.network.messages.entries import LogEntry, count_repeats, log
 from ko_tui.backend.network.messages.mentions import is_about_namesake, mention_pattern, named_object
 from ko_tui.backend.network.messages.repeated import lasting_errors
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import utc_time
 from ko_tui.util.regex import regex
 

@@ -17,8 +17,8 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.network.messages.entries import LogEntry, count_repeats, log_entries
 from ko_tui.backend.network.messages.mentions import named_object
-from ko_tui.i18n import N_, abbreviate
 from ko_tui.ovn.explain.logs.messages import denial_in, is_passing, kube_ovn_message
+from ko_tui.texts.i18n import N_, abbreviate
 
 RECENT_SECONDS = 600.0  # an error that was last logged before that is over
 QUIET_SECONDS = 90.0  # the same for a short burst; OVN limits most messages to one a minute

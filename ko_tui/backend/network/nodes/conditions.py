@@ -10,8 +10,8 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.i18n import N_
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_
 
 NOT_STARTED = "pod.not_started"
 

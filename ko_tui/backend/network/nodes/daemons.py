@@ -28,8 +28,8 @@ from ko_tui.backend.network.daemon_errors import with_log
 from ko_tui.backend.network.nodes.conditions import NetworkUnavailable
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.nodes.tunnels import NoTunnel
-from ko_tui.i18n import N_
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_
 
 MAX_NB_CFG_LAG = 2
 STUCK_SECONDS = 60.0  # the time that a node may take to apply a configuration that others have

@@ -13,9 +13,9 @@ from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY, NodeSubject
-from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import parse_address
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_
 
 
 class NoJoinAddress(Problem, frozen=True):

@@ -22,9 +22,9 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.i18n import N_
 from ko_tui.ovn.output.dump_flows import OpenFlow
 from ko_tui.ovn.ovs_flow import matched_transport
+from ko_tui.texts.i18n import N_
 
 
 class NodeDrops(Subject, frozen=True):

@@ -16,11 +16,11 @@ from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import UnreadError, read_if_available, read_or
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.linux.netfilter import Table
 from ko_tui.ovn.linux.nftables import NftTable
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_
 
 IPTABLES = "iptables"
 MAX_NODES = 10  # in a larger cluster, only a named node is read: kube-proxy makes the table large

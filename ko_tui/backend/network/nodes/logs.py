@@ -27,10 +27,10 @@ from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.messages.repeated import MIN_REPEATS, RequestDenied, continues, repeated_errors
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.errors import PolicyRefusal
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.logs.context import without_recovered
 from ko_tui.ovn.explain.logs.messages import MAX_QUOTED, LogMessage, denial_in, group_messages, seconds_of
 from ko_tui.ovn.explain.wording import MAX_NAMED
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import utc_time
 from ko_tui.util.regex import regex
 

@@ -16,8 +16,8 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import ObservedLoss, Problem
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_, tr
 
 API_SERVICE = "default/kubernetes"
 DNS_SERVICE = f"{SYSTEM_NAMESPACE}/kube-dns"

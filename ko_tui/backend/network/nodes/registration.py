@@ -13,8 +13,8 @@ from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import DaemonProblem, Problem, Subject
 from ko_tui.backend.network.daemon_errors import with_log
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY, NodeSubject
-from ko_tui.i18n import N_
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_
 
 
 class NoChassis(DaemonProblem, frozen=True):

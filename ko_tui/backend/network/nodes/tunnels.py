@@ -26,9 +26,9 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY, NodeSubject
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import parse_address
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_, tr
 
 FLOW_BASED = "flow"  # the remote_ip of a tunnel that takes its destination from each packet
 

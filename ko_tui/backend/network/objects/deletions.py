@@ -22,7 +22,7 @@ from ko_tui.backend.network.objects.links import referrers
 from ko_tui.backend.network.objects.readiness import CORRECT_ERROR, SEE_CONTROLLER_LOG
 from ko_tui.backend.network.objects.subject import ObjectProblem, Outlier, describe_holder
 from ko_tui.backend.network.subnets.counters import Miscounted
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 DELETION_SECONDS = 300.0  # the time that a deletion may take, with that of the pods that use the object
 _U2O_PREFIX = "u2o-interconnection."  # this IP object does not hold its subnet

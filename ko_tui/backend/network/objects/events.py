@@ -21,7 +21,7 @@ from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.objects.readiness import is_unready
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS, kubectl_command
-from ko_tui.i18n import N_, join, tr
+from ko_tui.texts.i18n import N_, join, tr
 
 MIN_REPEATS = 3  # the first attempts of the controller often fail only because another object is late
 _REFUSED = "type=Warning,reason=FailedCreate"  # of ReplicaSets, StatefulSets, DaemonSets, Jobs and VMs

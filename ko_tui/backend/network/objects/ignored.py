@@ -16,7 +16,7 @@ from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.objects.subject import ObjectProblem, Outlier
-from ko_tui.i18n import N_
+from ko_tui.texts.i18n import N_
 
 # Another network plugin often enforces NetworkPolicies: see ``policies/unchecked.py``.
 _REPORTED = [feature for feature in FEATURES if feature.kind != "NetworkPolicy"]

@@ -27,8 +27,8 @@ from ko_tui.backend.network.objects.subject import CHECKED_KINDS, ObjectProblem,
 from ko_tui.backend.network.subnets.claims import why_unassignable
 from ko_tui.backend.network.subnets.held_back import held_back_by
 from ko_tui.backend.network.writers.router_rules import why_rejected
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_, tr
 
 SEE_CONTROLLER_LOG = N_(
     "The kube-ovn-controller log shows why: kubectl logs -n {namespace} -l app=kube-ovn-controller --tail=2000 | "

@@ -16,7 +16,7 @@ from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.objects.links import all_targets, broken_link, is_missing, referrers
 from ko_tui.backend.network.objects.readiness import is_unready
 from ko_tui.backend.network.objects.subject import OBJECT_DELAY, ObjectProblem, Outlier, needs_network
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 _ADVICE = {
     ("Namespace", "Subnet"): N_(

@@ -24,7 +24,7 @@ from ko_tui.backend.network.policies.peers import (
     PolicyPeer,
 )
 from ko_tui.backend.network.policies.policy import Action, Policy, PolicyPort, Rule
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.decoders import convert_without_nulls
 
 _ACTIONS = {"Allow": Action.ALLOW, "Accept": Action.ALLOW, "Deny": Action.DENY, "Pass": Action.PASS}

@@ -13,9 +13,9 @@ from ko_tui.backend.network.policies.peers import (
     describe_peer,
 )
 from ko_tui.backend.network.policies.policy import SIDES, Action, Policy, Rule
-from ko_tui.catalog import text_for
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import in_networks
+from ko_tui.texts.catalog import text_for
+from ko_tui.texts.i18n import N_, tr
 
 _MISMATCHES = {
     ("ingress", "port"): N_("Ingress rule {number} allows {end} to connect only on {ports}."),

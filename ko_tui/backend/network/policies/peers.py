@@ -17,8 +17,8 @@ from msgspec import Struct, field
 from ko_tui.backend.access.cluster.label_selectors import LabelSelector, format_selector, selector_matches
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks, parse_networks
+from ko_tui.texts.i18n import tr
 
 NAMESPACE_NAME = "kubernetes.io/metadata.name"  # every namespace has its name in this label
 

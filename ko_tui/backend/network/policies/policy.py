@@ -23,8 +23,8 @@ from ko_tui.backend.network.policies.peers import (
     matches_peer,
     pods_behind,
 )
-from ko_tui.i18n import tr
 from ko_tui.ovn.row_names import PolicyNames
+from ko_tui.texts.i18n import tr
 
 SIDES = {"ingress": "from", "egress": "to"}  # the key of a rule's peers, by direction
 

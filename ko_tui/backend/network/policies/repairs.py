@@ -25,8 +25,8 @@ from ko_tui.backend.network.policies.peers import (
 )
 from ko_tui.backend.network.policies.policy import SIDES, Policy, Rule
 from ko_tui.backend.network.policies.summary import describe_subject, describe_traffic
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import host_cidr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.decoders import without_nulls
 
 _Labels = Mapping[str, str]

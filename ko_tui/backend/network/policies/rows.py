@@ -14,7 +14,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.facts.controller_flags import ControllerFlags, disabling_flag
 from ko_tui.backend.network.policies.acls import FIRST_TIERED_RELEASE, AclSpec
 from ko_tui.backend.network.policies.policy import Action, PolicyPort
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 LOGGED_ACTIONS_ANNOTATION = "ovn.kubernetes.io/log_acl_actions"
 ACL_ACTIONS = {Action.ALLOW: "allow-related", Action.DENY: "drop", Action.PASS: "pass"}

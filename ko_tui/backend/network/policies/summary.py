@@ -9,7 +9,7 @@ from ko_tui.backend.network.policies.peers import (
     describe_pods,
 )
 from ko_tui.backend.network.policies.policy import SIDES, Action, Policy, Rule
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 _RULES = {"ingress": N_("{ports} from {peers}"), "egress": N_("{ports} to {peers}")}
 _BLOCKED = {"ingress": N_("no ingress"), "egress": N_("no egress")}

@@ -28,8 +28,8 @@ from ko_tui.backend.network.policies.peers import (
     Pods,
     PolicyPeer,
 )
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import split_addresses
+from ko_tui.texts.i18n import tr
 
 MAX_NAMESPACES = 10  # whose pods are listed one by one, if not all pods are needed
 _ADDRESS_SUFFIX = ".kubernetes.io/ip_address"

@@ -28,8 +28,8 @@ from ko_tui.backend.network.ports.migration import (
 )
 from ko_tui.backend.network.ports.records import foreign_address
 from ko_tui.backend.network.ports.subject import Nic, Port, PortProblem
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_, tr
 
 
 class Unbound(PortProblem, frozen=True):

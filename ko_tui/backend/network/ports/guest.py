@@ -23,8 +23,8 @@ from ko_tui.backend.model.vms.settings import Origin, Settings
 from ko_tui.backend.network.ports import guest_problems as problems
 from ko_tui.backend.network.ports.guest_problems import GuestProblem
 from ko_tui.backend.network.ports.subject import Nic
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_family, in_networks, split_addresses, split_list
+from ko_tui.texts.i18n import tr
 
 
 @Nic.check

@@ -9,9 +9,9 @@ from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import UP_TO_GUEST
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.network.ports.subject import Nic, PortProblem
-from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import in_family, in_networks
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_
 
 ALL_DHCP_SERVERS = {4: "255.255.255.255", 6: "ff02::1:2"}
 

@@ -18,10 +18,10 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.ports.subject import Nic, PortProblem
-from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import in_networks, ip_field, parse_address
 from ko_tui.ovn.packet import is_address
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_
 
 
 class InsidePod(PortProblem, frozen=True):

@@ -13,8 +13,8 @@ from ko_tui.backend.network.ports.binding import NodeUnbound, is_bound_to
 from ko_tui.backend.network.ports.inside import InsidePod
 from ko_tui.backend.network.ports.migration import may_be_migrating
 from ko_tui.backend.network.ports.subject import INTERFACE_DOWN, Nic, PortProblem
-from ko_tui.i18n import N_
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_
 
 
 class InterfaceDown(PortProblem, frozen=True):

@@ -22,8 +22,8 @@ from ko_tui.backend.model.unread import read_if_available
 from ko_tui.backend.model.vms.guest import allocated_ports, read_guest, vm_definition
 from ko_tui.backend.model.vms.launcher_offers import attachment_key, cni_config
 from ko_tui.backend.network.objects.subject import OBJECT_DELAY, ObjectProblem
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import canonical_text, in_networks, split_list
+from ko_tui.texts.i18n import N_, tr
 
 _POD_SETTINGS = (
     "security_groups",

@@ -22,8 +22,8 @@ from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.vms.guest import allocated_ports, launchers, other_launchers, read_guest
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
 from ko_tui.backend.network.ports.subject import INTERFACE_DOWN, Nic, Port, PortProblem
-from ko_tui.i18n import N_
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_
 
 LONG_MIGRATION = 3600.0  # seconds
 

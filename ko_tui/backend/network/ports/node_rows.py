@@ -27,9 +27,9 @@ from ko_tui.backend.network.ports.pod_rows import (
     wrong_values,
 )
 from ko_tui.backend.network.ports.row_differences import PortDifference
-from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import split_addresses
 from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.texts.i18n import N_
 
 
 class JoinPort(PortDifference, frozen=True):

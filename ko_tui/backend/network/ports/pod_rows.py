@@ -41,12 +41,12 @@ from ko_tui.backend.network.writers.ports import (
     port_security,
     subnet_ports,
 )
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import canonical_networks, canonical_port_entry, in_networks, parse_networks
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.packet import MAC
 from ko_tui.ovn.row_names import gateway_group
+from ko_tui.texts.i18n import tr
 
 PORTS = "Logical_Switch_Port"
 GROUPS = "Port_Group"

@@ -22,8 +22,8 @@ from ko_tui.backend.model.problem import Check, Problem, Subject
 from ko_tui.backend.model.unread import read_if_available, read_or
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
 from ko_tui.backend.network.ports.subject import Nic, PortProblem, needs_port
-from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.addresses import canonical_text, in_networks, is_plain_address, split_addresses
+from ko_tui.texts.i18n import N_, join, tr
 
 _COLUMNS = ("IPv4", "IPv6", "MAC", N_("SUBNET"))
 

@@ -11,7 +11,7 @@ from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.difference import Difference, nbctl_command
 from ko_tui.backend.network.ports.records import RecordsDiffer
 from ko_tui.backend.network.ports.rows import Missing, SharedAddress, WrongMac
-from ko_tui.i18n import N_
+from ko_tui.texts.i18n import N_
 
 
 class PortDifference(Difference, frozen=True, kw_only=True):

@@ -23,8 +23,8 @@ from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
 from ko_tui.backend.network.ports.records import RecordsDiffer
 from ko_tui.backend.network.ports.subject import Nic, Port, PortProblem
-from ko_tui.i18n import N_
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_
 
 
 class Missing(PortProblem, frozen=True):

@@ -25,9 +25,9 @@ from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.i18n import N_
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_
 
 INTERFACE_DOWN = "port.down"
 

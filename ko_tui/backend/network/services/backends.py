@@ -11,9 +11,9 @@ from msgspec import Struct, ValidationError
 
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.model.unread import UnreadError
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import canonical_text
 from ko_tui.ovn.packet import is_address
+from ko_tui.texts.i18n import tr
 from ko_tui.util.decoders import convert_without_nulls
 
 SERVICE_NAME_LABEL = "kubernetes.io/service-name"

@@ -25,9 +25,9 @@ from ko_tui.backend.network.services.backends import (
     proxy_backends,
 )
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_
 from ko_tui.ovn.packet import is_address, split_port, with_port
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_
 
 
 class NoEndpoints(Problem, frozen=True):

@@ -15,7 +15,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.services.health_checks import service_monitors
-from ko_tui.i18n import N_
+from ko_tui.texts.i18n import N_
 
 
 class GatewayInHealthCheck(Problem, frozen=True):

@@ -20,9 +20,9 @@ from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.rows import northbound_rows, read_rows
 from ko_tui.backend.network.services.endpoints import backend_pods, current_endpoints
-from ko_tui.i18n import N_
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_
 
 _FIRST_TO_START_OFFLINE = (26, 9)  # in 26.03.1, a new endpoint gets traffic until it fails
 _COLUMNS = ("ip", "port", "protocol", "status", "options", "logical_port", "src_ip", "src_mac")

@@ -18,7 +18,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.daemon_errors import controller_error
-from ko_tui.i18n import N_, join, tr
+from ko_tui.texts.i18n import N_, join, tr
 
 _PROVIDER = "ovn.kubernetes.io/attachmentprovider"
 

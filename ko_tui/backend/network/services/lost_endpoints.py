@@ -31,8 +31,8 @@ from ko_tui.backend.network.difference import last_change
 from ko_tui.backend.network.ports.subject import needs_port
 from ko_tui.backend.network.services.backends import TRIGGERED_AT, backends_in, slices_of
 from ko_tui.backend.network.services.endpoints import NoEndpoints
-from ko_tui.i18n import N_
 from ko_tui.ovn.ovsdb.history import History
+from ko_tui.texts.i18n import N_
 
 RECENT_SECONDS = 3600.0  # after this, a Service that stays unready is a matter of its application
 _FIRST_STATUS_SECONDS = 2.0  # the kubelet sets a pod's start time and its first Ready condition together

@@ -9,7 +9,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.source import ENDPOINT_SLICES, PODS, SERVICES
 from ko_tui.backend.network.services.backends import backends_in, slices_of
-from ko_tui.i18n import join, tr
+from ko_tui.texts.i18n import join, tr
 
 
 class RelatedObject(Struct, frozen=True):

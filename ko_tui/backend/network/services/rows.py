@@ -45,11 +45,11 @@ from ko_tui.backend.network.writers.northbound_draft import has_ids
 from ko_tui.backend.network.writers.service_backends import listed_backends
 from ko_tui.backend.network.writers.services import ServiceVip, owned_addresses, service_vips
 from ko_tui.backend.network.writers.topology_rows import SWITCH
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import canonical_text
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.packet import split_port, with_port
+from ko_tui.texts.i18n import N_, tr
 
 _CENTRAL_SERVICES = (
     "ovn-nb",

@@ -13,8 +13,8 @@ from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.services.backends import backends_in, slices_of
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.network.writers.service_backends import target_port
-from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import ip_field
+from ko_tui.texts.i18n import N_
 
 
 class NoReadyPods(NoEndpoints, frozen=True):

@@ -14,8 +14,8 @@ from ko_tui.backend.model.facts.controller_flags import FEATURES
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.releases import always_shares_balancers
 from ko_tui.backend.network.settings.fields import SetField
-from ko_tui.i18n import tr
 from ko_tui.ovn.language.match_parser import ExpressionError, parse
+from ko_tui.texts.i18n import tr
 
 _Condition = Callable[[SetField], str | None]
 """Returns why a field has no effect, or None if the condition is met."""

@@ -23,7 +23,7 @@ from ko_tui.backend.network.settings.fields import (
 )
 from ko_tui.backend.network.settings.kernel_readers import KERNEL_READERS, mtu_in_pod
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 _UNKNOWN = Found(FieldEffect.NOT_CHECKED, "")
 

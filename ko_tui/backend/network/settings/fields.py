@@ -16,9 +16,9 @@ from ko_tui.backend.access.objects import Spec
 from ko_tui.backend.model.facts.manifests import applied_manifest, without_passwords
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
-from ko_tui.i18n import abbreviate, join, tr
 from ko_tui.ovn.addresses import canonical_text
 from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.texts.i18n import abbreviate, join, tr
 from ko_tui.util.regex import regex
 
 MAX_ITEMS = 20  # of a list that are fields of their own

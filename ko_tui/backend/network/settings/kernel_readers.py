@@ -15,8 +15,8 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.gateways.pods import running_gateway_pods
 from ko_tui.backend.network.gateways.stack import GatewayStack
 from ko_tui.backend.network.settings.fields import FieldEffect, Found, Reader, SetField, combined, words_of
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import parse_network
+from ko_tui.texts.i18n import tr
 
 
 def mtu_in_pod(field: SetField, nic: Endpoint) -> Found | None:

@@ -43,13 +43,13 @@ from ko_tui.backend.network.settings.fields import (
 from ko_tui.backend.network.settings.kernel_readers import KERNEL_READERS, mtu_in_pod
 from ko_tui.backend.network.subnets.rows.keys import PORT_GROUP, pods_in
 from ko_tui.backend.network.writers.topology_rows import SWITCH, SWITCH_PORT, family_of
-from ko_tui.i18n import abbreviate, join, tr
 from ko_tui.ovn.addresses import (
     in_ranges,
     parse_networks,
     split_list,
 )
 from ko_tui.ovn.row_names import security_group_port_group
+from ko_tui.texts.i18n import abbreviate, join, tr
 
 
 def _nic(field: SetField) -> Endpoint:

@@ -47,11 +47,11 @@ from ko_tui.backend.network.writers.reconciliation import STAND_IN_PREFIX
 from ko_tui.backend.network.writers.service_backends import listed_backends
 from ko_tui.backend.network.writers.services import service_vips
 from ko_tui.backend.network.writers.topology_rows import SWITCH
-from ko_tui.i18n import abbreviate, tr
 from ko_tui.ovn.addresses import canonical_networks
 from ko_tui.ovn.output.nat_rules import has_rule
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.packet import split_port
+from ko_tui.texts.i18n import abbreviate, tr
 from ko_tui.util.decoders import json_decoder
 
 _Rows = dict[str, bool]

@@ -33,8 +33,8 @@ from ko_tui.backend.network.subnets.claims import (
     why_odd,
 )
 from ko_tui.backend.network.subnets.refusals.pools import foreign_pool
-from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import packed
+from ko_tui.texts.i18n import N_
 
 _REPLICA_ADDRESSES = Index(
     "Pod",

@@ -22,8 +22,8 @@ from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.fact import derived
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.network.objects.subject import describe_holder
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import AddressRanges, packed, split_list
+from ko_tui.texts.i18n import tr
 
 SHARDS = range(64)
 RESERVED_LABEL = "ovn.kubernetes.io/ip_reserved"

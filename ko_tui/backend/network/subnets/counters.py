@@ -24,8 +24,8 @@ from ko_tui.backend.network.subnets.claims import (
     shards_of,
 )
 from ko_tui.backend.network.subnets.ip_objects import ALLOCATIONS
-from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import AddressRanges, in_family, packed
+from ko_tui.texts.i18n import N_
 
 LOW_SHARE = 0.05  # free addresses for each used one
 MIN_LEAKED = 8  # the status of a subnet can miss the last few changes

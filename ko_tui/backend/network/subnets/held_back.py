@@ -20,8 +20,8 @@ from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.objects.subject import ObjectProblem, Outlier
 from ko_tui.backend.network.subnets.claims import layout_of
 from ko_tui.backend.network.subnets.refusals.subject import subnet_names
-from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import AddressRanges, packed
+from ko_tui.texts.i18n import N_
 
 
 class NodeInSubnet(ObjectProblem, frozen=True):

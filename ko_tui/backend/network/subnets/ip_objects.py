@@ -23,8 +23,8 @@ from ko_tui.backend.network.objects.links import is_missing
 from ko_tui.backend.network.objects.subject import OBJECT_DELAY, ObjectProblem, Outlier, needs_network
 from ko_tui.backend.network.ports.records import RecordsDiffer
 from ko_tui.backend.network.subnets.claims import RESERVED_LABEL, SHARDS, Claim, claims_in, shards_of
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import in_networks, packed
+from ko_tui.texts.i18n import N_, tr
 
 
 class OrphanedIp(ObjectProblem, frozen=True):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ko_tui.backend.network.difference import nbctl_command
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 
 def vlan_advice(port: str, vlan: int) -> str:

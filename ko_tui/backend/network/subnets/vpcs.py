@@ -15,8 +15,8 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.objects.subject import OBJECT_DELAY, ObjectProblem
-from ko_tui.i18n import N_, abbreviate
 from ko_tui.ovn.addresses import parse_networks
+from ko_tui.texts.i18n import N_, abbreviate
 
 MAX_OVERLAPS_NAMED = 3
 

@@ -13,8 +13,8 @@ from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.writers.manifest_fields import InvalidFieldError, ManifestField
 from ko_tui.backend.network.writers.topology_rows import of_family
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import AddressRanges, in_networks, in_ranges, split_addresses
+from ko_tui.texts.i18n import tr
 
 
 def objects_of(cluster: Cluster, kind: type[ObjectT]) -> Sequence[ObjectT]:

@@ -8,9 +8,9 @@ from typing import Any, Self
 
 from msgspec import Struct
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import is_plain_address, parse_network
 from ko_tui.ovn.packet import MAX_PORT
+from ko_tui.texts.i18n import tr
 
 _PORT_NAME = r"(?=.{1,15}$)(?=.*[a-z])[a-z0-9]+(-[a-z0-9]+)*"  # RFC 6335
 

@@ -14,7 +14,7 @@ from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.names.kinds import LAST_APPLIED
 from ko_tui.errors import KoError, UsageError, reason_of
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 LEFT_OUT = "what_if.left_out"
 _SLICE_FIELDS = ("addressType", "endpoints", "ports")  # an EndpointSlice has these in place of a spec

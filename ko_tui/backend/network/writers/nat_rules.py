@@ -31,10 +31,10 @@ from ko_tui.backend.network.writers.topology_rows import (
     remove_port,
 )
 from ko_tui.backend.network.writers.validation_context import ValidationContext
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import merge_lists
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.packet import with_port
+from ko_tui.texts.i18n import tr
 
 
 class _Translation(NamedTuple):

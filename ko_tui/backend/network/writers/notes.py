@@ -12,8 +12,8 @@ from ko_tui.backend.model.facts.controller import controller_flags
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import noting_unread
 from ko_tui.backend.network.writers.manifests import ObjectManifest
-from ko_tui.i18n import plural, tr
 from ko_tui.ovn.language.match_parser import ExpressionError, parse
+from ko_tui.texts.i18n import plural, tr
 
 MAX_NAMED_PODS = 3
 

@@ -21,7 +21,7 @@ from ko_tui.backend.network.writers.manifest_fields import InvalidFieldError
 from ko_tui.backend.network.writers.manifests import ObjectManifest, outside_ovn
 from ko_tui.backend.network.writers.northbound import VENDOR_IDS, NorthboundTransaction
 from ko_tui.backend.network.writers.northbound_draft import NorthboundDraft
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 STAND_IN_PREFIX = "02:00:"  # of the MAC addresses that stand for random ones
 

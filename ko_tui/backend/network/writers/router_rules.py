@@ -10,7 +10,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.writers.load_balancers import vpc_balancers
 from ko_tui.backend.network.writers.northbound_draft import link, unlink
 from ko_tui.backend.network.writers.reconciliation import Reconciliation
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 
 def why_rejected(model: Model, rule: RouterLBRule, *, has_router_port: bool = False) -> str:

@@ -35,10 +35,10 @@ from ko_tui.backend.network.writers.notes import selection_note
 from ko_tui.backend.network.writers.reconciliation import Reconciliation, reconciling
 from ko_tui.backend.network.writers.service_backends import BalancerTarget, service_backends
 from ko_tui.backend.network.writers.topology_rows import of_family
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import canonical_text, ip_field, merge_lists
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.packet import with_port
+from ko_tui.texts.i18n import tr
 
 _LOCAL_BACKEND_SOURCE = "0.0.0.0"  # in ip_port_mappings, where no health check needs an address
 

@@ -25,10 +25,10 @@ from ko_tui.backend.network.writers.topology_rows import (
     put_policy,
     remove_policies,
 )
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import ip_field, split_addresses
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.row_names import gateway_group
+from ko_tui.texts.i18n import tr
 
 GATEWAY_PRIORITY = 29000
 SUBNET_PRIORITY = 31000

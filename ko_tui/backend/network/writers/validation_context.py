@@ -12,7 +12,7 @@ from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.source import NAMESPACES, NotFoundError, NotInSnapshotError
 from ko_tui.backend.network.writers.manifest_fields import InvalidFieldError, ManifestField
 from ko_tui.backend.network.writers.manifests import ObjectManifest
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 
 class ValidationContext(Struct, frozen=True):

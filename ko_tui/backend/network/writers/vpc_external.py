@@ -25,9 +25,9 @@ from ko_tui.backend.network.writers.topology_rows import (
     remove_port,
     with_prefix_lengths,
 )
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import split_addresses
 from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.texts.i18n import tr
 
 GATEWAY_LABEL = "ovn.kubernetes.io/external-gw"
 _HIGHEST_PRIORITY = 100

@@ -38,9 +38,9 @@ from ko_tui.backend.network.writers.vpc_external import (
     put_external_ports,
     remove_external_ports,
 )
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.texts.i18n import tr
 
 _ROUTER_OPTIONS = {"mac_binding_age_threshold": "300", "dynamic_neigh_routers": "true"}
 _OTHER_OWNERS = frozenset({"vpc-egress-gateway", "subnet", "isU2ORoutePolicy"})

@@ -21,9 +21,9 @@ from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.diagnosis.model import SOURCE_HASH
 from ko_tui.backend.paths.diagnosis.service_rules import served_port
 from ko_tui.backend.paths.trace.model import Leg
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.trace.locality import uses_local_backends
 from ko_tui.ovn.output.listings import OpenFlowGroup
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 _SOURCE_FIELDS = {4: "ip_src", 6: "ipv6_src"}

@@ -10,9 +10,9 @@ from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.kernel import Kernel, Routed
 from ko_tui.backend.paths.connection.record import PathEnds
 from ko_tui.backend.paths.diagnosis.exit_rules import has_nat_outgoing
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import tr
 
 
 def check_translated(kernel: Kernel, routed: Routed, destination: Endpoint) -> None:

@@ -27,10 +27,10 @@ from ko_tui.backend.paths.diagnosis.model import (
     Diagnosis,
 )
 from ko_tui.backend.paths.hops import Hop, NextStep
-from ko_tui.catalog import text_for
-from ko_tui.i18n import abbreviate, join, tr
 from ko_tui.ovn.explain.model import Basis, Effect
 from ko_tui.ovn.verdict import combined_verdict
+from ko_tui.texts.catalog import text_for
+from ko_tui.texts.i18n import abbreviate, join, tr
 
 MAX_NAMED = 3  # endpoints in one sentence
 

@@ -22,10 +22,10 @@ from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.address_resolution import Resolution, resolve_address
 from ko_tui.backend.paths.trace.model import Leg
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_family, in_networks, split_addresses
 from ko_tui.ovn.packet import IP_PROTOCOLS, split_port
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import tr
 
 _ROUTER_MAC = "0a:00:00:00:00:02"  # any that OVN does not have
 _ROUTER_ADDRESSES = {4: "169.254.0.1", 6: "fe80::1"}  # likewise

@@ -8,8 +8,8 @@ from ko_tui.backend.model.facts import stack
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.paths.connection.record import PathEnds
 from ko_tui.backend.paths.hops import Hop
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_, tr
 
 
 class Fault(NamedTuple):

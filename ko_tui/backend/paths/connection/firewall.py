@@ -13,7 +13,6 @@ from ko_tui.backend.model.facts.nftables import KUBE_PROXY
 from ko_tui.backend.model.facts.stack import KUBE_OVN, Stack
 from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, noting
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import Effect
 from ko_tui.ovn.linux.hooks import Hook, pass_hook
 from ko_tui.ovn.linux.listings import matching_xfrm_policies
@@ -21,6 +20,7 @@ from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.linux.rules import DROPS, UNKNOWN, BaseChain, Context, Rule
 from ko_tui.ovn.linux.traversal import Traversal, Way
 from ko_tui.ovn.packet import solicited_node, split_port
+from ko_tui.texts.i18n import tr
 
 _USUAL_CHAINS = ("KUBE-", "OVN-", "CNI-")
 _OTHER_XFRM_SELECTORS = ("mark", "dev", "if_id", "type")

@@ -11,8 +11,8 @@ from ko_tui.backend.paths.connection.walk import Walk
 from ko_tui.backend.paths.diagnosis.next_steps import next_step
 from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, NextStep, obstacle
 from ko_tui.backend.paths.trace.model import Leg
-from ko_tui.i18n import tr
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import tr
 
 _SYMPTOMS = (
     "route",

@@ -41,8 +41,8 @@ from ko_tui.backend.paths.diagnosis.subject_rules import packet_path
 from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, NextStep
 from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.backend.paths.trace.recorded import has_whole_path
-from ko_tui.i18n import tr
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import tr
 
 _TUNNEL_PROBLEMS = (Isolated.key, PodUnreached.key)
 MAX_ENDPOINTS = 20  # that are followed to their sockets; those on one node share their execs

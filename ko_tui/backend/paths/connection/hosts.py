@@ -20,11 +20,11 @@ from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.kernel import Kernel, Routed
 from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, reading
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.explain.model import Effect
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.linux.routing import Route
+from ko_tui.texts.i18n import tr
 
 JOIN_DEVICE = "ovn0"
 

@@ -12,11 +12,11 @@ from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.devices import pass_device
 from ko_tui.backend.paths.connection.firewall import Firewall
 from ko_tui.backend.paths.connection.record import PathRecord
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.linux.hooks import ALL_PRIORITIES, Hook
 from ko_tui.ovn.linux.packet import KernelPacket, SocketOwner
 from ko_tui.ovn.linux.routing import Route
+from ko_tui.texts.i18n import tr
 
 _LOOPBACK = {4: "127.0.0.1", 6: "::1"}
 _BEFORE_IPVS = range(ALL_PRIORITIES.start, -98)  # in the hook OUTPUT

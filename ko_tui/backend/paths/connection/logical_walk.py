@@ -12,7 +12,7 @@ from ko_tui.backend.paths.trace.gateway import trace_past_gateway
 from ko_tui.backend.paths.trace.model import Leg, TraceLeg, TracePlan
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.paths.trace.proxy import plan_to_endpoint, trace_past_proxy
-from ko_tui.i18n import join
+from ko_tui.texts.i18n import join
 
 
 def walk_request(plan: TracePlan, trace: TraceLeg) -> Path:

@@ -10,9 +10,9 @@ from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.model import Leg
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.trace.lossy_actions import Meter, lossy_actions
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import tr
 
 
 def meter_hops(leg: Leg) -> list[Hop]:

@@ -13,10 +13,10 @@ from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, obstacle
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.errors import KoError
-from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.model import Basis, Effect
 from ko_tui.ovn.packet import split_port
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import join, tr
 
 
 class PathEnds(Exception):

@@ -10,8 +10,8 @@ from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.recorded import time_text
-from ko_tui.i18n import tr
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import tr
 
 RECORDED = "recorded"
 RECORDED_FAILURE = "recorded.failure"

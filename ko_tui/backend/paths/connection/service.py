@@ -34,8 +34,8 @@ from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.quick import QuickTracer
 from ko_tui.backend.paths.trace.run import trace_leg
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_, tr
 
 CHECK_ONE_ENDPOINT = N_("To check one endpoint and its node, add --backend POD.")
 MAX_NODES = 30  # of the endpoints, whose state is read; each takes four execs

@@ -7,9 +7,9 @@ from ko_tui.backend.model.facts.stack import IGNORE_PINGS
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.kernel import Kernel
-from ko_tui.i18n import tr
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.packet import with_port
+from ko_tui.texts.i18n import tr
 
 MAX_NAMED = 5  # other ports
 

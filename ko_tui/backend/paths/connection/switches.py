@@ -31,13 +31,13 @@ from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS, DatapathTrace
 from ko_tui.backend.paths.trace.ofproto_passes import describe_culprit, end_of, is_foreign, read_lookups
 from ko_tui.backend.paths.trace.outdated import why_outdated
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.ovn.explain.model import Effect
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.output.ofproto_trace import parse
 from ko_tui.ovn.output.trace_model import MISROUTED
 from ko_tui.ovn.packet import IP_PROTOCOLS, Protocol, openflow_name
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_, join, plural, tr
 from ko_tui.util.regex import regex
 
 SECONDS = 5  # for one ofproto/trace

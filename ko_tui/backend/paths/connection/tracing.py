@@ -25,10 +25,10 @@ from ko_tui.backend.paths.trace.plan import make_plan, prepare_trace
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.run import trace_leg
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import tr
 
 
 def trace_request(cluster: Cluster, request: TraceRequest, *, cancel: Cancel | None = None) -> Connection:

@@ -24,12 +24,12 @@ from ko_tui.backend.paths.diagnosis.internal_addresses import UNTRANSLATED
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import Effect
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.linux.routing import Route
 from ko_tui.ovn.packet import DEFAULT_TTL, split_port
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import tr
 
 MAX_HOPS = 6  # ends a routing loop
 

@@ -25,12 +25,12 @@ from ko_tui.backend.paths.trace.local import run_local
 from ko_tui.backend.paths.trace.plan import prepare_trace, preview_plan
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import KoError
-from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace.comparison import TraceComparison, compare
 from ko_tui.ovn.output.trace_model import UNBOUND
 from ko_tui.ovn.simulate.rivals import compare_flow, rank
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import join, tr
 
 
 def trace_on_copy(cluster: Cluster, request: TraceRequest, first: Connection) -> Connection | None:

@@ -21,13 +21,13 @@ from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS
 from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.backend.paths.trace.plan import preview_plan
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace.symbolic_packet import register_bits
 from ko_tui.ovn.language.match import And, Compare, Expression, FieldRef, Or
 from ko_tui.ovn.packet import PORT_PROTOCOLS, is_address
 from ko_tui.ovn.simulate.clauses import fields_of
 from ko_tui.ovn.simulate.rivals import Rival, compare_flow, conditions, find_rivals
+from ko_tui.texts.i18n import tr
 
 MAX_ATTEMPTS = 80  # simulated packets
 MAX_SWITCHES = 4  # from which a packet is sent if it does not reach the table

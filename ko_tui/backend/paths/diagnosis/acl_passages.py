@@ -27,7 +27,6 @@ from ko_tui.backend.paths.diagnosis.cause import with_first_backend
 from ko_tui.backend.paths.diagnosis.expected_acls import ExpectedAcl, PortFilter
 from ko_tui.backend.paths.diagnosis.subject_rules import packet_path
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
-from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.priorities import ACL_OFFSET, port_group
 from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN
 from ko_tui.ovn.explain.trace.verdict import packet_at
@@ -35,6 +34,7 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.packet import IP_PROTOCOLS, Packet
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import join, tr
 from ko_tui.util.regex import regex
 
 _ACL_STAGE = regex(r"ls_(in|out)_acl(_after_lb)?(_eval)?")

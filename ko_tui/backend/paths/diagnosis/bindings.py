@@ -18,14 +18,14 @@ from ko_tui.backend.model.facts.services import host_of, load_balancer_backends
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
-from ko_tui.catalog import text_for
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ExplainedTrace, Waypoint
 from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.output.outcomes import overall_verdict
 from ko_tui.ovn.output.trace_model import MISROUTED, REMOTE, UNBOUND, UNCONNECTED, Block, Outcome, Trace
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.ovn.versions import KNOWN
+from ko_tui.texts.catalog import text_for
+from ko_tui.texts.i18n import tr
 
 
 def known_chassis(model: Model) -> Mapping[str, str] | None:

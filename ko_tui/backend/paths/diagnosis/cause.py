@@ -55,7 +55,6 @@ from ko_tui.backend.paths.diagnosis.kube_ovn_policies import (
 from ko_tui.backend.paths.diagnosis.route_rules import router_with_own_next_hop
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket, chosen_hop
 from ko_tui.backend.paths.diagnosis.unused_rows import unused_route
-from ko_tui.i18n import join, tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.explain.objects import ObjectNames, owner_label
 from ko_tui.ovn.explain.other_platforms import is_of_other_platform
@@ -66,6 +65,7 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Stage
 from ko_tui.ovn.row_names import PolicyNames, port_group_of
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import join, tr
 
 UNNAMED_CAUSES = frozenset({"network_policy", "cluster_policy", "unused_route", "acl_removed"})
 """The keys of causes whose title does not name their object."""

@@ -12,11 +12,11 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket, chosen_hop, has_several_hops
-from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.regex import regex
 
 ROUTE_PREFIX = regex(r"ip[46]\.(src|dst) == ([\da-f.:]+/(\d+))")

@@ -25,10 +25,10 @@ from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.paths.diagnosis.unused_balancers import balancer_cause
 from ko_tui.backend.paths.diagnosis.unused_rows import WOULD_REROUTE, invalid_rule_notes
 from ko_tui.backend.paths.hops import Hop, NextStep
-from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.explain.model import Basis, Effect
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_, join, tr
 
 TUNNEL_NOT_SHOWN = "gateway"  # the key of the note that the tunnel to a gateway node is missing in a trace
 _LISTINGS = frozenset({"acl", "own_hop", "policy", "private_subnet", "route"})  # the keys of next steps

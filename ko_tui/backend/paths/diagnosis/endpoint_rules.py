@@ -14,10 +14,10 @@ from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.deciding_route import is_specific_route
 from ko_tui.backend.paths.diagnosis.model import TO_ITSELF
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket, chosen_hop
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks, parse_networks
 from ko_tui.ovn.packet import Protocol, is_address
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import tr
 
 NEIGHBOUR_REQUESTS = (Protocol.ARP_REQUEST, Protocol.ND_NS)
 _DHCP_PORTS = ((68, 67), (546, 547))  # client and server, for IPv4 and IPv6

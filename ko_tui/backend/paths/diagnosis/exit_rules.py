@@ -18,10 +18,10 @@ from ko_tui.backend.paths.diagnosis.endpoint_rules import is_on_physical_network
 from ko_tui.backend.paths.diagnosis.node_rules import too_many_recirculations
 from ko_tui.backend.paths.diagnosis.subject_rules import end_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
-from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_, join, tr
 
 BEHIND_NODES = "behind_nodes"
 

@@ -17,11 +17,11 @@ from ko_tui.backend.paths.diagnosis.traced_packet import (
     chosen_hop,
     translates_destination,
 )
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_, tr
 
 FIELD = "field"  # the key of the finding, and of its next step
 _DROPPING_CAUSES = frozenset({"router_policy", "discard_route", "subnet_acl", "private_subnet"})

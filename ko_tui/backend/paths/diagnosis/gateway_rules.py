@@ -22,10 +22,10 @@ from ko_tui.backend.network.gateways.pods import (
 )
 from ko_tui.backend.paths.diagnosis.subject_rules import end_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
-from ko_tui.i18n import join, plural, tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.output.nat_rules import NatRule
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import join, plural, tr
 
 
 def nat_problem(trace: TracedPacket, model: Model) -> Finding | None:

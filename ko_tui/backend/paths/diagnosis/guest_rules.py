@@ -9,8 +9,8 @@ from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import read_if_available
 from ko_tui.backend.model.vms.guest import read_guest
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
-from ko_tui.i18n import tr
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import tr
 
 
 def misses_guest(trace: TracedPacket, model: Model) -> Finding | None:

@@ -12,11 +12,11 @@ from ko_tui.backend.network.policies.unchecked import unchecked_policies
 from ko_tui.backend.network.services.proxy import ServiceProxy, installed_proxy
 from ko_tui.backend.paths.diagnosis.service_rules import no_endpoint_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
-from ko_tui.catalog import text_for
 from ko_tui.errors import ClusterError
-from ko_tui.i18n import tr
 from ko_tui.ovn.packet import IP_PROTOCOLS
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.catalog import text_for
+from ko_tui.texts.i18n import tr
 
 PROXY_NOTE = "service_proxy"
 PAST_PROXY = "past_proxy"  # the key of the note that a trace starts at that node

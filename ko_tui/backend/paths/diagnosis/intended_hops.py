@@ -21,9 +21,9 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import read_if_available
 from ko_tui.backend.network.gateways.pods import NAT_GATEWAY, gateway_name, gateway_pods
 from ko_tui.backend.network.objects.subject import kubectl_command
-from ko_tui.i18n import join, tr
 from ko_tui.ovn.addresses import in_networks, split_addresses
 from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.texts.i18n import join, tr
 
 
 def with_intended_owner(model: Model, loss: Finding, router: str, hop: str) -> Finding:

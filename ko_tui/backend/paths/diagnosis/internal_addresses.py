@@ -13,9 +13,9 @@ from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.bindings import exit_port
 from ko_tui.backend.paths.diagnosis.deciding_route import route_name
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
-from ko_tui.i18n import join, tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import join, tr
 
 UNTRANSLATED = "leaves_untranslated"
 _LINK_LOCAL = (

@@ -18,11 +18,11 @@ from ko_tui.backend.paths.diagnosis.exit_rules import leaves_ovn
 from ko_tui.backend.paths.diagnosis.guest_rules import is_primary_in_guest
 from ko_tui.backend.paths.diagnosis.subject_rules import check_path, end_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.explain.objects import port_object
 from ko_tui.ovn.packet import IP_PROTOCOLS
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import tr
 
 
 def node_route_problem(trace: TracedPacket, model: Model) -> Finding | None:

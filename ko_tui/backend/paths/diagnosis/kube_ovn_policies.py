@@ -5,10 +5,10 @@ from __future__ import annotations
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.network.policies.peers import Peer
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.explain.priorities import ACL_OFFSET
 from ko_tui.ovn.output.trace_model import Stage
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 # ovn-northd puts a hint before the match of an ACL.

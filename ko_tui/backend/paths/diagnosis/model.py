@@ -9,10 +9,10 @@ from msgspec import Struct
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
 from ko_tui.backend.paths.hops import Hop, NextStep
-from ko_tui.i18n import Phrase, tr
 from ko_tui.ovn.explain.model import EndpointRemark, ExplainedTrace, Remark
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import Phrase, tr
 
 SERVICE_SUMMARY = "endpoints"  # the key of the verdict on all endpoints of a Service
 UNCONFIRMED = "drop_unconfirmed"  # the key for a loss by flows that a node may not have

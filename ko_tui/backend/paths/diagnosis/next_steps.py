@@ -15,13 +15,13 @@ from ko_tui.backend.paths.diagnosis.exit_rules import has_nat_outgoing
 from ko_tui.backend.paths.diagnosis.route_rules import router_with_own_next_hop
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.backend.paths.hops import NextStep
-from ko_tui.catalog import text_for
-from ko_tui.i18n import join
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.priorities import acl_use, port_group
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import Outcome
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.catalog import text_for
+from ko_tui.texts.i18n import join
 
 _WORKLOADS = ("Pod", "VirtualMachine")
 _FORWARDING_STEPS = {None: "node_decides", True: "node_masquerades", False: "node_routes"}  # by natOutgoing

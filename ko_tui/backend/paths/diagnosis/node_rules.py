@@ -19,9 +19,9 @@ from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.paths.diagnosis.bindings import exit_port, nodes_passed, place_stages
 from ko_tui.backend.paths.diagnosis.subject_rules import deciding_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
-from ko_tui.i18n import tr
 from ko_tui.ovn.output.trace_model import recirculations
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import tr
 
 # The limits of the userspace datapath before Open vSwitch 3.3, and since then (lib/dpif-netdev.c).
 MAX_RECIRCULATIONS = (6, 8)

@@ -43,11 +43,11 @@ from ko_tui.backend.paths.diagnosis.model import unconfirmed_drop
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, obstacle, swapped
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import Basis, Effect, ExplainedStage
 from ko_tui.ovn.explain.trace.rail import make_rail
 from ko_tui.ovn.output.trace_model import UNBOUND
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_, tr
 
 Check = Callable[[TracedPacket, Model], Finding | Sequence[Hop] | None]
 Rule = Callable[[TracedPacket, Model], Finding | None]

@@ -25,10 +25,10 @@ from ko_tui.backend.paths.diagnosis.second_address import SECOND_ADDRESS, may_be
 from ko_tui.backend.paths.diagnosis.subject_rules import end_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.backend.paths.diagnosis.unused_rows import invalid_reroute, unused_policy, unused_route
-from ko_tui.catalog import text_for
-from ko_tui.i18n import join, tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.catalog import text_for
+from ko_tui.texts.i18n import join, tr
 
 
 def unequal_next_hops(trace: TracedPacket, model: Model) -> Finding | None:

@@ -23,8 +23,8 @@ from ko_tui.backend.paths.diagnosis.model import Diagnosis
 from ko_tui.backend.paths.diagnosis.service_rules import has_other_endpoints
 from ko_tui.backend.paths.diagnosis.subject_rules import packet_path
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
-from ko_tui.i18n import join, tr
 from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.texts.i18n import join, tr
 
 _EXPLAINED = frozenset({"acl", NoEndpoints.key, "ended", "not_served", "other_vpc", "to_itself"})
 """The reasons for a loss that no row of a switch or router can be behind."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.i18n import N_
+from ko_tui.texts.i18n import N_
 
 SECOND_ADDRESS = N_("Whether a pod has added it as a second address was not checked.")
 

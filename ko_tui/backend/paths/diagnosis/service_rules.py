@@ -28,10 +28,10 @@ from ko_tui.backend.network.services.health_checks import check_monitors
 from ko_tui.backend.paths.diagnosis.route_rules import router_with_own_next_hop
 from ko_tui.backend.paths.diagnosis.subject_rules import deciding_finding, packet_path
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket, translates_destination
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Protocol, split_port
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import tr
 
 STATELESS_ACTION = (
     "reg0[16] = 1;"  # an allow-stateless ACL: the packet skips conntrack and the load balancers

@@ -9,9 +9,9 @@ from ko_tui.backend.network.services.endpoints import ready_endpoints
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
 from ko_tui.backend.paths.diagnosis.service_rules import no_endpoint_finding, served_port
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
-from ko_tui.i18n import abbreviate, tr
 from ko_tui.ovn.packet import with_port
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import abbreviate, tr
 
 _MAX_NAMED = 3  # backends in one sentence
 

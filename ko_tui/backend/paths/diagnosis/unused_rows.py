@@ -20,13 +20,13 @@ from ko_tui.backend.model.rows import read_rows
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.deciding_route import route_name
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks, parse_network
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.language.validity import is_invalid_match
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 WOULD_REROUTE = "would_reroute"  # the fact that an invalid policy is meant to give this packet its next hop

@@ -10,9 +10,9 @@ from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.packet_findings import SKIPS_POLICY
 from ko_tui.backend.paths.diagnosis.model import ENDPOINT_NOTES, Diagnosis
 from ko_tui.backend.paths.hops import Hop
-from ko_tui.i18n import join
 from ko_tui.ovn.explain.model import EndpointRemark, ExplainedTrace, Remark, Waypoint
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import join
 
 
 def worded(flows: ExplainedTrace, diagnosis: Diagnosis, end: Hop) -> ExplainedTrace:

@@ -13,13 +13,13 @@ from ko_tui.backend.paths.reach.cluster_sets import connection_sets
 from ko_tui.backend.paths.reach.port_ranges import PortRange
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.i18n import N_
 from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, MAX_PORT, Protocol
 from ko_tui.ovn.sets.connections import Connection, ConnectionSets
 from ko_tui.ovn.sets.endings import Ending, Fate
 from ko_tui.ovn.sets.evaluation import Evaluation, Extent
 from ko_tui.ovn.sets.space import PacketSet, Variable
 from ko_tui.ovn.sets.stacks import PROTOCOLS
+from ko_tui.texts.i18n import N_
 from ko_tui.util.bit_masks import set_bits
 
 CLIENT_PORTS = (1024, MAX_PORT)

@@ -18,9 +18,9 @@ from ko_tui.backend.paths.reach.port_ranges import PortRange, merge_ranges, spli
 from ko_tui.backend.paths.reach.reachability import reach_from
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import ANY_NETWORK, EXAMPLE_ADDRESS
 from ko_tui.ovn.packet import IP_PROTOCOLS
+from ko_tui.texts.i18n import N_
 from ko_tui.util.bit_masks import masks_by_key, merge_masks, overlay, set_bits
 from ko_tui.util.regex import regex
 

@@ -19,13 +19,13 @@ from ko_tui.backend.paths.reach.network_state import Change, NetworkState, Outco
 from ko_tui.backend.paths.reach.port_ranges import PortRange, split_ports
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.reach.state_sets import StateSets
-from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import ANY_NETWORK, parse_networks
 from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT
 from ko_tui.ovn.sets.changes import changed_prefixes
 from ko_tui.ovn.sets.evaluation import Extent
 from ko_tui.ovn.sets.space import PacketSet, Variable
 from ko_tui.ovn.sets.stacks import PROTOCOLS
+from ko_tui.texts.i18n import N_
 from ko_tui.util.bit_masks import merge_masks, set_bits
 
 _SHORTEST_SERVICE_PREFIX = 12  # Kubernetes allows no larger network for Services

@@ -6,12 +6,12 @@ from collections.abc import Iterator
 
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.paths.reach.all_ports import CLIENT_PORTS, EPHEMERAL_PORTS
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import Protocol, with_port
 from ko_tui.ovn.sets.connections import Connection, ConnectionSets
 from ko_tui.ovn.sets.evaluation import Extent
 from ko_tui.ovn.sets.space import PacketSet, Space, Variable
 from ko_tui.ovn.sets.stacks import PROTOCOLS
+from ko_tui.texts.i18n import N_, tr
 
 _EQUAL_PRIORITY = N_("Rules of equal priority disagree, so the result may differ on each node: {connection}")
 _SOURCE_PORT = N_("Some changes depend on the source port, and may not be listed: {connection}")

@@ -23,7 +23,7 @@ from ko_tui.backend.paths.reach.results import Results
 from ko_tui.backend.paths.reach.tracer import TargetPort
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import ClusterError, UsageError
-from ko_tui.i18n import N_, english
+from ko_tui.texts.i18n import N_, english
 from ko_tui.util.bit_masks import merge_masks
 
 Grouping = Literal["namespace", "subnet", "node", "pod"]

@@ -29,11 +29,11 @@ from ko_tui.backend.paths.reach.port_ranges import PortRange
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import UsageError
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import ANY_NETWORK, is_plain_address, parse_networks
 from ko_tui.ovn.sets.endings import Fate
 from ko_tui.ovn.sets.evaluation import Evaluation, Extent
 from ko_tui.ovn.sets.space import PacketSet, Variable
+from ko_tui.texts.i18n import N_, tr
 
 _Ports = tuple[PortRange, ...]
 _States = Mapping[OpeningState, PacketSet]

@@ -11,7 +11,7 @@ from ko_tui.backend.model.facts.pod_labels import PodLabels, pod_labels
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.backend.paths.reach.roster import Roster
-from ko_tui.i18n import N_, join, tr
+from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.bit_masks import merge_masks
 
 _GROUPS = {  # of two with the same members, the earlier one is named

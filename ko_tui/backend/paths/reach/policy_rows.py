@@ -28,7 +28,7 @@ from ko_tui.backend.paths.reach.result import Reach
 from ko_tui.backend.paths.reach.results import Results
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.i18n import join, tr
+from ko_tui.texts.i18n import join, tr
 
 PolicyDifferences = Mapping[str, Sequence[PolicyDifference]]
 """By the key of a pod or the address of a peer that they concern; for a CIDR, by _ANY_PEER."""

@@ -12,8 +12,8 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.outcome import Outcome, is_blocked_by_policy
-from ko_tui.i18n import Phrase
 from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.texts.i18n import Phrase
 from ko_tui.util.regex import regex
 
 _NAME_OR_ADDRESS = regex(

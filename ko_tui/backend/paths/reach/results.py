@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.paths.reach.result import Reach, ReachState, for_sources, renamed, service_reach
 from ko_tui.backend.paths.reach.roster import Roster
-from ko_tui.i18n import english
+from ko_tui.texts.i18n import english
 from ko_tui.util.bit_masks import lowest_bit, overlay
 
 _WORST_FIRST = {False: 0, None: 1, True: 2}

@@ -16,12 +16,12 @@ from ko_tui.backend.paths.reach.peer_names import PeerNames
 from ko_tui.backend.paths.reach.port_ranges import PortRange
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.i18n import tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output import lflow_list
 from ko_tui.ovn.sets.flows import Flow, TableId
 from ko_tui.ovn.sets.rules import flows_of_rule, rule_matches
 from ko_tui.ovn.sets.space import PacketSet
+from ko_tui.texts.i18n import tr
 
 
 class Shadow(Struct, frozen=True):

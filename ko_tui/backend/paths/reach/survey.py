@@ -22,12 +22,12 @@ from ko_tui.backend.paths.reach.named_senders import NamedSenders
 from ko_tui.backend.paths.reach.results import Leg
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.reach.tracer import DestinationTracer, TargetPort
-from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import is_plain_address
 from ko_tui.ovn.packet import Protocol, split_port
 from ko_tui.ovn.sets.endings import Ending, Fate
 from ko_tui.ovn.sets.evaluation import Evaluation, Extent
 from ko_tui.ovn.sets.space import PacketSet, Variable
+from ko_tui.texts.i18n import N_
 from ko_tui.util.bit_masks import lowest_bit, masks_by_key, refine
 
 _Values = Mapping[Variable, int]

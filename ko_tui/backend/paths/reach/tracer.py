@@ -40,8 +40,8 @@ from ko_tui.backend.paths.trace.quick import QuickTracer
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.sender_port import NoSenderPortError
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
 from ko_tui.ovn.packet import Protocol
+from ko_tui.texts.i18n import tr
 
 
 class TargetPort(NamedTuple):

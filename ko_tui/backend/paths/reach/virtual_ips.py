@@ -6,7 +6,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.finding import Finding, Severity
-from ko_tui.i18n import abbreviate, tr
+from ko_tui.texts.i18n import abbreviate, tr
 
 _MAX_NAMED = 5
 

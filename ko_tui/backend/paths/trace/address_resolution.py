@@ -17,10 +17,10 @@ from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.cause import find_cause
 from ko_tui.backend.paths.trace.local import simulate_verdict
 from ko_tui.backend.paths.trace.model import Leg, TracePlan
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks, split_addresses
 from ko_tui.ovn.packet import BROADCAST, IP_PROTOCOLS, Protocol, solicited_mac
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 _ONLY_IP = regex(r"(?:^|[ (])(?:ip[46]?|tcp|udp|sctp|icmp[46]?)\b")

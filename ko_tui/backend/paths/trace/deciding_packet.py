@@ -10,13 +10,13 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
 from ko_tui.backend.paths.trace.model import Leg, TraceLeg, TracePlan
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.explain.trace.verdict import packet_at
 from ko_tui.ovn.output.outcomes import overall_verdict
 from ko_tui.ovn.output.trace_model import Trace, states_for_answer
 from ko_tui.ovn.packet import Protocol, with_port
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 SECOND_PACKET = "second_packet"  # the key of the note that the trace shows the second packet of a connection

@@ -8,8 +8,8 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.names.lookup import service_ports
 from ko_tui.backend.paths.trace.request import TraceRequest, port_required, usual_protocol
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Protocol
+from ko_tui.texts.i18n import tr
 
 NAMED_PORTS = {  # mostly IANA's names
     "ssh": 22,

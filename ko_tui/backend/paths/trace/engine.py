@@ -8,7 +8,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.replicas.database_size import CELLS_PER_FLOW, max_flows
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.trace.request import Engine
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 MAX_BUSY_SECONDS = 0.5
 """How long ovn-trace may keep a database server from other work, unless it is requested by name."""

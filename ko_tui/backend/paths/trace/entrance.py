@@ -51,13 +51,13 @@ from ko_tui.backend.paths.trace.sender_port import (
     UnknownProxyModeError,
     no_common_family,
 )
-from ko_tui.i18n import plural, tr
 from ko_tui.ovn.addresses import in_family, in_networks, split_list
 from ko_tui.ovn.linux.netfilter import translating_rule
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.ovsdb.rows import Row, many, referenced_rows
 from ko_tui.ovn.packet import PORT_PROTOCOLS, split_port, with_port
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import plural, tr
 
 CLIENT_MAC = "0a:00:00:00:00:01"  # for a sender on a physical network, which OVN has no port for
 

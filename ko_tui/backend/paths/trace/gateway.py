@@ -16,9 +16,9 @@ from ko_tui.backend.paths.trace.model import FieldReason, Leg, TraceLeg
 from ko_tui.backend.paths.trace.plan import plan_between
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.packet import IP_PROTOCOLS, split_port
+from ko_tui.texts.i18n import N_
 
 
 def pass_gateway(cluster: Cluster, result: Leg) -> Leg:

@@ -29,10 +29,10 @@ from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.backend.paths.trace.plan import UNKNOWN_MAC, plan_between
 from ko_tui.backend.paths.trace.quick import describe_loss
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.i18n import join, tr
 from ko_tui.ovn.addresses import is_plain_address, split_addresses
 from ko_tui.ovn.explain.logs.messages import kube_ovn_message
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import join, tr
 from ko_tui.util.regex import regex
 
 _PING = regex(r"\bping\b|no packets received|canceled after")

@@ -14,10 +14,10 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.paths.trace.sender_port import LostAtGatewayError
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
 from ko_tui.ovn.linux.netfilter import translating_rule
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.output.nat_rules import read_rules
+from ko_tui.texts.i18n import tr
 
 
 def translated_target(model: Model, pod: Endpoint, flow: KernelPacket) -> str:

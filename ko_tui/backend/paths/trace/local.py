@@ -31,9 +31,7 @@ from ko_tui.backend.paths.diagnosis.model import TIE
 from ko_tui.backend.paths.diagnosis.traced_packet import SETS_NEXT_HOP
 from ko_tui.backend.paths.trace.model import Leg, TraceFailedError, TracePlan
 from ko_tui.backend.paths.trace.sender_port import sender_port_error
-from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace.explain import explain_trace
@@ -48,6 +46,8 @@ from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.random_choices import closest_simulation, strip_flow_line
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator, simulate_in_network
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.catalog import text_for
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 _OUTPORT = regex(r'outport = "([^"]+)"')

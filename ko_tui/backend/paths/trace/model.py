@@ -24,12 +24,12 @@ from ko_tui.backend.paths.diagnosis.traced_packet import NO_OBSERVATIONS, Observ
 from ko_tui.backend.paths.hops import Hop, last_described, obstacle
 from ko_tui.backend.paths.trace.request import Engine, TraceRequest
 from ko_tui.errors import ClusterError
-from ko_tui.i18n import N_
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.packet import BROADCAST, IP_PROTOCOLS, Packet, Protocol, split_port
 from ko_tui.ovn.simulate.conntrack import Tracker
 from ko_tui.ovn.simulate.flow_index import Step as SimulatedStep
 from ko_tui.ovn.simulate.simulator import Simulation
+from ko_tui.texts.i18n import N_
 
 
 class TraceFailedError(ClusterError):

@@ -10,7 +10,7 @@ from ko_tui.backend.access.source import UnknownNameError
 from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest
 from ko_tui.errors import KoError
-from ko_tui.i18n import join
+from ko_tui.texts.i18n import join
 
 
 @contextmanager

@@ -18,13 +18,13 @@ from ko_tui.backend.paths.diagnosis.wording import worded
 from ko_tui.backend.paths.hops import swapped
 from ko_tui.backend.paths.trace.local import run_local
 from ko_tui.backend.paths.trace.model import Leg
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN
 from ko_tui.ovn.explain.trace.verdict import main_outcome
 from ko_tui.ovn.output.trace_model import Outcome
 from ko_tui.ovn.simulate.options import ASSUMED_MAC
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import tr
 
 
 def resumed_after_reply(cluster: Cluster, result: Leg, cancel: Cancel | None) -> Leg:

@@ -36,11 +36,11 @@ from ko_tui.backend.paths.diagnosis.node_rules import check_physical_network
 from ko_tui.backend.paths.diagnosis.second_address import SECOND_ADDRESS, may_be_second_address
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import ClusterError
-from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.addresses import in_family, in_networks, parse_networks, split_list
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import BROADCAST, Protocol, link_local_mac, multicast_mac, solicited_mac
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.regex import regex
 
 _MAC = regex(r"(?:[0-9a-fA-F]{2}:){5}[0-9a-fA-F]{2}")

@@ -38,7 +38,6 @@ from ko_tui.backend.paths.trace.ofproto_passes import (
     tunnelled_copies,
 )
 from ko_tui.errors import ClusterError
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.output.daemon_errors import STUCK, tool_timed_out
 from ko_tui.ovn.output.ofproto_trace import OfTrace, parse
@@ -48,6 +47,7 @@ from ko_tui.ovn.ovs_flow import connection_fields
 from ko_tui.ovn.packet import Packet, with_port
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.ovn.versions import nearest
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.clock import now
 
 SECONDS = 30

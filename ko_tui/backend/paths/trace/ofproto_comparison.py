@@ -12,9 +12,9 @@ from msgspec.structs import replace
 
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, Fit, NodePass, TableLookup
-from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import join, tr
 
 _CT_STATES = frozenset({"trk", "new", "est", "rel", "rpl", "inv"})
 

@@ -9,7 +9,6 @@ from msgspec.structs import replace
 
 from ko_tui.backend.model.facts.switch_ports import BRIDGE, SwitchPort, SwitchPorts
 from ko_tui.backend.paths.trace.ofproto_model import NodePass, PassEnd, TableLookup
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.openflow.datapath_actions import describe_datapath_actions
 from ko_tui.ovn.explain.openflow.release import release_of_stages
@@ -17,6 +16,7 @@ from ko_tui.ovn.explain.openflow.tables import openflow_table
 from ko_tui.ovn.output.ofproto_trace import OfBlock, OfTrace, OfVerdict
 from ko_tui.ovn.output.sent_packets import SentPacket, sent_packets
 from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 _BRIDGE_LINE = regex(r'^bridge\("(.*)"\)$')

@@ -17,8 +17,8 @@ from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
 from ko_tui.backend.paths.trace.ofproto_passes import describe_culprit
 from ko_tui.backend.paths.trace.recorded import has_whole_path, how_to_record
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator
+from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import now
 
 LAG_SECONDS = 2.0  # the time that a node gets to apply a change

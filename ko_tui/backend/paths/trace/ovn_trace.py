@@ -11,8 +11,8 @@ from ko_tui.backend.access.replicas.followers import run_on_follower
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.names.lookup import check_port
 from ko_tui.backend.paths.trace.model import TraceFailedError, TracePlan
-from ko_tui.i18n import tr
 from ko_tui.ovn.output.trace_model import Trace
+from ko_tui.texts.i18n import tr
 
 TRACE_SECONDS = (
     120  # ovn-trace reads the whole southbound database each time, and has no time limit of its own

@@ -47,9 +47,7 @@ from ko_tui.backend.paths.trace.next_hop import ChosenMac, NoDestinationMacError
 from ko_tui.backend.paths.trace.request import TraceRequest, check_request
 from ko_tui.backend.paths.trace.sender_port import no_common_family
 from ko_tui.backend.paths.trace.targets import with_named_target
-from ko_tui.catalog import text_for
 from ko_tui.errors import UsageError
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import in_networks, is_plain_address
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.output.trace_model import Trace
@@ -68,6 +66,8 @@ from ko_tui.ovn.packet import (
     with_port,
 )
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.catalog import text_for
+from ko_tui.texts.i18n import N_, tr
 
 NEW_CONNECTION = ("new",) * 4  # every pass through conntrack finds a new connection, as kubectl ko assumes
 UNKNOWN_MAC = "00:00:00:00:00:00"  # for a receiver whose MAC address cannot be found

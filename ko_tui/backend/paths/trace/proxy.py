@@ -12,8 +12,8 @@ from ko_tui.backend.network.services.proxy import ProxiedService, endpoint_with_
 from ko_tui.backend.paths.diagnosis.install_rules import PAST_PROXY, proxy_node
 from ko_tui.backend.paths.trace.model import Leg, TraceLeg, TracePlan
 from ko_tui.backend.paths.trace.plan import plan_between
-from ko_tui.i18n import tr
 from ko_tui.ovn.packet import split_port
+from ko_tui.texts.i18n import tr
 
 
 def plan_to_endpoint(cluster: Cluster, plan: TracePlan, proxied: ProxiedService, endpoint: str) -> TracePlan:

@@ -18,9 +18,9 @@ from ko_tui.backend.paths.trace.deciding_packet import trace_deciding_packet, tr
 from ko_tui.backend.paths.trace.gateway import pass_gateway
 from ko_tui.backend.paths.trace.local import simulate_verdict
 from ko_tui.backend.paths.trace.model import Leg, TracePlan
-from ko_tui.i18n import join
 from ko_tui.ovn.simulate.conntrack import Tracker
 from ko_tui.ovn.simulate.flow_index import Step
+from ko_tui.texts.i18n import join
 
 
 class QuickTracer:

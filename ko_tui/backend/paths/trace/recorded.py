@@ -11,8 +11,8 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.recorded import ConnectionKey, RecordedConnection, RecordedPackets
 from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
 from ko_tui.ovn.packet import with_port
+from ko_tui.texts.i18n import tr
 
 
 def connection_key(plan: TracePlan) -> ConnectionKey:

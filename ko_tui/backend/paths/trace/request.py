@@ -24,9 +24,7 @@ from ko_tui.backend.model.names.syntax import (
     namespace_of,
     split_destination,
 )
-from ko_tui.catalog import find_text, text_for
 from ko_tui.errors import UsageError
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import canonical_text
 from ko_tui.ovn.packet import (
     DEFAULT_TTL,
@@ -38,6 +36,8 @@ from ko_tui.ovn.packet import (
     parse_mac,
     parse_tcp_flags,
 )
+from ko_tui.texts.catalog import find_text, text_for
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.regex import regex
 
 Engine = Literal["ovn-trace", "local"]

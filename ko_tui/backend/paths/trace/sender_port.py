@@ -12,7 +12,7 @@ from ko_tui.backend.model.names.lookup import NotTraceableError, missing_port
 from ko_tui.backend.network.ports.rows import Missing
 from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.paths.trace.model import TracePlan
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 
 class NoSenderPortError(NotTraceableError):

@@ -9,8 +9,8 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packet_findings import info_note, warning_note
 from ko_tui.backend.model.simulator import SIMULATOR_LOCK, is_followed, load_simulator, simulator_age
-from ko_tui.i18n import tr
 from ko_tui.ovn.simulate.simulator import Simulator
+from ko_tui.texts.i18n import tr
 
 COPY_NOTE = "southbound_copy"
 

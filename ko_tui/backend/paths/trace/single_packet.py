@@ -22,9 +22,9 @@ from ko_tui.backend.paths.trace.ovn_trace import OvnTraceRun, check_trace, run_o
 from ko_tui.backend.paths.trace.sender_port import sender_port_error
 from ko_tui.backend.paths.trace.simulator_cache import copy_notes
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.simulate.conntrack import Tracker
+from ko_tui.texts.i18n import tr
 
 NO_QUORUM = "no_quorum"  # the key of the note that the simulator ran in place of ovn-trace
 

@@ -12,8 +12,8 @@ from ko_tui.backend.access.source import UnknownNameError
 from ko_tui.backend.model.names.lookup import find_destination, find_source, named_sender
 from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
 from ko_tui.ovn.packet import Protocol, is_address
+from ko_tui.texts.i18n import tr
 
 DNS_SERVICE = "svc/kube-system/kube-dns"
 API_SERVICE = "svc/default/kubernetes"

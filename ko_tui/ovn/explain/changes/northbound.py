@@ -13,7 +13,6 @@ import msgspec
 from msgspec import Struct, field
 from msgspec.structs import asdict
 
-from ko_tui.i18n import english, tr
 from ko_tui.ovn.explain.changes.deltas import NBCTL, Delta, merge
 from ko_tui.ovn.explain.changes.history_rows import HistoryRows, RuleLookup, no_rules
 from ko_tui.ovn.explain.changes.pod_selection import PodSelection, find_selection, pod_of
@@ -26,6 +25,7 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.ovsdb.rows import Row, many
+from ko_tui.texts.i18n import english, tr
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.regex import regex
 from ko_tui.util.sharing import interned, shared

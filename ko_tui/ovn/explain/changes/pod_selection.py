@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.changes.deltas import Delta
 from ko_tui.ovn.explain.changes.history_rows import HistoryRows
 from ko_tui.ovn.explain.changes.row_facts import RowFact, existence
 from ko_tui.ovn.explain.objects import describe_object
 from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.texts.i18n import N_, tr
 
 _SELECTION_FORMS = ("member", "address")
 _TEXTS = {  # by the form of the fact and whether it is new

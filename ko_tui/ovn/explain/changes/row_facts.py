@@ -10,8 +10,6 @@ from typing import NamedTuple
 
 from msgspec import Struct
 
-from ko_tui.catalog import text_for
-from ko_tui.i18n import english, join, tr
 from ko_tui.ovn.explain.changes.history_rows import HistoryRows
 from ko_tui.ovn.explain.northbound import NbRow, policy_next_hops
 from ko_tui.ovn.explain.objects import describe_object
@@ -19,6 +17,8 @@ from ko_tui.ovn.explain.row_owners import without_port
 from ko_tui.ovn.explain.traffic import describe_traffic
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import many
+from ko_tui.texts.catalog import text_for
+from ko_tui.texts.i18n import english, join, tr
 from ko_tui.util.regex import regex
 
 STATUS_COLUMNS = frozenset(

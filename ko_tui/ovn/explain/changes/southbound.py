@@ -8,12 +8,12 @@ from itertools import groupby
 from math import inf
 from typing import NamedTuple
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.changes.northbound import ObjectChange
 from ko_tui.ovn.explain.objects import port_object
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.history import History, Transaction
+from ko_tui.texts.i18n import tr
 
 _HANDOVER_SECONDS = 10.0  # between the release of a port and its claim by another node
 _TERMINATION_SECONDS = 120.0  # between the release of a pod's port and its deletion

@@ -13,14 +13,14 @@ from typing import NamedTuple
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.catalog import has_text, text_for
-from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.explain.clues import error_type, system_cause, topic_of
 from ko_tui.ovn.explain.logs.catalogue import PLAIN, QUOTED, WEIGHTS, find_message, wrapped_error
 from ko_tui.ovn.explain.logs.other_lines import OtherLines, looks_like_error
 from ko_tui.ovn.explain.wording import MAX_NAMED, first_names
 from ko_tui.ovn.output.log_prefixes import split_prefix
 from ko_tui.ovn.output.sections import LOG_LINE
+from ko_tui.texts.catalog import has_text, text_for
+from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.regex import regex
 
 MAX_READ = 2000  # characters of a message

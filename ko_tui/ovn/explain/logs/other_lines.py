@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections import Counter, deque
 from collections.abc import Iterator
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.clues import MAX_LINES, Clue, line_clue, sentences, system_cause, topic_of
 from ko_tui.ovn.output.sections import NOISE
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 MAX_TOPICS = 2

@@ -6,7 +6,6 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.logs.messages import (
     MAX_LINKS,
     MAX_STREAKS,
@@ -18,6 +17,7 @@ from ko_tui.ovn.explain.logs.other_lines import OtherLines
 from ko_tui.ovn.explain.logs.waits import StartupWaits
 from ko_tui.ovn.explain.outputs.model import ExplainedState
 from ko_tui.ovn.explain.wording import first_names
+from ko_tui.texts.i18n import tr
 
 _CLOCK_LENGTH = len("00:00:00")
 

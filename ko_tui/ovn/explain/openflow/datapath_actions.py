@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.wording import join_list
 from ko_tui.ovn.output.datapath_flows import DEEPEST
 from ko_tui.ovn.output.sent_packets import read_tunnel
 from ko_tui.ovn.ovs_flow import split_actions
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.regex import regex
 
 _PORT = regex(r"[\w.-]+")

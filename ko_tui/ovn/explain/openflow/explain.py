@@ -8,7 +8,6 @@ from collections.abc import Iterable, Iterator, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.openflow.fields import OpenFlowContext
 from ko_tui.ovn.explain.openflow.release import (
     FlowOrLookup,
@@ -27,6 +26,7 @@ from ko_tui.ovn.output.dump_flows import OpenFlow
 from ko_tui.ovn.output.ofproto_trace import OfRule
 from ko_tui.ovn.ovs_flow import match_fields, matched_protocol
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
+from ko_tui.texts.i18n import join, tr
 from ko_tui.util.regex import regex
 
 _MISS_RULE = (254, 0, "reg0=0x2")  # table, priority and match (add_internal_flows in ofproto-dpif.c)

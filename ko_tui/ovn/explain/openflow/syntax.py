@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.actions import describe_assignment
 from ko_tui.ovn.explain.match import explain_clauses
 from ko_tui.ovn.explain.openflow.fields import (
@@ -21,6 +20,7 @@ from ko_tui.ovn.explain.wording import join_list
 from ko_tui.ovn.language.match import And
 from ko_tui.ovn.output.datapath_flows import DEEPEST
 from ko_tui.ovn.ovs_flow import split_actions
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.regex import regex
 
 _PLAIN_ACTIONS = {

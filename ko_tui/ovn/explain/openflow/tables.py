@@ -6,10 +6,10 @@ from functools import cache
 
 from msgspec import Struct
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of, read_data, section_text
 from ko_tui.ovn.explain.releases import stage_at
 from ko_tui.ovn.versions import DEFAULT, OvnVersion, is_within
+from ko_tui.texts.i18n import tr
 
 INTEGRATION_BRIDGE = "br-int"
 _MAX_LOGICAL_TABLES = 64

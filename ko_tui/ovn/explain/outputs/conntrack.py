@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.outputs.model import ExplainedState, ToolOutput
 from ko_tui.ovn.explain.values import describe_ct_state, parse_ct_state
 from ko_tui.ovn.output.conntrack import ConntrackEntry, parse_connections
 from ko_tui.ovn.packet import with_port
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 BLOCKED_MARK = 1

@@ -7,8 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ko_tui.catalog import find_text, has_text, text_for
-from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.ovn.explain.outputs.model import ExplainedState, ToolOutput
 from ko_tui.ovn.output.kernel_statistics import (
@@ -21,6 +19,8 @@ from ko_tui.ovn.output.kernel_statistics import (
     parse_datapaths,
     table_full_drops,
 )
+from ko_tui.texts.catalog import find_text, has_text, text_for
+from ko_tui.texts.i18n import join, tr
 
 _TUNNELS = ("geneve", "vxlan", "stt", "gre")
 _OWN_PORTS = ("internal", "tap")  # a bridge's own interface is often down, and then drops what is flooded

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.outputs.model import ExplainedState, ToolOutput
+from ko_tui.texts.i18n import join, tr
 from ko_tui.util.regex import regex
 
 HEADING = regex(r"(?m)^ *+Name: +(\S+) *$(?=\n *+(?:Namespace|Roles|Labels):)")

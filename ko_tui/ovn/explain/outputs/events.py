@@ -6,10 +6,10 @@ from collections import Counter
 
 from msgspec.structs import replace
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.logs.summary import explain_log
 from ko_tui.ovn.explain.outputs.model import ExplainedState, ToolOutput
 from ko_tui.ovn.ovs_flow import summarize_flow
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 _LOGGED_PACKET = regex(

@@ -10,7 +10,6 @@ from textwrap import dedent
 
 from msgspec.structs import replace
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.clues import topic_of
 from ko_tui.ovn.explain.logs.messages import plain_messages
 from ko_tui.ovn.explain.logs.other_lines import OtherLines
@@ -30,6 +29,7 @@ from ko_tui.ovn.explain.outputs import (
 from ko_tui.ovn.explain.outputs.fragments import explain_fragment, with_known_lines
 from ko_tui.ovn.explain.outputs.model import ExplainedState, ToolOutput
 from ko_tui.ovn.output.sections import sections
+from ko_tui.texts.i18n import tr
 
 EXPLAINERS: dict[str, Callable[[ToolOutput], ExplainedState | None]] = {
     "acls": switches.explain_acls,

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.clues import sentences, text_clues
 from ko_tui.ovn.explain.outputs.model import ExplainedState
+from ko_tui.texts.i18n import tr
 
 
 def explain_fragment(text: str) -> ExplainedState | None:

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Sequence
 
-from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.logs.messages import LogMessage, quoted_message
 from ko_tui.ovn.explain.outputs.model import ExplainedState, ToolOutput
 from ko_tui.ovn.explain.wording import first_names
 from ko_tui.ovn.output.kubectl import PrintedEvent, parse_events
+from ko_tui.texts.i18n import join, tr
 
 _EFFECTS = ("no_address", "no_route", "probe_failed", "back_off", "sandbox_changed")
 _DISRUPTIONS = ("SandboxChanged",)  # their type is Normal

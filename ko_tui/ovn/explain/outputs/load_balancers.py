@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.openflow.fields import OpenFlowContext
 from ko_tui.ovn.explain.openflow.syntax import describe_actions
 from ko_tui.ovn.explain.outputs.conflicts import shared_keys
 from ko_tui.ovn.explain.outputs.model import ExplainedState, ToolOutput
 from ko_tui.ovn.explain.wording import join_list
 from ko_tui.ovn.output.listings import ListedVip, OpenFlowGroup, parse_groups, parse_vips
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 _NAMED_PROTOCOL = regex(r"(?:cluster|vpc-.+)-(tcp|udp|sctp)-(?:loa|ses)")  # in Kube-OVN's names

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ko_tui.i18n import format_duration, tr
 from ko_tui.ovn.explain.outputs.conflicts import shared_keys
 from ko_tui.ovn.explain.outputs.model import ExplainedState, ToolOutput
 from ko_tui.ovn.output.cluster_status import RaftServer, RaftStatus, parse_status, quorum
+from ko_tui.texts.i18n import format_duration, tr
 
 SILENT_ELECTION_TIMERS = 2
 """A member that sent nothing for this many election timers counts as silent: the leader polls it more often."""

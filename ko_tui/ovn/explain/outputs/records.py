@@ -12,11 +12,11 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.flow_records import parse_records
 from ko_tui.ovn.explain.outputs import routers, switches
 from ko_tui.ovn.explain.outputs.load_balancers import explain_load_balancers
 from ko_tui.ovn.explain.outputs.model import ExplainedState, ToolOutput
+from ko_tui.texts.i18n import tr
 
 _Record = Mapping[str, str]
 _BOUND_PORT_TYPES = ("", "chassisredirect", "l3gateway")  # ports of other types are never bound to a chassis

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.outputs.conflicts import hidden_rules, repeated, shared_keys
 from ko_tui.ovn.explain.outputs.model import ExplainedState, ToolOutput
 from ko_tui.ovn.explain.priorities import describe_purpose, policy_purpose
 from ko_tui.ovn.explain.wording import in_parentheses
 from ko_tui.ovn.output.listings import Nat, Policy, Route, parse_nat, parse_policies, parse_routes
+from ko_tui.texts.i18n import N_, tr
 
 _POLICY_ROWS = {
     "allow": N_("{priority}: if {match}, route as usual"),

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import combinations
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import parse_network
 from ko_tui.ovn.explain.outputs.conflicts import repeated, shared_keys
 from ko_tui.ovn.explain.outputs.model import ExplainedState, ToolOutput
 from ko_tui.ovn.explain.outputs.routers import duplicate_external_address
 from ko_tui.ovn.explain.wording import first_names
 from ko_tui.ovn.output.listings import Entity, parse_show
+from ko_tui.texts.i18n import tr
 
 _ADDRESS_KEYWORDS = ("unknown", "dynamic", "router")  # in the addresses of a switch port (ovn-nb(5))
 

@@ -6,12 +6,12 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.outputs.conflicts import covers, hidden_rules
 from ko_tui.ovn.explain.outputs.model import ExplainedState, ToolOutput
 from ko_tui.ovn.explain.priorities import acl_purpose, describe_purpose, group_rule_priority
 from ko_tui.ovn.explain.wording import in_parentheses
 from ko_tui.ovn.output.listings import Acl, Qos, parse_acls, parse_qos
+from ko_tui.texts.i18n import N_, tr
 
 _DIRECTIONS = {"from-lport": N_("from the port"), "to-lport": N_("to the port")}
 _ALLOWED_ONLY = {

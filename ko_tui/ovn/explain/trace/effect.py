@@ -9,8 +9,6 @@ from collections.abc import Callable, Sequence
 
 from msgspec import Struct
 
-from ko_tui.catalog import text_for
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of, section_text
 from ko_tui.ovn.explain.dataflow import registers_set
 from ko_tui.ovn.explain.labels import address_label, port_label
@@ -25,6 +23,8 @@ from ko_tui.ovn.explain.trace.verdict import NEXT_HOP, known_value
 from ko_tui.ovn.output.trace_model import Outcome
 from ko_tui.ovn.packet import split_port, with_port
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.catalog import text_for
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 _ACL_STAGE = regex(r"ls_(?:in|out)_acl(?:_after_lb)?(?:_eval)?")

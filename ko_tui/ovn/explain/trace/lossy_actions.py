@@ -9,10 +9,10 @@ from collections.abc import Iterable, Iterator
 
 from msgspec import Struct
 
-from ko_tui.catalog import text_for
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.language.action_forms import unknown_call
+from ko_tui.texts.catalog import text_for
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 _METER = regex(r"set_meter\((\d{1,20})(?:, *\d{1,20})?\)")

@@ -6,8 +6,6 @@ import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
-from ko_tui.catalog import text_for
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import EndpointRemark, ExplainedStage, Remark
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace.locality import uses_local_backends
@@ -27,6 +25,8 @@ from ko_tui.ovn.output.trace_model import (
 )
 from ko_tui.ovn.ovs_flow import read_flow
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.catalog import text_for
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 MAX_ERRORS = 3

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ko_tui.catalog import text_for
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.ovn.explain.labels import verdict_port_label
 from ko_tui.ovn.explain.model import ExplainedStage
@@ -15,6 +13,8 @@ from ko_tui.ovn.explain.priorities import ACL_OFFSET, acl_use, admin_tier, group
 from ko_tui.ovn.explain.trace.verdict import NEXT_HOP, known_value, packet_at
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import NOT_IN_TEXT, Outcome, Stage
+from ko_tui.texts.catalog import text_for
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 _LOG_NAME = regex(r'\blog\(name="([^"]+)"')

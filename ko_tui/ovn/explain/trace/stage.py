@@ -6,7 +6,6 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec import Struct, field
 
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.actions import action_sentence, parsed_actions
 from ko_tui.ovn.explain.catalogue import meaning_of, purpose_text
 from ko_tui.ovn.explain.dataflow import registers_read
@@ -22,6 +21,7 @@ from ko_tui.ovn.language.actions import Action, ActionCall, Next, ResultCall
 from ko_tui.ovn.language.match import RequiredValues
 from ko_tui.ovn.language.match_parser import parse_or_none, required_values
 from ko_tui.ovn.output.trace_model import Stage
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 _BRANCH_INDENT = 4  # columns by which ovn-trace indents a branch

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from msgspec import Struct, field
 
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import Waypoint
 from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN, RunningPacket
 from ko_tui.ovn.explain.trace.verdict import NEXT_HOP
 from ko_tui.ovn.output.trace_model import NOT_IN_TEXT, Block, Outcome, Stage
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.i18n import N_, tr
 
 ROUTING_STAGES = ("lr_in_ip_routing", "lr_in_ip_routing_ecmp", "lr_in_policy", "lr_in_policy_ecmp")
 _TRANSLATING_STAGES = ("_lb", "nat", "defrag", "pre_stateful", "hairpin")  # parts of their names

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ko_tui.catalog import text_for
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.labels import verdict_port_label
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.explain.objects import ObjectNames
@@ -25,6 +23,8 @@ from ko_tui.ovn.output.trace_model import (
     Trace,
 )
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.texts.catalog import text_for
+from ko_tui.texts.i18n import tr
 
 NEXT_HOP = ("reg0", "xxreg0")
 """The registers in which a router keeps the next hop, for IPv4 and IPv6."""

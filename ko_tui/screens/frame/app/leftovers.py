@@ -8,7 +8,7 @@ from textual.app import App
 
 from ko_tui.backend.commands.temporary.journal import read_journals
 from ko_tui.backend.model.facts.restore_journal import unfinished_restores
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import visible
 
 NOTIFICATION_SECONDS = 15.0

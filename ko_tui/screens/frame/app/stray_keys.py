@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from textual.events import Key
 
-from ko_tui.i18n import tr
 from ko_tui.screens.frame.worker import WorkerScreen
 from ko_tui.screens.registry import commands_here
+from ko_tui.texts.i18n import tr
 from ko_tui.widgets.commands import SCREEN_MODES
 from ko_tui.widgets.keymap import split_keys
 from ko_tui.widgets.prompt import PromptLine

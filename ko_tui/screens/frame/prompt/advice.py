@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
-from ko_tui.queries import QUERIES
+from ko_tui.command_line.queries import QUERIES
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:

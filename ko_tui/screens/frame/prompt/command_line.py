@@ -12,12 +12,11 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.tool_calls import TOOLS
 from ko_tui.backend.commands.query import Frontend, Write
 from ko_tui.backend.model.names.application_errors import error_target
+from ko_tui.command_line.global_options import COMMON_OPTIONS
+from ko_tui.command_line.plugin_aliases import expand_alias
+from ko_tui.command_line.queries import QUERIES
+from ko_tui.command_line.query_parser import CommandLineParser, ParsedCommand
 from ko_tui.errors import UsageError
-from ko_tui.global_options import COMMON_OPTIONS
-from ko_tui.i18n import for_shell, tr
-from ko_tui.plugin_aliases import expand_alias
-from ko_tui.queries import QUERIES
-from ko_tui.query_parser import CommandLineParser, ParsedCommand
 from ko_tui.render.folding import FRAME
 from ko_tui.screens.frame.demo_guide import GuidedScreen
 from ko_tui.screens.frame.prompt.advice import needs_shell
@@ -26,6 +25,7 @@ from ko_tui.screens.frame.prompt.inline_query import help_lines
 from ko_tui.screens.frame.prompt.session_options import check_session_options, session_options_in
 from ko_tui.screens.frame.prompt.words import PROGRAM_PREFIX, split_filter, split_words
 from ko_tui.screens.registry import every_command, make_screen
+from ko_tui.texts.i18n import for_shell, tr
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import KINDS_BY_NAME, Command
 

@@ -14,13 +14,13 @@ from ko_tui.backend.model.names.syntax import (
     kind_of,
     parse_resource,
 )
+from ko_tui.command_line.queries import QUERIES
+from ko_tui.command_line.query_parser import listing_command
 from ko_tui.ovn.packet import is_address, split_port
-from ko_tui.queries import QUERIES
-from ko_tui.query_parser import listing_command
 from ko_tui.widgets.commands import EVERYWHERE, FORM_WORDS, Command
 
 if TYPE_CHECKING:
-    from ko_tui.query_parser import ParsedCommand
+    from ko_tui.command_line.query_parser import ParsedCommand
 
 Route = tuple[str, str] | None
 """A mode, and the text for ``apply_args`` of its screen."""

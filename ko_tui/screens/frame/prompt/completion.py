@@ -11,13 +11,11 @@ from ko_tui.backend.commands.query_fields import query_fields
 from ko_tui.backend.model.names.lookup import service_ports
 from ko_tui.backend.paths.trace.default_port import NAMED_PORTS
 from ko_tui.backend.paths.trace.request import SETTINGS
-from ko_tui.catalog import read_texts
-from ko_tui.global_options import COMMON_OPTIONS
-from ko_tui.i18n import tr
+from ko_tui.command_line.global_options import COMMON_OPTIONS
+from ko_tui.command_line.queries import QUERIES
+from ko_tui.command_line.query_parser import CommandLineParser
 from ko_tui.ovn.explain.glossary import term_names
 from ko_tui.ovn.packet import TRANSPORTS
-from ko_tui.queries import QUERIES
-from ko_tui.query_parser import CommandLineParser
 from ko_tui.screens.console.completion import Suggestion, complete_tool_call
 from ko_tui.screens.frame.prompt.advice import needs_shell
 from ko_tui.screens.frame.prompt.command_routes import query_name
@@ -25,6 +23,8 @@ from ko_tui.screens.frame.prompt.completion_names import request_names
 from ko_tui.screens.frame.prompt.file_names import complete_path
 from ko_tui.screens.registry import commands_here
 from ko_tui.screens.trace.fields import BY_NAME
+from ko_tui.texts.catalog import read_texts
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import EVERYWHERE, Command, by_colon
 from ko_tui.widgets.prompt import Completer

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from ko_tui.global_options import find_command
+from ko_tui.command_line.global_options import find_command
 from ko_tui.screens.frame.prompt.file_names import expand_home
 from ko_tui.util.regex import regex
 

@@ -19,10 +19,10 @@ from ko_tui.backend.model.facts.chassis import tunnel_addresses
 from ko_tui.backend.model.facts.routes import KernelRoute
 from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.model.finding import Finding
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, Protocol
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 # Bytes around an inner IP packet: Ethernet, the tunnel's header with OVN's option (ovn-architecture(7)), and UDP.

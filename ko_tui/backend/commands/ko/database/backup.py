@@ -23,10 +23,10 @@ from ko_tui.backend.access.replicas.leader import DatabaseLeader
 from ko_tui.backend.access.replicas.member_file import download
 from ko_tui.backend.access.source import Cancel
 from ko_tui.errors import ClusterError
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.ovsdb.file import load
 from ko_tui.ovn.ovsdb.growing_log import read_start
 from ko_tui.ovn.ovsdb.writer import standalone_file
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.files import NewFile, check_free, writable
 
 SECONDS = 600.0

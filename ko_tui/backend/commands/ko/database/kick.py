@@ -10,8 +10,8 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
 from ko_tui.backend.model.facts.members import RaftMember, control_socket, probe_members
 from ko_tui.errors import ClusterError, UsageError
-from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.output.cluster_status import RaftServer, RaftStatus, quorum
+from ko_tui.texts.i18n import N_, plural, tr
 
 
 class UnsafeKickError(ClusterError):

@@ -35,7 +35,7 @@ from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.control_plane.subject import RaftCluster
 from ko_tui.errors import UsageError
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.arguments import OUTPUT
 from ko_tui.util.files import output_path
 

@@ -32,8 +32,8 @@ from ko_tui.backend.model.facts.switch_ports import LIST_INTERFACES
 from ko_tui.backend.model.finding import Finding, OnFindings, Report, Severity, plain_facts, quiet, unread
 from ko_tui.backend.model.names.printed_names import whole_name
 from ko_tui.errors import UsageError
-from ko_tui.i18n import abbreviate, join, tr
 from ko_tui.ovn.ovsdb.rows import Row, parse_table
+from ko_tui.texts.i18n import abbreviate, join, tr
 
 DiagnoseScope = Literal["all", "node", "subnet", "IPPorts"]
 MAX_EXAMPLES = 3

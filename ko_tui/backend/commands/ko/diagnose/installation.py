@@ -25,9 +25,9 @@ from ko_tui.backend.model.facts.daemon_logs import read_log
 from ko_tui.backend.model.facts.rollout_state import rollout_of
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.network.gateways.routes import EmptyRouter
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.logs.context import count_failures, open_entries
 from ko_tui.ovn.ovsdb.rows import many
+from ko_tui.texts.i18n import tr
 
 SERVICE_ACCOUNTS = Resource("", "v1", "serviceaccounts")
 CLUSTER_ROLES = Resource("rbac.authorization.k8s.io", "v1", "clusterroles", False)

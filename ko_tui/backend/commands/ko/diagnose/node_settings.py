@@ -15,7 +15,7 @@ from ko_tui.backend.commands.ko.node_checks import NodeChecker
 from ko_tui.backend.commands.ko.tuning import query as tuning
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.node_limit import NodeLimit
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 NODE_CHECKERS: dict[str, NodeChecker] = {
     "env-check": env_check.check_node,

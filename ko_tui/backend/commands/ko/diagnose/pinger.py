@@ -13,8 +13,8 @@ from ko_tui.backend.access.source import Cancel, NotInProfileError, ProgramStart
 from ko_tui.backend.model.facts.pinger_output import Probe, parse_probes
 from ko_tui.backend.model.finding import Finding, OnFindings, Severity, unread
 from ko_tui.errors import KoError, UsageError
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import is_plain_address
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.regex import regex
 
 PINGER_SECONDS = 120.0

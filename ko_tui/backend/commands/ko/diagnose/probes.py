@@ -23,8 +23,8 @@ from ko_tui.backend.commands.temporary.run import TemporaryObjects, require_writ
 from ko_tui.backend.model.facts.controller import controller_flags
 from ko_tui.backend.model.finding import Finding, OnFindings, OnText, Report, Severity, plain_facts, quiet
 from ko_tui.errors import KoError, UsageError
-from ko_tui.i18n import join, tr
 from ko_tui.ovn.addresses import ip_field
+from ko_tui.texts.i18n import join, tr
 from ko_tui.util.files import fill_manifests
 
 TCP_PORT = 8100  # the ports that kubectl-ko uses

@@ -15,7 +15,7 @@ from ko_tui.backend.commands.report_result import ReportResult, report_result
 from ko_tui.backend.commands.temporary.leftover_notes import offer_cleanup
 from ko_tui.backend.model.finding import Report
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 
 class Diagnose(Query[ReportResult], frozen=True):

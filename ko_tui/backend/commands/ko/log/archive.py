@@ -33,7 +33,7 @@ from ko_tui.backend.access.source import (
 from ko_tui.backend.model.finding import OnText, quiet
 from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import KoError, UsageError
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.data_files import load_toml
 from ko_tui.util.files import NewFile, writable
 

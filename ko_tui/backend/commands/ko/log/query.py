@@ -17,7 +17,7 @@ from ko_tui.backend.commands.ko.log.archive import (
     group_by_reason,
 )
 from ko_tui.backend.commands.query import Frontend, Live, Need, Probe, Query, Result, argument, option
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.files import check_free, output_path
 
 

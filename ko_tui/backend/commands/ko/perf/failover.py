@@ -20,8 +20,8 @@ from ko_tui.backend.model.facts.northd import NORTHD_STATUS
 from ko_tui.backend.model.facts.rollout_state import rollout_of
 from ko_tui.backend.model.finding import OnText
 from ko_tui.errors import ClusterError, KoError
-from ko_tui.i18n import N_, english, tr
 from ko_tui.ovn.output.northd_status import parse_northd
+from ko_tui.texts.i18n import N_, english, tr
 
 LeaderRole = Literal["nb", "sb", "northd"]
 ROLES: dict[LeaderRole, str] = {

@@ -7,7 +7,7 @@ from typing import Literal
 
 from msgspec import Struct, field
 
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 PerfPart = Literal["pod", "host", "service", "multicast", "host-multicast"]
 PARTS: dict[PerfPart, str] = {

@@ -22,7 +22,7 @@ from ko_tui.backend.commands.ko.perf.tools import (
     LISTEN_BEFORE_SECONDS,
 )
 from ko_tui.errors import UsageError
-from ko_tui.i18n import join, tr
+from ko_tui.texts.i18n import join, tr
 from ko_tui.util.regex import regex
 
 SIZES = (64, 128, 512, 1024, 4096)  # the message sizes of kubectl-ko, in bytes

@@ -23,7 +23,7 @@ from ko_tui.backend.commands.ko.perf.units import row_cells
 from ko_tui.backend.commands.query import Frontend, Live, Need, Query, Result, Write, argument, option
 from ko_tui.backend.commands.temporary.leftover_notes import note_left, offer_cleanup
 from ko_tui.errors import UsageError
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 _MEASUREMENTS = N_("measurements")
 

@@ -33,7 +33,7 @@ from ko_tui.backend.commands.temporary.pods import wait_for_pods
 from ko_tui.backend.commands.temporary.run import TemporaryObjects, require_write_access
 from ko_tui.backend.model.finding import OnText
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 READY_SECONDS = 300.0
 POD_LIFE_SECONDS = 3600  # The pods end by themselves if ko-tui cannot remove them.

@@ -20,7 +20,7 @@ from ko_tui.backend.commands.ko.perf.model import (
     PerfRow,
 )
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 IPERF3_PORT = 5201

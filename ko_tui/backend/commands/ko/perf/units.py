@@ -6,7 +6,7 @@ from ko_tui.backend.commands.ko.perf.model import (
     PerfRow,
     PerfSection,
 )
-from ko_tui.i18n import N_
+from ko_tui.texts.i18n import N_
 
 
 def row_cells(section: PerfSection, row: PerfRow) -> dict[str, str]:

@@ -9,7 +9,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.ko.reload.restart import ReloadStep, describe_reload, reload
 from ko_tui.backend.commands.query import Frontend, Live, Need, Query, Result, Write, option
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 
 class ReloadResult(Result, frozen=True):

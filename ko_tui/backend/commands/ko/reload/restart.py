@@ -18,7 +18,7 @@ from ko_tui.backend.commands.rollout import Waiter, find_workload, selector_of
 from ko_tui.backend.model.facts.rollout_state import rollout_of
 from ko_tui.backend.model.finding import OnText
 from ko_tui.errors import KoError
-from ko_tui.i18n import join, tr
+from ko_tui.texts.i18n import join, tr
 from ko_tui.util.escaping import utc_time
 
 RestartMethod = Literal["delete", "restart"]

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from typing import Literal, get_args
 
 from ko_tui.errors import PolicyRefusal, UsageError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 TimeFormat = Literal["clock", "none", "epoch", "delta", "date", "since"]
 """In the order in which tcpdump selects them by the number of ``-t`` options."""

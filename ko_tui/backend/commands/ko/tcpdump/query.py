@@ -29,7 +29,7 @@ from ko_tui.backend.model.packets.decode import EndpointPacket
 from ko_tui.backend.model.packets.pcap import PcapWriter
 from ko_tui.backend.model.packets.targets import check_interface
 from ko_tui.errors import UsageError
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.arguments import OUTPUT
 from ko_tui.util.files import check_free
 

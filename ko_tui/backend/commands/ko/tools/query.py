@@ -10,7 +10,7 @@ from ko_tui.backend.access.cluster.tool_calls import ToolCall, prepare_call
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.query import Frontend, Query, Result
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster

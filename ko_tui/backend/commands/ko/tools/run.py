@@ -16,7 +16,7 @@ from ko_tui.backend.access.replicas.databases import DatabaseName
 from ko_tui.backend.access.source import NODES, ExecError, ExecOptions, NotInSnapshotError, PodRef
 from ko_tui.backend.model.names.name_suggestions import require_node
 from ko_tui.backend.model.names.printed_names import whole_name
-from ko_tui.i18n import tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 TOOL_SECONDS = 120.0

@@ -16,7 +16,7 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import PodRef
 from ko_tui.backend.model.finding import OnText, quiet
 from ko_tui.errors import ClusterError, UsageError
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 FASTPATH_FILE = "/tmp/kube_ovn_fastpath.ko"
 STT_FILES = "/tmp/openvswitch-kmod*.rpm"

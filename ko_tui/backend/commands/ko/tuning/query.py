@@ -26,7 +26,7 @@ from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.nodes.tunnels import SmallMtu
 from ko_tui.errors import UsageError
-from ko_tui.i18n import N_, join, tr
+from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.regex import regex
 
 GOVERNOR_FILE = "/sys/devices/system/cpu/cpu0/cpufreq/scaling_governor"

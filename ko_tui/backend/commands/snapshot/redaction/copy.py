@@ -50,8 +50,8 @@ from ko_tui.backend.commands.snapshot.redaction.text import TextRedactor
 from ko_tui.backend.model.database_log.files import content_argv, size_argv
 from ko_tui.backend.network.writers.egress_gateways import egress_group_name
 from ko_tui.errors import reason_of
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.ovsdb.database import DECODE_ERRORS
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.decoders import convert, json_decoder
 
 NOT_RECORDED = "the reason is not recorded in a redacted snapshot"

@@ -5,9 +5,9 @@ from __future__ import annotations
 from functools import cache
 from pathlib import Path
 
-from ko_tui.catalog import read_texts
 from ko_tui.ovn.explain.logs.catalogue import fixed_texts
 from ko_tui.ovn.language import symbols
+from ko_tui.texts.catalog import read_texts
 from ko_tui.util.data_files import load_toml
 from ko_tui.util.regex import regex
 

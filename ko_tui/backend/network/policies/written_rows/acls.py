@@ -16,9 +16,9 @@ from ko_tui.backend.network.policies.written_rows.differences import (
     TooClosed,
     TooOpen,
 )
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import canonical_networks
 from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.texts.i18n import tr
 
 _MAX_ALTERED_COLUMNS = 1
 

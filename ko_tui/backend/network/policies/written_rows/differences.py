@@ -12,8 +12,8 @@ from ko_tui.backend.model.packet_findings import SKIPS_POLICY
 from ko_tui.backend.model.path import AclPassage, PacketPath
 from ko_tui.backend.model.row_subjects import row_subject
 from ko_tui.backend.network.difference import Difference, last_change
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import in_networks
+from ko_tui.texts.i18n import N_, tr
 
 _ADVICE = {
     "NetworkPolicy": N_(

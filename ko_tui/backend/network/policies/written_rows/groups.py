@@ -33,9 +33,9 @@ from ko_tui.backend.network.policies.written_rows.targets import (
     pods_with_address,
     running_nic,
 )
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import canonical_networks, in_networks, parse_networks
 from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.texts.i18n import tr
 
 GROUPS = "Port_Group"
 SETS = "Address_Set"

@@ -29,9 +29,9 @@ from ko_tui.backend.network.policies.rows import why_ignored
 from ko_tui.backend.network.policies.workloads import Workloads
 from ko_tui.backend.network.policies.written_rows.acls import acl_rows
 from ko_tui.backend.network.policies.written_rows.groups import GROUPS, SETS, GroupComparison
-from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.row_names import POLICY_ID_KEYS, gateway_group, port_group_of
+from ko_tui.texts.i18n import tr
 
 
 def is_node_group(row: Row) -> bool:

@@ -35,9 +35,9 @@ from ko_tui.backend.network.policies.written_rows.differences import (
 )
 from ko_tui.backend.network.policies.written_rows.groups import GROUPS, GroupComparison
 from ko_tui.backend.network.policies.written_rows.targets import PORTS, running_nic
-from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.row_names import security_group_port_group
+from ko_tui.texts.i18n import tr
 
 KIND = "SecurityGroup"
 

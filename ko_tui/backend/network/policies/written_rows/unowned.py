@@ -15,10 +15,10 @@ from ko_tui.backend.network.policies.written_rows.by_hand import ManualPolicyRow
 from ko_tui.backend.network.policies.written_rows.groups import GROUPS, SETS
 from ko_tui.backend.network.policies.written_rows.network_policies import policy_kind
 from ko_tui.backend.network.policies.written_rows.targets import pod_keys
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.row_names import POLICY_ID_KEYS, port_group_of, security_group_port_group
+from ko_tui.texts.i18n import N_, tr
 
 _BUILT_IN_GROUPS = (DENY_ALL_GROUP, security_group_port_group(DEFAULT_GROUP))
 _COLLECTED_KINDS = ("NetworkPolicy", "SecurityGroup")  # Kube-OVN 1.15 keeps the groups of others at a restart

@@ -16,8 +16,8 @@ from ko_tui.backend.network.subnets.claims import holders_of
 from ko_tui.backend.network.subnets.ip_objects import is_kept_for_owner
 from ko_tui.backend.network.subnets.refusals.pools import FullPool
 from ko_tui.backend.network.subnets.refusals.subject import CONFLICT, NO_ADDRESS, OUT_OF_RANGE, Refusal
-from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.addresses import in_networks, is_plain_address, parse_networks, split_addresses
+from ko_tui.texts.i18n import N_, join, tr
 
 _POINT_TO_POINT = 2  # a network with at most this many addresses has no network and broadcast address
 

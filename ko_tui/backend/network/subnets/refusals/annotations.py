@@ -13,8 +13,8 @@ from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.network.subnets.refusals.subject import Refusal, find_named
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import is_plain_address
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.regex import regex
 
 _MAC = regex(r"(?i)[\da-f]{2}([:-])[\da-f]{2}(?:\1[\da-f]{2}){4}|[\da-f]{4}(?:\.[\da-f]{4}){2}|[\da-f]{12}")

@@ -58,8 +58,8 @@ from ko_tui.backend.network.subnets.refusals.subnets import (
     pooled_subnet,
     unready_subnets,
 )
-from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.addresses import is_plain_address, parse_networks
+from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.regex import regex
 
 _NO_SWITCH = regex(r'not found logical switch "([^"]+)"')

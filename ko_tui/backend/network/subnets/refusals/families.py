@@ -8,8 +8,8 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.network.subnets.refusals.annotations import InvalidAnnotation
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import split_list
+from ko_tui.texts.i18n import N_, tr
 
 FIRST_RELEASE_WITH_FAMILIES = (1, 17)
 

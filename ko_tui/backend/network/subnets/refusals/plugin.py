@@ -25,7 +25,7 @@ from ko_tui.backend.network.objects.subject import ObjectProblem
 from ko_tui.backend.network.ports.binding import Unbound
 from ko_tui.backend.network.subnets.refusals.providers import unusable_providers
 from ko_tui.backend.network.subnets.refusals.subject import PendingPod
-from ko_tui.i18n import N_
+from ko_tui.texts.i18n import N_
 from ko_tui.util.regex import regex
 
 _WRAPPING = regex(

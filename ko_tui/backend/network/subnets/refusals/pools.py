@@ -20,8 +20,8 @@ from ko_tui.backend.network.subnets.refusals.subject import (
     find_named,
     requested,
 )
-from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.addresses import parse_networks, split_list
+from ko_tui.texts.i18n import N_, join, tr
 
 
 class FullPool(Refusal, frozen=True):

@@ -25,7 +25,7 @@ from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.objects.subject import Outlier, needs_network
 from ko_tui.backend.network.subnets.refusals.subject import Refusal, find_named, subnet_names
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 
 class OtherProvider(Refusal, frozen=True):

@@ -26,8 +26,8 @@ from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.objects.subject import ObjectProblem, ObjectStatus, Outlier
-from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import split_list
+from ko_tui.texts.i18n import N_
 from ko_tui.util.regex import regex
 
 MAX_EXPLAINED = 20  # pods without a network whose cause is looked up: each may need a request for its events

@@ -16,8 +16,8 @@ from ko_tui.backend.network.objects.subject import ObjectStatus
 from ko_tui.backend.network.subnets.counters import check_free
 from ko_tui.backend.network.subnets.refusals.annotations import MissingObject
 from ko_tui.backend.network.subnets.refusals.subject import NO_ADDRESS, OUT_OF_RANGE, Refusal, subnet_names
-from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import parse_networks
+from ko_tui.texts.i18n import N_
 
 
 class NoSubnet(Refusal, frozen=True):

@@ -15,8 +15,8 @@ from ko_tui.backend.network.ports.rows import Disabled
 from ko_tui.backend.network.subnets.rows.keys import PORT_GROUP
 from ko_tui.backend.network.writers.load_balancers import BALANCER
 from ko_tui.backend.network.writers.topology_rows import SWITCH
-from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import in_networks
+from ko_tui.texts.i18n import N_
 
 _LINK_CASES = ("switch", "router_port", "external", "peering")
 _PATH_CASES = (*_LINK_CASES, "router", "localnet")

@@ -45,9 +45,9 @@ from ko_tui.backend.network.writers.topology_rows import (
 )
 from ko_tui.backend.network.writers.underlay import U2O_IDS
 from ko_tui.backend.network.writers.vpc_external import GATEWAY_LABEL, gateway_nodes
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import ip_field
 from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.texts.i18n import N_, tr
 
 RESYNC_ANNOTATION = "resync.kubernetes.io/time"  # 1.16 ignores annotations of a Vpc without ".kubernetes.io/"
 _TITLES = {

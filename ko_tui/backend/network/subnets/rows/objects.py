@@ -53,10 +53,10 @@ from ko_tui.backend.network.writers.topology_rows import (
     SWITCH,
     SWITCH_PORT,
 )
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import canonical_text
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.packet import MAC
+from ko_tui.texts.i18n import tr
 
 _BASIC_TABLES = frozenset({SWITCH, ROUTER, SWITCH_PORT, ROUTER_PORT, NAT})  # the same in every release
 _WRITTEN_ONCE = {

@@ -43,11 +43,11 @@ from ko_tui.backend.network.writers.load_balancers import BALANCER
 from ko_tui.backend.network.writers.northbound import VENDOR_IDS
 from ko_tui.backend.network.writers.northbound_draft import has_ids
 from ko_tui.backend.network.writers.topology_rows import POLICY, ROUTE, ROUTER, ROUTER_PORT, SWITCH
-from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import split_addresses
 from ko_tui.ovn.language.validity import is_invalid_match
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.texts.i18n import N_, tr
 
 TRANSIT_SWITCH_KEY = "interconn-ts"  # in other_config
 _INTERCONNECTION_PRIORITY = 29500

@@ -38,8 +38,8 @@ from ko_tui.backend.model.facts.members import probe_members
 from ko_tui.backend.model.facts.restore_journal import HELPER_APP
 from ko_tui.backend.model.finding import OnText, quiet
 from ko_tui.errors import ClusterError, UsageError
-from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import Database
+from ko_tui.texts.i18n import tr
 
 DATABASE_DIRECTORY = "/etc/ovn"
 LIFE_SECONDS = 3600

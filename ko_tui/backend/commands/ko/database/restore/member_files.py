@@ -10,10 +10,10 @@ import msgspec
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from ko_tui.i18n import plural, tr
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import loads, read_log
 from ko_tui.ovn.ovsdb.records import DatabaseFileError, records
+from ko_tui.texts.i18n import plural, tr
 from ko_tui.util.decoders import json_decoder
 
 FileKind = Literal["clustered", "standalone", "unusable"]

@@ -37,8 +37,8 @@ from ko_tui.backend.model.facts.restore_journal import (
 from ko_tui.backend.model.facts.restore_progress import progress_text, restore_command
 from ko_tui.backend.model.finding import OnText
 from ko_tui.errors import KoError, UsageError
-from ko_tui.i18n import join, tr
 from ko_tui.ovn.addresses import canonical_text
+from ko_tui.texts.i18n import join, tr
 from ko_tui.util.files import replace_file, writable
 
 

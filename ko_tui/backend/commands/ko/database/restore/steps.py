@@ -32,10 +32,10 @@ from ko_tui.backend.model.facts.restore_journal import PUT_BACK, STEPS, RestoreJ
 from ko_tui.backend.model.facts.restore_progress import next_steps, restore_command
 from ko_tui.backend.model.finding import OnText
 from ko_tui.errors import ClusterError, KoError, UsageError
-from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import load, loads
 from ko_tui.ovn.ovsdb.writer import standalone_file
+from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.files import replace_file
 
 PREPARED_COPY = "restored.db"  # in the local folder of the restore

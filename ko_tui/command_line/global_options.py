@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from ko_tui.i18n import LANGUAGES, N_, tr
+from ko_tui.texts.i18n import LANGUAGES, N_, tr
 
 if TYPE_CHECKING:
     from ko_tui.util.arguments import GroupedParser

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from ko_tui.backend.commands.query import Query, Result
-    from ko_tui.queries import CommandEntry
+    from ko_tui.command_line.queries import CommandEntry
     from ko_tui.render.page import Block, Page
 
 

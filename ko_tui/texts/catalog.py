@@ -12,10 +12,10 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from ko_tui.i18n import Phrase, current_language, translate
+from ko_tui.texts.i18n import Phrase, current_language, translate
 from ko_tui.util.data_files import load_toml
 
-DIRECTORY = Path(__file__).with_name("texts")
+DIRECTORY = Path(__file__).parent
 _UNPREFIXED = "explain"
 
 

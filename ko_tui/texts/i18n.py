@@ -12,7 +12,7 @@ from functools import cache, lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, Self, get_args
 
-from ko_tui.interruptions import INTERRUPTIONS, PREFIX
+from ko_tui.texts.interruptions import INTERRUPTIONS, PREFIX
 from ko_tui.util.templates import fill
 
 if TYPE_CHECKING:
@@ -22,7 +22,7 @@ Language = Literal["en", "zh"]
 LANGUAGES: tuple[Language, ...] = get_args(Language)
 ENGLISH: Language = "en"
 DOMAIN = "ko_tui"
-LOCALE_DIRECTORY = Path(__file__).with_name("locale")
+LOCALE_DIRECTORY = Path(__file__).parent.with_name("locale")
 
 _WIDE_SEPARATORS = {" and ": " 和 ", "; ": "；", ": ": "：", ", ": "，", ". ": "。"}
 _language: str = ENGLISH

@@ -3,7 +3,7 @@
 The list exists so that ``make translations`` finds them.
 """
 
-from ko_tui.i18n import N_
+from ko_tui.texts.i18n import N_
 
 TERMS = (
     N_("Annotations"),

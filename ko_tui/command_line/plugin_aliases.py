@@ -9,9 +9,9 @@ import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from ko_tui.command_line.global_options import COMMON_OPTIONS, select_options, without_options
 from ko_tui.errors import UsageError
-from ko_tui.global_options import COMMON_OPTIONS, select_options, without_options
-from ko_tui.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr
 
 
 class Flag(NamedTuple):

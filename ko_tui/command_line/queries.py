@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from enum import StrEnum
 from typing import Any, NamedTuple
 
-from ko_tui.i18n import N_
+from ko_tui.texts.i18n import N_
 
 
 class ToolSpec(NamedTuple):
