@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 _NO_OWNER = {
     "free": N_("{text} is not allocated."),
-    "excluded": N_("{text} is not allocated to pods."),
+    "excluded": N_("{text} is excluded from allocation."),
     "outside": N_("{text} has no owner and is outside all subnets."),
     "no_match": N_("No object matches {text!r}."),
     "unknown": N_("No owner of {text} found. Not all objects could be read."),

@@ -151,6 +151,7 @@ def test_a_loss_between_the_nodes(lab: RunningLab, pingers: Pingers) -> None:
     with changed(lab, f"wire: echo '{table}' | nft -f -", "wire: nft delete table bridge loss"):
         assert pingers.run_round() and not connects(lab, DNS)
         findings = {item["key"]: item for item in run_json(lab, "why", CLIENT).document["findings"]}
+        assert run_json(lab, "pods", CLIENT).status != 0
     assert "pinger.isolated" in findings and "UDP 6081" in findings["between_nodes"]["title"]
 
 

@@ -23,7 +23,8 @@ def rule_use_lines(use: RuleUse, most: int) -> list[Line]:
     elif use.shadows:
         rules = abbreviate(list(dict.fromkeys(map(_rule_name, use.shadows))), most, "; ")
         text = tr(
-            "Shadowed by {rules}, for first packets and replies of TCP, UDP, SCTP and ping.", rules=rules
+            "Shadowed by the flows with {rules}, for first packets and replies of TCP, UDP, SCTP and ping.",
+            rules=rules,
         )
     else:
         text = tr("No first packet or reply of TCP, UDP, SCTP or ping reaches this rule and matches it.")

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 import pytest
 
 from ko_tui.backend.access.snapshot.source import demo_path
+from ko_tui.backend.commands.reach.query import ReachQuery
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.why.query import Why
@@ -337,3 +338,23 @@ def test_lost_gateway_does_not_mean_no_network() -> None:
     cluster = ChangedCluster(PEERING_FILE)
     cluster.nbctl("lrp-set-enabled ten-b-ten-b-net disabled")
     assert Why("tenant-b/b1").run(cluster.session).title.startswith("tenant-b/b1 has a ")
+
+
+@pytest.mark.parametrize(
+    ("connection", "route", "ok"),
+    [(OUT, "ten-a 198.51.100.7/32 10.50.0.99", None), (FROM_PEER, "ten-b 10.16.0.0/26 169.254.0.3", False)],
+)
+def test_only_a_next_hop_among_pods_may_be_a_second_address(
+    connection: str, route: str, ok: bool | None
+) -> None:
+    cluster = ChangedCluster(PEERING_FILE)
+    cluster.nbctl(f"lr-route-add {route}")
+    result = TraceQuery(tuple(connection.split())).run(cluster.session)
+    assert (result.ok, result.reason) == (ok, "unowned_address")
+
+
+@pytest.mark.parametrize(("match", "ok"), [("tcp.flags == 0x18", None), ("tcp.dst == 9", True)])
+def test_reach_does_not_pass_an_acl_for_later_packets(match: str, ok: bool | None) -> None:
+    cluster = ChangedCluster(DEMO)
+    cluster.nbctl(f"acl-add ovn-default to-lport 1500 '{match}' drop")
+    assert ReachQuery(("default/server", "tcp", "80"), sources="default/client").run(cluster.session).ok is ok

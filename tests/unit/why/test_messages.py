@@ -14,12 +14,13 @@ from ko_tui.backend.model.facts.daemon_logs import LogLine, read_log
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.messages.collect import ObjectMessage
 from ko_tui.backend.network.messages.entries import log_entries
-from ko_tui.backend.network.messages.mentions import is_about_namesake, mention_pattern
+from ko_tui.backend.network.messages.mentions import is_about_namesake, is_about_twin, mention_pattern
 from ko_tui.backend.network.messages.repeated import ObjectError
 from ko_tui.backend.network.nodes.logs import NodeLogs, check_logs
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.explain.logs.summary import explain_log
 from tests.support.changed_rows import ChangedCluster
+from tests.support.folders import ROOT
 from tests.support.saved import uncached
 
 FOLDER = Path(__file__).parents[2] / "fixtures/features"
@@ -120,4 +121,19 @@ def test_an_object_does_not_pass_if_its_logs_cannot_be_read(monkeypatch: pytest.
     cluster = ChangedCluster().session
     monkeypatch.setattr(uncached(cluster), "logs", fail)
     result = Why("vpc/ovn-cluster").run(cluster)
-    assert (result.ok, result.findings[0].key) == (None, FAILED_READ)
+    assert result.ok is None and FAILED_READ in {finding.key for finding in result.findings}
+
+
+@pytest.mark.parametrize(
+    ("text", "is_other"),
+    [
+        ("allocated 10.16.0.10 for vpc2/tenant-a", True),
+        ("port tenant-a.vpc2: 10.16.0.10", True),
+        ("10.16.0.10 of vpc2/tenant-a conflicts with default/client", False),
+        ("default/server requests 10.16.0.10", False),
+    ],
+)
+def test_the_same_address_in_another_vpc(text: str, is_other: bool) -> None:
+    model = Model(ChangedCluster(str(ROOT / "ko_tui/demo/demo.kosnap")).session)
+    pod = model.object(Pod, "default/client")
+    assert pod and is_about_twin(model, pod, text) is is_other

@@ -88,3 +88,17 @@ def test_the_status_tab_has_a_sign_until_the_checks_have_passed() -> None:
     trace_overview(session, overview)
     model.add(with_last_connections(session, overview))
     assert not model.tab_mark()
+
+
+def test_a_vpc_shows_the_lost_connections_of_its_own_pods() -> None:
+    result = Why("vpc/ovn-cluster").run(ChangedCluster(DEMO).session)
+    assert [(item.key, item.object) for item in result.findings] == [("unreachable.dns", "default/web-0")]
+    assert Why("vpc/ovn-cluster").run(saved("dual-stack-gateways").session).ok is True
+
+
+def test_a_fault_on_the_node_of_a_dns_server_leaves_its_clients_unchecked() -> None:
+    cluster = ChangedCluster(DEMO)
+    status = {"conditions": [{"type": "Ready", "status": "Unknown"}]}
+    cluster.patch_object("Node", "kube-ovn-control-plane", status=status)
+    result = Pods("default/client").run(cluster.session)
+    assert (result.ok, result.pods[0].network) == (None, Severity.UNKNOWN)

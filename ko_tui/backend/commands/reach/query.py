@@ -35,6 +35,7 @@ from ko_tui.backend.paths.reach.grid import (
     reach_grid,
     summarize_grid,
 )
+from ko_tui.backend.paths.reach.later_packets import unchecked_later_packets
 from ko_tui.backend.paths.reach.openings import OpenPorts
 from ko_tui.backend.paths.reach.peer_names import workload_key
 from ko_tui.backend.paths.reach.policy_rows import failed_comparison, policy_findings
@@ -132,13 +133,16 @@ class ReachQuery(Query[ReachResult], frozen=True):
         else:
             with frontend.interruptible(tr("stopping; results so far:")):
                 result = trace(cluster, nodes, cancel, frontend)
-        uncompared = [] if cancel.cancelled else failed_comparison(cluster)
+        notes = [] if cancel.cancelled else [*failed_comparison(cluster), *_unread_meters(cluster)]
         unlisted = inventory_findings(cluster.inventory()) if cluster.live else []
-        meters = [] if cancel.cancelled else _unread_meters(cluster)
-        for note in (*nodes.notes, *(finding.title for finding in (*uncompared, *unlisted, *meters))):
+        acls = (
+            () if cancel.cancelled else read_or((), northbound_rows, current_model(cluster), "ACL", "match")
+        )
+        unchecked = [*unlisted, *unchecked_later_packets(acl["match"] for acl in acls)]
+        for note in (*nodes.notes, *(finding.title for finding in (*notes, *unchecked))):
             frontend.note(note)
-        findings = [*result.findings, *nodes.findings, *uncompared, *unlisted, *meters]
-        return replace(result, ok=None if result.ok and unlisted else result.ok, findings=findings)
+        findings = [*result.findings, *nodes.findings, *notes, *unchecked]
+        return replace(result, ok=None if result.ok and unchecked else result.ok, findings=findings)
 
     def subject(self, cluster: Cluster, frontend: Frontend) -> Endpoint | None:
         """Return the endpoint whose open ports are requested; None for any other question. Raises KoError."""

@@ -148,7 +148,7 @@ def _can_lose_packets(problem: Problem) -> bool:
 
 def with_connections(cluster: Cluster, health: Health, connections: PodConnections) -> Health:
     """Return a state with its traced connections, and with their findings below the causes."""
-    unread = health.unread | ({CONNECTIONS: why} if (why := _why_unfinished(connections)) else {})
+    unread = health.unread | ({CONNECTIONS: why} if (why := why_unfinished(connections)) else {})
     add_flags = cluster.options.add_cluster_flags_to_advice
     added = [
         replace(finding, next_step=add_flags(finding.next_step))
@@ -160,7 +160,7 @@ def with_connections(cluster: Cluster, health: Health, connections: PodConnectio
     return replace(health, connections=connections, findings=findings, unread=unread, crashes=crashes)
 
 
-def _why_unfinished(connections: PodConnections) -> str | None:
+def why_unfinished(connections: PodConnections) -> str | None:
     """Return why some traces that were tried have no result."""
     if unread := connections.unread():
         return join(": ", (abbreviate(sorted(unread), MAX_NAMED), unread[min(unread)]))

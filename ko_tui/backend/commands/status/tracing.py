@@ -55,7 +55,14 @@ from ko_tui.texts.i18n import N_, join, tr
 NO_VPC_DNS = "no_vpc_dns"
 """The reason of a failure if a VpcDns has no Service."""
 _NOT_MEANT_TO_ARRIVE = ("other_vpc", "other_nic", "nic_sends")
-UNREAD_REASONS = (PATH_UNREAD, UNCONFIRMED, "not_traced")
+UNREAD_REASONS = (
+    PATH_UNREAD,
+    UNCONFIRMED,
+    "not_traced",
+    "reply_not_traced",
+    "unowned_address",
+    "undefined_path",
+)
 _HANDED_OVER = ("leaves", "no_mac", "not_balanced")  # to the physical network, or to a proxy
 _VPC_DNS = f"{SwitchLBRule.service_prefix}vpc-dns-"
 MAX_SERVERS = 4  # of DNS and the API, whose nodes are queried for the sake of their clients
@@ -257,9 +264,8 @@ class _Targets:
                 remark = tr("It depends on the physical network or on a proxy outside OVN.")
                 paths[result.source.key] = plain._replace(why=remark)
             elif result.reached is None or self._awaits_mac(target, result):
-                paths[result.source.key] = PodPath(
-                    plain.packet, Outcome.NOT_CHECKED, result.why, result.key in UNREAD_REASONS
-                )
+                is_unread = result.key in UNREAD_REASONS or result.is_by_fault
+                paths[result.source.key] = PodPath(plain.packet, Outcome.NOT_CHECKED, result.why, is_unread)
             else:
                 failures.append(self._failure(target, request, destination, result))
         return TargetCheck(target, paths, failures)

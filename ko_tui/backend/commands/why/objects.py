@@ -10,9 +10,17 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.reach.query import ReachResult
 from ko_tui.backend.commands.report_result import ReportResult, report_result
-from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.commands.status.connection_cache import current_traces
+from ko_tui.backend.commands.status.consequences import (
+    UNVERIFIED,
+    connection_findings,
+    why_unfinished,
+    with_problems,
+)
+from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.logged_errors import quoted
 from ko_tui.backend.model.finding import RANK, Finding, Report, Severity, causes_first
@@ -78,7 +86,7 @@ def find_object(cluster: Cluster, text: str) -> TypedObject | None:
     return next(iter(matches), None)
 
 
-def check_object(model: Model, item: TypedObject) -> Report:
+def check_object(model: Model, item: TypedObject, cancel: Cancel) -> Report:
     """Return the problems that ``status`` finds in an object, and in those that it refers to."""
     subjects: list[Subject] = [
         each.of(item) for each in (ObjectStatus, ObjectSubject, ObjectAudit, Outlier, ObjectRows)
@@ -88,9 +96,10 @@ def check_object(model: Model, item: TypedObject) -> Report:
     if item.kind == NAT_GATEWAY:
         subjects += map(NatGatewayPod.of, read_or((), running_gateway_pods, model, item.name))
     result = check_subjects(model, subjects)
-    checks = causes_first(
-        [*cluster_findings(result.problems, result.causes, model.namespace), *result.crashes]
-    )
+    checks = [*cluster_findings(result.problems, result.causes, model.namespace), *result.crashes]
+    if item.kind == "Vpc" and not model.cluster.is_past:
+        checks += _lost_connections(model.cluster, item.name, result, checks, cancel)
+    checks = causes_first(checks)
     for error in result.errors:
         add_unread(checks, error)
     if result.passing or result.expected:
@@ -103,6 +112,19 @@ def check_object(model: Model, item: TypedObject) -> Report:
         worst.title if worst else tr("No check of {kind} {name} has failed.", kind=item.kind, name=item.key)
     )
     return Report(title, [*checks, *_description(item)])
+
+
+def _lost_connections(
+    cluster: Cluster, vpc: str, result: CheckResult, causes: Sequence[Finding], cancel: Cancel
+) -> list[Finding]:
+    """Return the findings for the pods of a VPC whose logical flows do not reach their gateway, DNS or the API."""
+    traced = current_traces(cluster, None, is_source=lambda nic: nic.vpc == vpc, cancel=cancel).connections
+    findings = [*connection_findings(with_problems(traced, result), causes), *traced.crashes]
+    if why := why_unfinished(traced):
+        findings.append(
+            Finding(Severity.UNKNOWN, UNVERIFIED, tr("Some connections of its pods were not checked"), why)
+        )
+    return findings
 
 
 def _description(item: TypedObject) -> Iterator[Finding]:
@@ -167,4 +189,4 @@ def _with_findings(
     if unproven and result.ok and not isinstance(item, Pod):
         is_unmet = unproven[0].is_unmet and unproven[0].owner == view.object
         return replace(result, worst=Severity.INFO, title=unproven[0].sentence if is_unmet else result.title)
-    return result
+    return replace(result, findings=[*result.findings, *findings])

@@ -28,7 +28,12 @@ from ko_tui.backend.model.facts.pod_messages import LOG_LINES
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.messages.entries import LogEntry, count_repeats, log_entries
-from ko_tui.backend.network.messages.mentions import is_about_namesake, mention_pattern, named_object
+from ko_tui.backend.network.messages.mentions import (
+    is_about_namesake,
+    is_about_twin,
+    mention_pattern,
+    named_object,
+)
 from ko_tui.backend.network.messages.repeated import lasting_errors
 from ko_tui.errors import KoError
 from ko_tui.texts.i18n import tr
@@ -173,7 +178,11 @@ def _daemons(cluster: Cluster, nodes: Sequence[str]) -> Iterator[tuple[str, Pod]
 
 def _log_messages(model: Model, daemon: str, pod: Pod, items: Sequence[TypedObject]) -> _Read:
     lines = read_log(model.cluster, tool_container(pod.raw), tail=LOG_LINES, timeout=LOG_SECONDS)
-    entries = count_repeats(_entries_about(items, daemon, lines))
+    entries = count_repeats(
+        entry
+        for entry in _entries_about(items, daemon, lines)
+        if not is_about_twin(model, items[0], entry.text)
+    )
     may_last = model.cluster.options.log_seconds and any(entry.is_error for entry in entries)
     lasting = {
         entry.last

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
@@ -81,17 +83,25 @@ def next_hop_without_port(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     title = tr("No port has {target}, the next hop behind router port {port}.", target=hop, port=port)
     advice = text_for("next.unowned_address", target=hop)
-    is_from_proxy = trace.source.kind == "node" and not trace.is_reply and hop != trace.requested
-    if may_be_second_address(trace.destination, hop) and not is_from_proxy:
-        return verdict_finding(
-            "unowned_address", Verdict.UNKNOWN, join(" ", (title, tr(SECOND_ADDRESS))), advice
-        )
     loss = verdict_finding("unowned_address", Verdict.DROPPED, title, advice)
-    if hop != trace.last_hop:  # it is the destination itself
-        return loss
-    from ko_tui.backend.paths.diagnosis.intended_hops import with_intended_owner
+    if hop == trace.last_hop:  # otherwise it is the destination itself
+        from ko_tui.backend.paths.diagnosis.intended_hops import with_intended_owner
 
-    return read_or(loss, with_intended_owner, model, loss, trace.last_stage.datapath, hop)
+        loss = read_or(loss, with_intended_owner, model, loss, trace.last_stage.datapath, hop)
+        may_exist = not loss.cause and _has_workloads(model, port)
+    else:
+        is_from_proxy = trace.source.kind == "node" and not trace.is_reply and hop != trace.requested
+        may_exist = may_be_second_address(model.cluster, trace.destination, hop) and not is_from_proxy
+    if may_exist:
+        return replace(loss, verdict=Verdict.UNKNOWN, title=join(" ", (loss.title, tr(SECOND_ADDRESS))))
+    return loss
+
+
+def _has_workloads(model: Model, router_port: str) -> bool:
+    """Return whether pods, VMs or nodes are behind a router port."""
+    ports = known_bindings(model).ports
+    switch = ports[ports[router_port].peer].datapath
+    return any(port.datapath == switch and not port.type for port in ports.values())
 
 
 def subnet_gateway_problem(trace: TracedPacket, model: Model) -> Finding | None:

@@ -90,6 +90,16 @@ class Reach(Struct, frozen=True):
         """Return the result of a source that may or may not connect."""
         return cls(source, None, Finding(Severity.UNKNOWN, key or "not_traced", why, cause=cause))
 
+    @classmethod
+    def in_doubt(cls, source: Endpoint, fault: Finding) -> Reach:
+        """Return the result of a source on whose path a fault may lose packets."""
+        return cls(source, None, Finding(Severity.UNKNOWN, fault.key, fault.title, facts={"is_fault": True}))
+
+    @property
+    def is_by_fault(self) -> bool:
+        """Whether the result is :meth:`in_doubt`."""
+        return self.finding is not None and "is_fault" in self.finding.facts
+
     @property
     def key(self) -> str:
         """The key of the finding, as a trace has it, or ""."""

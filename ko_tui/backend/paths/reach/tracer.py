@@ -22,6 +22,7 @@ from ko_tui.backend.model.crashes import (
     run_check,
 )
 from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.findings import is_of_problem, is_up_to_guest
 from ko_tui.backend.model.names.lookup import NotTraceableError
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.connection.data import Path
@@ -183,6 +184,8 @@ class DestinationTracer:
         if path.responds and not guess:
             return Reach(source, True)
         finding = guess or Diagnosis(path.end).deciding
+        if path.responds is None and is_of_problem(finding) and not is_up_to_guest(finding):
+            return Reach.in_doubt(source, finding)
         why = finding.title
         if finding.key == "leaves":  # the same words for all sources, so that they can be listed together
             why = tr("Leaves OVN: whether {address} responds is unknown.", address=finding.facts["address"])

@@ -192,7 +192,7 @@ def _neighbour_mac(cluster: Cluster, source: Endpoint, destination: Endpoint, ad
             tr("Use --probe to test it with real packets."),
         )
     error = _unowned_address(cluster, source, destination, address)
-    if is_resolved is None and may_be_second_address(destination, address):
+    if is_resolved is None and may_be_second_address(cluster, destination, address):
         advice = error.next_step
         if cluster.live:
             advice = join(" ", (tr("Use --probe to test it with real packets."), advice))
