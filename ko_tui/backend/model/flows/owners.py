@@ -76,8 +76,8 @@ class NorthboundRows(NbRows):
 
     @cached_property
     def _copy(self) -> Database | None:
-        """The copy of a live database, if it is current and its file can be read."""
-        if not self._cluster.runner.reads_selectively:
+        """The copy of the database, if it is current and its file can be read."""
+        if self._cluster.live and not self._cluster.runner.reads_selectively:
             return None
         replica = read_or(None, self._cluster.replica, "nb", max_age=self._max_age)
         return replica.value.database if replica and not replica.value.doubt else None
