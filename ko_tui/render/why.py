@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from itertools import takewhile
 
 from msgspec.structs import replace
 
@@ -47,7 +48,8 @@ def _checks(result: WhyResult, query: Why, page: Page) -> Iterable[Block]:
         case ReportResult(has_steps=False):
             return render_report(result, query, page)
         case ReportResult():
-            return [_verdict(result), *_steps(result if query.all else _with_setup_folded(result), page)]
+            shown = _with_done_steps_folded(result) if page.is_screen else result
+            return [_verdict(result), *_steps(result if query.all else _with_setup_folded(shown), page)]
         case ReachResult():
             causes = [
                 finding
@@ -77,6 +79,17 @@ def _with_setup_folded(result: ReportResult) -> ReportResult:
     )
     others = (step for step in result.checks if step not in setup)
     return replace(result, checks=[Finding(Severity.OK, "pod.setup", tr("Setup"), text), *others])
+
+
+def _with_done_steps_folded(result: ReportResult) -> ReportResult:
+    """Return a pod's result with one row for the steps before a failed one, so that this fits on a small screen."""
+    done = list(takewhile(lambda step: step.key != "pod.step", result.checks))
+    if not 1 < len(done) < len(result.checks) or any(step.severity is not Severity.OK for step in done):
+        return result
+    text = tr("{count} steps on {node}", count=len(done), node=done[0].evidence)
+    return replace(
+        result, checks=[Finding(Severity.OK, "pod.setup", tr("Done"), text), *result.checks[len(done) :]]
+    )
 
 
 def _steps(result: ReportResult, page: Page) -> list[Line]:

@@ -8,14 +8,17 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-from textual.events import Key
+from textual.css.query import NoMatches
+from textual.events import Event, Key
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.screens.pods.screen import PodsScreen
 from ko_tui.screens.trace.builder import BuilderScreen
 from ko_tui.screens.trace.result import TraceScreen
+from ko_tui.terminal.key_order import KeyOrder
 from ko_tui.terminal.key_reader import KeyReader
 from ko_tui.widgets.prompt import PromptLine
+from ko_tui.widgets.textual_compat import ignore_missing_widgets
 from tests.integration.screens.conftest import TIMING, Driven
 from tests.integration.screens.recorded import CLIENT
 from tests.support.saved import open_model
@@ -183,3 +186,27 @@ async def test_a_key_that_is_handled_after_the_screens_have_closed_is_dropped(ru
     async with running() as driven:
         driven.app.call_later(handle_late)
     assert driven.app.crash is None
+
+
+async def test_keys_that_wait_when_the_app_exits_are_dropped(running: Running) -> None:
+    delivered: list[Event] = []
+
+    async def deliver(event: Event) -> None:
+        delivered.append(event)
+
+    async with running() as driven:
+        pass
+    order = KeyOrder(driven.app, deliver, 0.0)
+    others = asyncio.all_tasks()
+    await order.take(Key("2", "2"))
+    await asyncio.gather(*(asyncio.all_tasks() - others))
+    assert not delivered
+
+
+async def test_only_a_closed_screen_may_lack_its_widgets(running: Running) -> None:
+    async with running() as driven:
+        screen = driven.app.screen
+        with pytest.raises(NoMatches), ignore_missing_widgets(screen):
+            screen.query_one("#none")
+    with ignore_missing_widgets(screen):
+        screen.query_one("#body")

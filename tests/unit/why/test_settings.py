@@ -224,3 +224,10 @@ def test_an_annotation_of_the_workload_has_no_effect(cluster: ChangedCluster) ->
 def test_a_subnet_with_its_own_problem_is_not_buried_in_a_diagnosis(cluster: ChangedCluster) -> None:
     cluster.patch_object("Subnet", "basic", spec={"enableDHCP": True})
     assert {finding.object for finding in Why("subnet/basic").run(cluster.session).findings} == {"basic"}
+
+
+def test_a_trace_notes_an_affinity_that_the_rows_lack() -> None:
+    cluster = ChangedCluster()
+    cluster.patch_object("Service", "shop/web", spec={"sessionAffinity": "ClientIP"})
+    findings = TraceQuery(("default/client", "svc/shop/web", "tcp", "80")).run(cluster.session).findings
+    assert {"field": "spec.sessionAffinity", "effect": "differs"} in [finding.facts for finding in findings]

@@ -15,7 +15,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import info_note, warning_note
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.gateways.pods import gateway_of
-from ko_tui.backend.network.settings.effects import inherited_settings, unmet_settings
+from ko_tui.backend.network.settings.effects import inherited_settings, object_settings, unmet_settings
 from ko_tui.backend.network.settings.fields import FieldEffect, Setting
 from ko_tui.backend.paths.connection.model import Connection
 
@@ -38,6 +38,8 @@ def with_unmet_settings(cluster: Cluster, result: Connection, *, ovn_only: bool)
 def _settings_of(model: Model, end: Endpoint) -> list[Setting]:
     if end.kind == "service":
         service = model.object(Service, f"{end.namespace}/{end.name}")
+        if service and service.has_session_affinity:  # missing rows of its other fields would change the path
+            return object_settings(model, service)
         return unmet_settings(model, service) if service else []
     pod = model.object(Pod, end.pod_key) if end.namespace else None
     if pod is None:

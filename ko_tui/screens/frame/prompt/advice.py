@@ -6,6 +6,7 @@ import re
 from typing import TYPE_CHECKING
 
 from ko_tui.command_line.queries import QUERIES
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
@@ -38,9 +39,11 @@ def screen_advice(text: str, options: SessionOptions | None) -> str:
         if not is_same_session or needs_shell(line) or _REDIRECTION.match(line):
             return command[0]
         namespace = _NAMESPACE.search(command["options"])
+        typed = f":{command['name']}"
         if namespace and not command["name"].endswith("ctl"):  # all words after a tool are its own
-            return f":{command['name']} -n {namespace[1]}"
-        return f":{command['name']}"
+            typed += f" -n {namespace[1]}"
+        follows_colon = text.endswith((": ", "："), 0, command.start())
+        return str(tr("type {command}", command=typed)) if follows_colon else typed
 
     return _COMMAND.sub(restyle, text)
 
