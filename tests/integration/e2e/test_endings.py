@@ -66,7 +66,7 @@ def test_a_terminating_signal_restores_the_terminal(tmp_path: Path, number: sign
         os.kill(program_of(terminal, tmp_path), number)
         screen = terminal.wait(f"ended with status {128 + number}")
         assert "Traceback" not in screen
-        assert "NAMESPACE" not in screen, "the screen of before is back"
+        assert "Dropping now" not in screen, "the screen of before is back"
 
 
 def test_a_closed_terminal_ends_it_while_it_is_suspended(tmp_path: Path) -> None:

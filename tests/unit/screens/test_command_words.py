@@ -140,3 +140,7 @@ def test_a_kind_leads_to_the_view_that_has_it() -> None:
     assert {word: line_for_kind(word, "").strip() for word in views} == views
     assert line_for_kind("subnet", "join") == "why subnet join"
     assert not line_for_kind("apply", "")
+
+
+def test_advice_after_a_colon_says_to_type_the_command() -> None:
+    assert screen_advice("See why: ko-tui why a", None) == "See why: type :why a"
