@@ -148,7 +148,7 @@ def _known_terms(timeline: Timeline, now: float, databases_read: int) -> Iterato
     last = [history[-1] for history in timeline.leaders.values() if history]
     if not last or databases_read < len(last):
         return
-    yield from ((lag.since, lag.until) for lag in timeline.lags)
+    yield timeline.watched_since, timeline.watched_until
     yield max(leader.since for leader in last), now
 
 

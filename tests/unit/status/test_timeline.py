@@ -1,17 +1,29 @@
-"""The history that Status shows: leaders and nb_cfg lag of the last day, shared by all processes."""
+"""The history that Status shows: the leaders of the last hour."""
 
 from __future__ import annotations
 
-from pathlib import Path
-from typing import Any, cast
+from ko_tui.backend.commands.status.model import Health, LeaderTerm, Timeline
+from ko_tui.backend.commands.status.timeline import extend_timeline
+from ko_tui.backend.model.facts.members import RaftMember
+from ko_tui.backend.network.control_plane.summary import ControlPlane
+from ko_tui.ovn.output.cluster_status import RaftStatus
 
-import pytest
+START = 1_800_000_000.0
+POD = "ovn-central-5f7b8d9c6d-"
 
-from ko_tui.backend.commands.status.model import Health, LagPeriod, LeaderTerm, Timeline
-from ko_tui.backend.commands.status.timeline import DAY, MAX_ENTRIES, extend_timeline, record_timeline
-from tests.support.timeline import POD, START, cluster, file, query
 
-__all__ = ["file"]
+def query(
+    at: float,
+    leader: str = "2kx7p",
+    term: int = 2,
+    won_ms: int | None = None,
+    role: str = "leader",
+) -> Health:
+    """Return what a status query collects at START + ``at`` seconds."""
+    status = RaftStatus("clustered", role=role, term=term, election_won_ms=won_ms)
+    return Health(
+        START + at, plane=ControlPlane(members={"nb": [RaftMember(POD + leader, "n1", True, status)]})
+    )
 
 
 def after(*queries: Health) -> Timeline:
@@ -44,37 +56,11 @@ def test_a_database_without_a_leader_has_none_since_then() -> None:
     ]  # fmt: skip
 
 
-def test_equal_lags_are_one_entry_and_gaps_stay_unknown() -> None:
-    timeline = after(
-        *(query(at) for at in range(0, 600, 15)), query(600, lag=7), query(615, lag=3), query(9000)
-    )
-    assert timeline.lags == [
-        LagPeriod(START, START + 585, 0, ""),
-        LagPeriod(START + 600, START + 615, 7, "n2"),
-        LagPeriod(START + 9000, START + 9000, 0, ""),
-    ]
+def test_the_time_before_a_gap_does_not_count_as_watched() -> None:
+    timeline = after(query(0), query(15), query(900), query(915))
+    assert (timeline.watched_since, timeline.watched_until) == (START + 900, START + 915)
 
 
-def test_a_day_is_kept_within_bounds() -> None:
-    timeline = after(*(query(at, lag=at // 60 % 5, term=at // 60) for at in range(0, 2 * int(DAY), 60)))
-    assert len(timeline.lags) == MAX_ENTRIES and len(timeline.leaders["nb"]) == MAX_ENTRIES
-    assert timeline.began == START + DAY - 60
-    quiet = after(query(0), query(3 * DAY))
-    assert [one.since for one in quiet.leaders["nb"]] == [START], "who leads since long ago is still known"
-
-
-@pytest.mark.parametrize("content", [b"", b"{", b'{"x": 3}', b"\xff\x00", b"[]"])
-def test_a_damaged_file_is_replaced(file: Path, content: bytes) -> None:
-    file.write_bytes(content)
-    own = cluster()
-    record_timeline(own, query(0))
-    file.write_bytes(content)
-    assert record_timeline(own, query(15)).began == START, "the process remembers it"
-    assert record_timeline(cluster(), query(30)).began == START
-
-
-def test_without_a_file_the_history_lasts_as_long_as_the_process(file: Path) -> None:
-    file.mkdir()
-    own = cast(Any, cluster())
-    record_timeline(own, query(0))
-    assert record_timeline(own, query(15)).began == START
+def test_an_hour_is_kept_with_the_leader_at_its_start() -> None:
+    timeline = after(*(query(600 * term, term=term) for term in range(1, 10)))
+    assert [one.term for one in timeline.leaders["nb"]] == list(range(3, 10))

@@ -76,7 +76,7 @@ class ChassisHealth(Struct, frozen=True):
         return self.registered and not self.problem and not self.is_disconnected
 
 
-class LeaderTerm(Struct, frozen=True, array_like=True):
+class LeaderTerm(Struct, frozen=True):
     """The leader of a database from ``since`` (Unix time) on. ``pod`` is "" for a time without a leader."""
 
     since: float
@@ -84,21 +84,13 @@ class LeaderTerm(Struct, frozen=True, array_like=True):
     term: int
 
 
-class LagPeriod(Struct, frozen=True, array_like=True):
-    """The largest ``nb_cfg`` lag of all nodes in a period (Unix time). ``node`` has that lag; it is "" for 0."""
-
-    since: float
-    until: float
-    lag: int
-    node: str
-
-
 class Timeline(Struct, frozen=True):
-    """The history of one cluster, oldest first. ``began`` is the time of its first query within the last day."""
+    """The leaders of each database, oldest first. Times are Unix times."""
 
-    began: float
+    began: float  # the first query
+    watched_since: float  # the first query after the last gap
+    watched_until: float  # the last query
     leaders: Mapping[DatabaseName, Sequence[LeaderTerm]] = {}
-    lags: Sequence[LagPeriod] = ()
 
 
 class Health(Struct, frozen=True):
