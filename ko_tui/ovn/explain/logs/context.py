@@ -107,14 +107,3 @@ def last_failure(entries: Sequence[Entry]) -> list[Entry]:
         if entry.is_error:
             chain.append(entry)
     return chain[::-1]
-
-
-def count_failures(entries: Sequence[Entry]) -> int:
-    """Return the number of errors, without those that only pass on the one before them."""
-    count = 0
-    first: Entry | None = None
-    for entry in (entry for entry in entries if entry.is_error):
-        if not (first and first.text in entry.text and entry.seconds - first.seconds <= CHAIN_SECONDS):
-            first = entry
-            count += 1
-    return count

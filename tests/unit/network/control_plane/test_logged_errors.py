@@ -22,13 +22,11 @@ from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.objects.subject import ObjectStatus
 from ko_tui.backend.network.subnets.refusals.plugin import SetupFailed
 from ko_tui.backend.network.subnets.refusals.subject import PendingPod
-from ko_tui.ovn.explain.logs.context import count_failures, open_entries
 from ko_tui.ovn.explain.logs.ending import daemon_error, log_ending
 from ko_tui.util.escaping import utc_time
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.control_plane import expire_certificates
 from tests.support.examples.nodes import NODE, deny_request, repeat_error
-from tests.support.folders import FIXTURES
 from tests.unit.network.control_plane.broken import CNI, Broken
 from tests.unit.network.control_plane.given import findings_with
 from tests.unit.network.questions import make
@@ -89,12 +87,6 @@ def test_a_panic_has_its_place() -> None:
     stack = "github.com/kubeovn/kube-ovn/pkg/example.run(0x0)\n\t/src/example.go:12 +0x1"
     ending = log_ending(f"panic: example\n\ngoroutine 1 [running]:\n{stack}")
     assert ending and "example.run example.go:12" in ending.crash
-
-
-def test_an_error_that_is_passed_on_counts_once() -> None:
-    assert (
-        count_failures(open_entries((FIXTURES / "real/node/cni-cancelled.log").read_text().splitlines())) == 1
-    )
 
 
 @pytest.mark.parametrize("days", [-1, 400])

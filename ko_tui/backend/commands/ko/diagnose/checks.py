@@ -157,7 +157,6 @@ def _cluster_groups(
         CheckGroup(tr("service accounts"), partial(installation.check_accounts, cluster)),
         CheckGroup(tr("services"), partial(installation.check_system_workloads, cluster)),
         CheckGroup(tr("northbound"), partial(installation.check_default_vpc, cluster)),
-        CheckGroup("kube-ovn-controller", partial(installation.check_controller_log, cluster)),
     ]
 
 

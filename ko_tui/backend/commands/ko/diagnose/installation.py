@@ -7,8 +7,7 @@ from collections.abc import Sequence
 from functools import partial
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.pods import CONTROLLER, SYSTEM_NAMESPACE, tool_container
-from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.cluster.pods import SYSTEM_NAMESPACE
 from ko_tui.backend.access.kinds.registry import KUBE_OVN_KINDS
 from ko_tui.backend.access.source import (
     CRDS,
@@ -21,11 +20,9 @@ from ko_tui.backend.access.source import (
 )
 from ko_tui.backend.model.facts.controller import controller_flags, predates
 from ko_tui.backend.model.facts.controller_flags import ControllerFlags
-from ko_tui.backend.model.facts.daemon_logs import read_log
 from ko_tui.backend.model.facts.rollout_state import rollout_of
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.network.gateways.routes import EmptyRouter
-from ko_tui.ovn.explain.logs.context import count_failures, open_entries
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.texts.i18n import tr
 
@@ -155,21 +152,3 @@ def _load_balancers(flags: ControllerFlags, number: int) -> Finding:
         return result(Severity.OK, evidence=tr("no load balancers (--enable-lb=false)"))
     advice = tr("Services have no effect on this subnet unless kube-proxy serves them.")
     return result(Severity.INFO, evidence=evidence, next_step=advice)
-
-
-def check_controller_log(cluster: Cluster) -> list[Finding]:
-    """Count the errors in the last log lines of each ready kube-ovn-controller."""
-    result = partial(Finding, key="controller.log", title=tr("Log of kube-ovn-controller"))
-    checks = []
-    for pod in map(Pod, cluster.app_pods(CONTROLLER)):
-        if not pod.is_ready:
-            continue
-        lines = [line.text for line in read_log(cluster, tool_container(pod.raw))]
-        errors = [entry for entry in open_entries(lines) if entry.is_error]
-        if errors:
-            facts = {"errors": count_failures(errors), "line": errors[-1].line}
-            evidence = tr("{errors} recent errors; latest: {line}", **facts)
-            checks.append(result(Severity.INFO, evidence=evidence, object=pod.name, facts=facts))
-        else:
-            checks.append(result(Severity.OK, evidence=tr("no recent errors"), object=pod.name))
-    return checks
