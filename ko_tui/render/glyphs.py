@@ -33,11 +33,6 @@ class Glyphs(NamedTuple):
     down: str = "│"
     corner: str = "└"
     tee: str = "├"
-    tee_left: str = "┥"
-    box_tl: str = "┌"
-    box_tr: str = "┐"
-    box_bl: str = "└"
-    box_br: str = "┘"
     heavy: str = "━"
     read: str = "◀"
     tested: str = "◁"
@@ -51,9 +46,9 @@ UNICODE = Glyphs()
 ASCII = Glyphs(
     square="o", diamond="#", allowed=">", blocked="/",
     ok="+", bad="X", warn="!", unknown="?", changed="*", dot="-", arrow="->", crumb=">", open="v", closed=">",
-    bullet="*", line="-", down="|", corner="`", tee="|", tee_left="|", box_tl="+", box_tr="+", box_bl="+",
+    bullet="*", line="-", down="|", corner="`", tee="|",
     read="<", tested="(", alike="=", left="<-", filled="@", hollow="o", dashed=":",
-    box_br="+", heavy="=", head=">", ellipsis="..", spark="_.-=+*#@",
+    heavy="=", head=">", ellipsis="..", spark="_.-=+*#@",
 )  # fmt: skip
 ASCII_SIGNS = str.maketrans(
     {

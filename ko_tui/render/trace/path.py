@@ -1,11 +1,11 @@
-"""The path of a packet as a picture: boxes for ports, switches and routers, with the nodes below."""
+"""The path of a packet as a picture: a chain of ports, switches and routers, with the nodes below."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
-from rich.cells import cell_len, set_cell_size
+from rich.cells import cell_len
 
 from ko_tui.ovn.explain.model import ExplainedTrace, Waypoint
 from ko_tui.render.glyphs import glyphs
@@ -14,10 +14,7 @@ from ko_tui.render.trace.steps import step_lines
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import one_line
 
-MIN_BOX_NAME = 8  # cells to which a name in a box may be cut
 MIN_CHAIN_NAME = 10
-_BOX_FRAME = 4  # cells of a box besides its name
-_BOX_GAP = 3
 _ENDINGS = {"drop": N_("DROPPED"), "reply": N_("answered"), "controller": N_("to controller")}
 _TONES: dict[str, Tone] = {
     "drop": "bad",
@@ -33,25 +30,23 @@ def picture(
     hops: Sequence[Waypoint],
     width: int,
     *,
-    boxes: bool = True,
     nodes: Sequence[str] = (),
     is_underlay: bool = False,
 ) -> list[Line]:
-    """Return the path in ``width`` cells: as boxes if they are wanted and fit, else as a chain of names.
+    """Return the path in ``width`` cells, as a chain of names.
 
     Below it are the ``nodes`` that the packet passes, and the notes of the hops.
     """
     if not hops:
         return []
-    lines = _box_lines(hops, width) if boxes else []
-    return [*(lines or _chain_lines(hops, width)), *_node_lines(nodes, is_underlay), *_note_lines(hops)]
+    return [*_chain_lines(hops, width), *_node_lines(nodes, is_underlay), *_note_lines(hops)]
 
 
 def path_lines(trace: ExplainedTrace, width: int) -> list[Line]:
     """Return the path of a traced packet as a chain of names, for ``width`` cells."""
     ending = trace.resumed or trace
     hops = without_repeated_notes(ending.hops, trace.headline)
-    return picture(hops, width, boxes=False, nodes=ending.nodes, is_underlay=ending.is_underlay)
+    return picture(hops, width, nodes=ending.nodes, is_underlay=ending.is_underlay)
 
 
 def whole_path_lines(trace: ExplainedTrace, width: int) -> list[Line]:
@@ -69,36 +64,6 @@ def without_repeated_notes(hops: Sequence[Waypoint], headline: str) -> list[Wayp
         replace(hop, note="") if hop.kind == "drop" or hop.note in f"{headline} {hop.name}" else hop
         for hop in hops
     ]
-
-
-def _box_lines(hops: Sequence[Waypoint], width: int) -> list[Line]:
-    """Return the three rows of the boxes; none if they do not fit."""
-    room = width - 2 - _BOX_GAP * (len(hops) - 1) - _BOX_FRAME * len(hops)
-    sizes = _shrink([max(cell_len(_label(hop)), cell_len(_kind(hop))) for hop in hops], room, MIN_BOX_NAME)
-    if sum(sizes) > room:
-        return []
-    signs = glyphs()
-    top: list[Piece] = [(" ", "")]
-    middle: list[Piece] = [(" ", "")]
-    bottom: list[Piece] = [(" ", "")]
-    for number, (hop, size) in enumerate(zip(hops, sizes, strict=True), 1):
-        is_last = number == len(hops)
-        frame: Tone = _tone(hop) if hop.kind in _ENDINGS else "dim"
-        kind = cut(_kind(hop), size, middle=True)
-        name = set_cell_size(cut(_label(hop), size, middle=True), size)
-        top_edge = signs.line * (size - cell_len(kind) + 1)
-        top += [(f"{signs.box_tl}{signs.line}", frame), (kind, frame), (f"{top_edge}{signs.box_tr}", frame)]
-        middle += [
-            (f"{signs.down} ", frame),
-            (name, _tone(hop)),
-            (f" {signs.down if is_last else signs.tee}", frame),
-        ]
-        bottom.append((f"{signs.box_bl}{signs.line * (size + 2)}{signs.box_br}", frame))
-        if not is_last:
-            top.append((" " * _BOX_GAP, ""))
-            middle.append((f"{signs.line}{signs.line}{signs.head}", "dim"))
-            bottom.append((" " * _BOX_GAP, ""))
-    return [top, middle, bottom]
 
 
 def _chain_lines(hops: Sequence[Waypoint], width: int) -> list[Line]:

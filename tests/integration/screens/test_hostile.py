@@ -56,8 +56,7 @@ def test_text_stays_text(text: str) -> None:
 
 
 @pytest.mark.parametrize("width", [30, 60, 80, 200])
-@pytest.mark.parametrize("boxes", [True, False])
-def test_the_picture_fits_whatever_the_names_are(width: int, boxes: bool) -> None:
+def test_the_picture_fits_whatever_the_names_are(width: int) -> None:
     from ko_tui.ovn.explain.model import Waypoint
 
     hops = [
@@ -66,7 +65,7 @@ def test_the_picture_fits_whatever_the_names_are(width: int, boxes: bool) -> Non
         Waypoint("router", HOSTILE[3]),
         Waypoint("drop", "", HOSTILE[1]),
     ]
-    for line in picture(hops, width, boxes=boxes)[:3]:
+    for line in picture(hops, width)[:3]:
         assert cell_len(plain(line)) <= width
         assert "\x1b" not in plain(line)
 
