@@ -20,6 +20,7 @@ from ko_tui.ovn.explain.row_owners import owner_of
 from ko_tui.ovn.language.validity import is_invalid_match, syntax_error
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.ovn.row_names import match_name
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.regex import regex
 
@@ -115,7 +116,7 @@ def _variant_and_owner(model: Model, table: str, rule: Row) -> tuple[type[Invali
     """Only the ACLs of a Subnet and the policies of a Vpc have a match that a user writes."""
     owner = owner_of(NbRow(table, rule), model.shared(_owner_rows))
     name = _NUMERIC_NAME.search(rule["match"])
-    if name and owner and name[1].startswith(owner.name.replace("-", ".")):
+    if name and owner and name[1].startswith(match_name(owner.name)):
         return NameStartsWithDigit, owner
     if table == POLICY and rule["priority"] == POD_GATEWAY_PRIORITY:
         address = rule["match"].rpartition(" ")[2].partition(",")[0]

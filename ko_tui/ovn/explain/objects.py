@@ -14,7 +14,7 @@ from ko_tui.ovn.explain.other_platforms import other_platform_owner
 from ko_tui.ovn.explain.priorities import admin_tier
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import TRANSPORTS
-from ko_tui.ovn.row_names import POLICY_ID_KEYS, may_have_prefix
+from ko_tui.ovn.row_names import POLICY_ID_KEYS, match_name, may_have_prefix
 from ko_tui.util.regex import regex
 
 POLICY_KINDS = {key: kind for kind, key in POLICY_ID_KEYS.items()}
@@ -95,7 +95,7 @@ class ObjectNames(Struct):
 
     def _network_policy(self, port_group: str) -> ObjectRef | None:
         """Return the NetworkPolicy of ``<policy>.<namespace>``, in which Kube-OVN writes dots for hyphens."""
-        namespaces = [name for name in self.namespaces if port_group.endswith(f".{name.replace('-', '.')}")]
+        namespaces = [name for name in self.namespaces if port_group.endswith(f".{match_name(name)}")]
         if len(namespaces) != 1:
             return None
         policy = port_group[: -len(namespaces[0]) - 1].replace(".", "-")

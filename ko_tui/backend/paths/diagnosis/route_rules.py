@@ -28,6 +28,7 @@ from ko_tui.backend.paths.diagnosis.subject_rules import end_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.backend.paths.diagnosis.unused_rows import invalid_reroute, unused_policy, unused_route
 from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.row_names import gateway_group
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import join, tr
@@ -243,7 +244,7 @@ def missing_node_policy(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     source = trace.source
     packet = trace.packet
-    group = f"{source.switch}.{source.node}".replace("-", ".")
+    group = gateway_group(source.switch, source.node)
     name = f"{group}_ip{packet.family}"
     uses_group = not _matches_policy(trace, router) and not _is_centralized(model, source.switch)
     members = address_set(model, name) if uses_group else None

@@ -24,6 +24,7 @@ from ko_tui.backend.paths.diagnosis.service_rules import has_other_endpoints
 from ko_tui.backend.paths.diagnosis.subject_rules import packet_path
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.row_names import gateway_group
 from ko_tui.texts.i18n import join, tr
 
 _EXPLAINED = frozenset({"acl", NoEndpoints.key, "ended", "not_served", "other_vpc", "to_itself"})
@@ -90,7 +91,7 @@ def _uses_group_of_other_node(trace: TracedPacket) -> bool:
     source = trace.source
     if not trace.goes_to_nodes or trace.last_route is None or f"{NODE_PORT}{source.node}" in trace.outputs:
         return False
-    return f".src == ${source.switch.replace('-', '.')}." in trace.last_route.stage.match
+    return f".src == ${gateway_group(source.switch, '')}" in trace.last_route.stage.match
 
 
 def _gateways(trace: TracedPacket, model: Model, routing: Routing) -> Iterator[ObjectRef]:
