@@ -75,6 +75,20 @@ def in_networks(address: str, cidrs: str) -> bool:
     return parsed is not None and any(parsed in network for network in networks)
 
 
+def is_subnet(inner: str, outer: str) -> bool:
+    """Return whether the network ``inner`` lies within ``outer``. False if either cannot be parsed."""
+    small = parse_network(inner)
+    large = parse_network(outer)
+    if small is None or large is None:
+        return False
+    return small.prefixlen >= large.prefixlen and small.network_address in large
+
+
+def networks_overlap(first: str, second: str) -> bool:
+    """Return whether two lists of networks have an address in common."""
+    return any(one.overlaps(other) for one in parse_networks(first) for other in parse_networks(second))
+
+
 def parse_range(text: str) -> tuple[IPv4Address | IPv6Address, IPv4Address | IPv6Address] | None:
     """Return both ends of an address, a CIDR, ``FIRST..LAST`` or ``FIRST-LAST``; None for any other text."""
     start, _, end = text.strip().replace("-", "..").partition("..")

@@ -146,6 +146,11 @@ def openflow_name(field: str) -> str:
     return f"{_OPENFLOW_PREFIXES.get(layer, layer)}_{part}" if part else field
 
 
+def host_of(endpoint: str) -> str:
+    """Return the address of ``10.16.0.5:80``, ``[fd00::5]:80``, or an address without a port."""
+    return split_port(endpoint)[0]
+
+
 def split_port(endpoint: str) -> tuple[str, str]:
     """Split ``10.16.0.5:80`` or ``[fd00::5]:80`` into address and port. A missing port is ""."""
     if endpoint.startswith("["):

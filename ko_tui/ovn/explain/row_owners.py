@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
+from ko_tui.ovn.addresses import is_subnet
 from ko_tui.ovn.explain.northbound import HINT_TABLES, NbRow, NbRows, policy_next_hops
 from ko_tui.ovn.explain.objects import (
     POLICY_KINDS,
@@ -19,7 +20,6 @@ from ko_tui.ovn.explain.objects import (
     port_object,
 )
 from ko_tui.ovn.explain.other_platforms import other_platform_owner
-from ko_tui.ovn.explain.outputs.conflicts import is_subnet
 from ko_tui.ovn.explain.priorities import ACL_OFFSET
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.row_names import POLICY_ID_KEYS, may_have_prefix, port_group_of
@@ -257,11 +257,6 @@ def _acl_owner(acl: NbRow, rows: NbRows) -> ObjectRef | None:
         or acl_name_object(acl.text("name"))
         or external_id_object(external_ids, "subnet")
     )
-
-
-def without_port(endpoint: str) -> str:
-    """Return the address of ``10.0.0.1:80`` or ``[fd00::1]:80``."""
-    return endpoint.rpartition(":")[0].strip("[]")
 
 
 def _labelled_owner(row: NbRow) -> ObjectRef | None:

@@ -24,7 +24,6 @@ from ko_tui.backend.commands.what_if.edits import Edit, ObjectPatch
 from ko_tui.backend.commands.what_if.trial import AppliedChange, prepare_change
 from ko_tui.backend.commands.what_if.validation import ObjectRefusedError
 from ko_tui.backend.model.facts.manifests import manifest_of
-from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.names.lookup import find_destination, find_source
 from ko_tui.backend.model.outcome import Outcome
@@ -43,7 +42,7 @@ from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.simulator_cache import lock_simulator
 from ko_tui.errors import KoError
-from ko_tui.ovn.packet import Protocol
+from ko_tui.ovn.packet import Protocol, host_of
 from ko_tui.texts.i18n import N_, tr
 
 MAX_REPAIRS = 3

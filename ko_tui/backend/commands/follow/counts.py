@@ -11,9 +11,8 @@ from msgspec.structs import replace
 from ko_tui.backend.commands.follow.byte_ranges import Segment, SegmentIndex, find_pieces
 from ko_tui.backend.commands.follow.model import CapturePoint, ObservedPacket, PathCapture
 from ko_tui.backend.commands.follow.segments import missing_packets
-from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.packets.decode import RST, SYN, PacketId
-from ko_tui.ovn.packet import PORT_PROTOCOLS
+from ko_tui.ovn.packet import PORT_PROTOCOLS, host_of
 
 PointsByInterface = Mapping[str, Mapping[str, CapturePoint | None]]
 """Node -> interface -> its point, or None for an interface that packets only pass between two points."""

@@ -11,7 +11,6 @@ from ko_tui.backend.commands.follow.model import CapturePoint, PathCapture
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.chassis import node_names
 from ko_tui.backend.model.facts.ports import known_bindings
-from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.facts.switch_ports import switch_ports
 from ko_tui.backend.model.packets.targets import find_capture_target
 from ko_tui.backend.model.unread import read_or
@@ -20,6 +19,7 @@ from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.diagnosis.exit_rules import BEHIND_NODES
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.packet import host_of
 from ko_tui.ovn.verdict import Verdict
 
 

@@ -33,7 +33,6 @@ from ko_tui.backend.model.crashes import (
 )
 from ko_tui.backend.model.facts.controller import controller_flags
 from ko_tui.backend.model.facts.controller_flags import disabling_flag
-from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.model.names.lookup import nics_by_port_binding, service_ports
 from ko_tui.backend.model.node_limit import MAX_NODES, NodeLimit
@@ -49,7 +48,7 @@ from ko_tui.backend.paths.reach.tracer import TargetPort
 from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest
 from ko_tui.backend.paths.trace.targets import API_SERVICE
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.packet import Protocol
+from ko_tui.ovn.packet import Protocol, host_of
 from ko_tui.texts.i18n import N_, join, tr
 
 NO_VPC_DNS = "no_vpc_dns"

@@ -21,7 +21,6 @@ from ko_tui.backend.commands.trace.captures import (
 )
 from ko_tui.backend.commands.trace.probe_sources import LiveProbe, ProbeSource
 from ko_tui.backend.model.facts.iptables import read_iptables
-from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.finding import Finding, quiet
 from ko_tui.backend.model.findings import unread_finding
 from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
@@ -35,7 +34,7 @@ from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.recorded import packets_not_recorded, recorded_packets
 from ko_tui.errors import KoError, UsageError
 from ko_tui.ovn.explain.model import Basis, Effect
-from ko_tui.ovn.packet import split_port
+from ko_tui.ovn.packet import host_of, split_port
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.regex import regex

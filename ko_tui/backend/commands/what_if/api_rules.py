@@ -5,13 +5,13 @@ Sources: kubernetes pkg/apis/networking/validation, network-policy-api v1alpha1,
 
 from __future__ import annotations
 
-import ipaddress
 from collections.abc import Callable, Sequence
 
 from ko_tui.backend.access.kinds.registry import WORKLOAD_KINDS
 from ko_tui.backend.commands.what_if.workload_rules import check_pod_spec, check_workload_spec
 from ko_tui.backend.network.writers.manifest_fields import InvalidFieldError, ManifestField
 from ko_tui.backend.network.writers.validation_context import ValidationContext
+from ko_tui.ovn.addresses import is_subnet
 from ko_tui.ovn.packet import MAX_PORT
 from ko_tui.texts.i18n import tr
 
@@ -65,7 +65,7 @@ def _check_ip_block(block: ManifestField) -> None:
     cidr.check_cidr()
     for exception in block["except"].entries():
         exception.check_cidr()
-        if not _is_strict_subnet(exception.value, cidr.value):
+        if not is_subnet(exception.value, cidr.value) or is_subnet(cidr.value, exception.value):
             raise InvalidFieldError(
                 tr(
                     "{path} is {value}, which is not within {cidr}",
@@ -74,12 +74,6 @@ def _check_ip_block(block: ManifestField) -> None:
                     cidr=cidr.value,
                 )
             )
-
-
-def _is_strict_subnet(inner_cidr: str, outer_cidr: str) -> bool:
-    inner = ipaddress.ip_network(inner_cidr, strict=False)
-    outer = ipaddress.ip_network(outer_cidr, strict=False)
-    return inner.prefixlen > outer.prefixlen and inner.network_address in outer
 
 
 def _check_network_policy_selector(selector: ManifestField) -> None:

@@ -32,7 +32,7 @@ from ko_tui.backend.network.writers.reconciliation import stand_in_mac
 from ko_tui.backend.network.writers.topology_rows import is_ovn_subnet, of_family
 from ko_tui.backend.network.writers.underlay import routes_overlay_only
 from ko_tui.backend.network.writers.validation_context import ValidationContext
-from ko_tui.ovn.addresses import in_networks, parse_networks
+from ko_tui.ovn.addresses import in_networks, networks_overlap, parse_networks
 from ko_tui.texts.i18n import tr
 
 _SPECIAL_NETWORKS = (
@@ -61,7 +61,7 @@ def complete_subnet(context: ValidationContext) -> ObjectManifest:
 def _check_cidrs(field: ManifestField) -> None:
     field.check_cidrs()
     networks = parse_networks(field.value)
-    is_special = any(_overlap(str(network), _SPECIAL_NETWORKS) for network in networks)
+    is_special = any(networks_overlap(str(network), _SPECIAL_NETWORKS) for network in networks)
     has_one_address = any(network.num_addresses == 1 for network in networks)
     if is_special or has_one_address or [network.version for network in networks] not in ([4], [6], [4, 6]):
         raise InvalidFieldError(
@@ -147,7 +147,7 @@ def _checked_for_overlaps(context: ValidationContext, subnet: Subnet) -> ObjectM
         for other in objects_of(context.cluster, Subnet)
         if other.name != subnet.name
         and (other.spec.vpc, other.spec.vlan) == (subnet.vpc, subnet.spec.vlan)
-        and _overlap(other.spec.cidr_block, subnet.spec.cidr_block)
+        and networks_overlap(other.spec.cidr_block, subnet.spec.cidr_block)
     ]
     if not subnet.spec.vlan and subnet.vpc == controller_flags(context.cluster).cluster_router:
         nodes = objects_of(context.cluster, Node)
@@ -169,14 +169,6 @@ def _checked_for_overlaps(context: ValidationContext, subnet: Subnet) -> ObjectM
             name=context.manifest.title,
             problem=problem,
         )
-    )
-
-
-def _overlap(first: str, second: str) -> bool:
-    return any(
-        network[0] in other or other[0] in network
-        for network in parse_networks(first)
-        for other in parse_networks(second)
     )
 
 

@@ -24,7 +24,6 @@ from ko_tui.backend.model.database_log.log import DatabaseLog, read_database_log
 from ko_tui.backend.model.database_log.past_state import CLOCK_TOLERANCE, NORTHD, NORTHD_SECONDS, TICK
 from ko_tui.backend.model.facts.clock import STARTUP_SECONDS
 from ko_tui.backend.model.facts.controller import service_ranges
-from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.outcome import Outcome
@@ -44,7 +43,7 @@ from ko_tui.ovn.explain.changes.northbound import ObjectChange, PossibleCause, f
 from ko_tui.ovn.explain.changes.southbound import find_released_ports
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.history import History, Transaction
-from ko_tui.ovn.packet import with_port
+from ko_tui.ovn.packet import host_of, with_port
 from ko_tui.ovn.simulate.simulator import Simulator
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_, tr

@@ -5,10 +5,9 @@ from __future__ import annotations
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import PODS
-from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.errors import KoError
-from ko_tui.ovn.packet import split_port
+from ko_tui.ovn.packet import host_of, split_port
 
 
 def target_ports(result: Connection | None) -> set[int]:

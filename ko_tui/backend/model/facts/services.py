@@ -8,7 +8,6 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.errors import UsageError
 from ko_tui.ovn.addresses import canonical_text
 from ko_tui.ovn.output.trace_model import Trace
-from ko_tui.ovn.packet import split_port
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
@@ -26,11 +25,6 @@ def load_balancer_backends(trace: Trace) -> Sequence[str]:
 def split_backends(text: str) -> list[str]:
     """Return the addresses and ports in the argument ``backends`` of an action."""
     return canonical_text(_LOGICAL_PORT.sub("", text)).split(",")
-
-
-def host_of(endpoint: str) -> str:
-    """Return the address of ``10.16.0.5:80``, ``[fd00::5]:80``, or an address without a port."""
-    return split_port(endpoint)[0]
 
 
 def not_an_endpoint(requested: str, service: Endpoint, endpoints: Sequence[str]) -> UsageError:

@@ -13,7 +13,6 @@ from ko_tui.backend.access.source import PODS, SERVICES, NotFoundError
 from ko_tui.backend.model.fact import derived, fact
 from ko_tui.backend.model.facts.clock import seconds_since
 from ko_tui.backend.model.facts.northd import northd_release
-from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
@@ -21,6 +20,7 @@ from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.rows import northbound_rows, read_rows
 from ko_tui.backend.network.services.endpoints import backend_pods, current_endpoints
 from ko_tui.ovn.ovsdb.rows import Row, many
+from ko_tui.ovn.packet import host_of
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_
 

@@ -21,7 +21,6 @@ from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.clock import STARTUP_SECONDS, cluster_now, unix_time
 from ko_tui.backend.model.facts.pod_events import needs_address
 from ko_tui.backend.model.facts.ports import binding
-from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
@@ -32,6 +31,7 @@ from ko_tui.backend.network.ports.subject import needs_port
 from ko_tui.backend.network.services.backends import TRIGGERED_AT, backends_in, slices_of
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.ovn.ovsdb.history import History
+from ko_tui.ovn.packet import host_of
 from ko_tui.texts.i18n import N_
 
 RECENT_SECONDS = 3600.0  # after this, a Service that stays unready is a matter of its application

@@ -19,12 +19,11 @@ from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.access.source import DAEMONSETS, SERVICES, NotFoundError, NotInSnapshotError
 from ko_tui.backend.model.facts.controller import controller_flags
-from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.names.lookup import find_endpoint, known_port, node_with_address, service_ports
 from ko_tui.backend.model.shared_facts import object_fact
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.services.endpoints import ReadyEndpoint, published_backends, ready_endpoints
-from ko_tui.ovn.packet import Packet, with_port
+from ko_tui.ovn.packet import Packet, host_of, with_port
 
 _NODE_PORTS = range(30000, 32768)  # the default; a live trace finds others in the rules of the node
 

@@ -16,7 +16,6 @@ from ko_tui.backend.access.kinds.services import (
     rule_of_service,
 )
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.path import PacketPath
@@ -48,7 +47,7 @@ from ko_tui.backend.network.writers.topology_rows import SWITCH
 from ko_tui.ovn.addresses import canonical_text
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
-from ko_tui.ovn.packet import split_port, with_port
+from ko_tui.ovn.packet import host_of, split_port, with_port
 from ko_tui.texts.i18n import N_, tr
 
 _CENTRAL_SERVICES = (

@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from ko_tui.backend.access.kinds.vpcs import Vpc
-from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.releases import always_shares_balancers
 from ko_tui.backend.network.writers.reconciliation import Reconciliation
 from ko_tui.backend.network.writers.topology_rows import SWITCH
 from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.ovn.packet import host_of
 
 BALANCER = "Load_Balancer"
 PROTOCOLS = ("tcp", "udp", "sctp")

@@ -13,7 +13,6 @@ from ko_tui.backend.access.cluster.endpoints import pod_endpoints
 from ko_tui.backend.access.cluster.label_selectors import format_selector
 from ko_tui.backend.access.kinds.ips import Vip
 from ko_tui.backend.access.kinds.services import Service, ServicePort
-from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.releases import always_shares_balancers
 from ko_tui.backend.network.services.backends import SERVICE_NAME_LABEL
 from ko_tui.backend.network.writers.ipam import allocate, chosen_address_note
@@ -37,7 +36,7 @@ from ko_tui.backend.network.writers.service_backends import BalancerTarget, serv
 from ko_tui.backend.network.writers.topology_rows import of_family
 from ko_tui.ovn.addresses import canonical_text, ip_field, merge_lists
 from ko_tui.ovn.ovsdb.rows import Row
-from ko_tui.ovn.packet import with_port
+from ko_tui.ovn.packet import host_of, with_port
 from ko_tui.texts.i18n import tr
 
 _LOCAL_BACKEND_SOURCE = "0.0.0.0"  # in ip_port_mappings, where no health check needs an address

@@ -10,7 +10,6 @@ from collections.abc import Collection, Iterator, Sequence
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.flows.groups import node_groups
 from ko_tui.backend.model.packet_findings import info_note, warning_note
@@ -23,6 +22,7 @@ from ko_tui.backend.paths.diagnosis.service_rules import served_port
 from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.ovn.explain.trace.locality import uses_local_backends
 from ko_tui.ovn.output.listings import OpenFlowGroup
+from ko_tui.ovn.packet import host_of
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 

@@ -8,7 +8,6 @@ from contextlib import suppress
 
 from msgspec.structs import replace
 
-from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.outcome import Outcome
@@ -28,6 +27,7 @@ from ko_tui.backend.paths.diagnosis.model import (
 )
 from ko_tui.backend.paths.hops import Hop, NextStep
 from ko_tui.ovn.explain.model import Basis, Effect
+from ko_tui.ovn.packet import host_of
 from ko_tui.ovn.verdict import combined_verdict
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import abbreviate, join, tr

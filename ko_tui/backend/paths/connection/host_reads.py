@@ -15,7 +15,6 @@ from ko_tui.backend.model.checks import with_dependencies
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.nodes import bridge
 from ko_tui.backend.model.facts.ports import known_receiver
-from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.flows.groups import node_groups
 from ko_tui.backend.model.model import Model
@@ -41,6 +40,7 @@ from ko_tui.backend.paths.diagnosis.subject_rules import packet_path
 from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, NextStep
 from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.backend.paths.trace.recorded import has_whole_path
+from ko_tui.ovn.packet import host_of
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import tr
 

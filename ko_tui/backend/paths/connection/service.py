@@ -12,7 +12,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.access.progress import counted
 from ko_tui.backend.access.source import Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.backend.model.checks import check_subjects
-from ko_tui.backend.model.facts.services import host_of, not_an_endpoint
+from ko_tui.backend.model.facts.services import not_an_endpoint
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.names.lookup import nics_by_port_binding, pods_of
 from ko_tui.backend.model.node_limit import NodeLimit
@@ -34,6 +34,7 @@ from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.quick import QuickTracer
 from ko_tui.backend.paths.trace.run import trace_leg
 from ko_tui.errors import KoError
+from ko_tui.ovn.packet import host_of
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_, tr
 

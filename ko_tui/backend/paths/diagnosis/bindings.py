@@ -14,7 +14,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.facts.nodes import chassis_table
 from ko_tui.backend.model.facts.port_bindings import PortBinding, PortBindings
 from ko_tui.backend.model.facts.ports import known_bindings
-from ko_tui.backend.model.facts.services import host_of, load_balancer_backends
+from ko_tui.backend.model.facts.services import load_balancer_backends
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
@@ -22,6 +22,7 @@ from ko_tui.ovn.explain.model import ExplainedTrace, Waypoint
 from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.output.outcomes import overall_verdict
 from ko_tui.ovn.output.trace_model import MISROUTED, REMOTE, UNBOUND, UNCONNECTED, Block, Outcome, Trace
+from ko_tui.ovn.packet import host_of
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.ovn.versions import KNOWN
 from ko_tui.texts.catalog import text_for

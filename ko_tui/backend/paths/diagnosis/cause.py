@@ -23,7 +23,7 @@ from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import NODES, NotFoundError
 from ko_tui.backend.model.facts.pod_labels import pod_labels
 from ko_tui.backend.model.facts.policies import namespace_labels
-from ko_tui.backend.model.facts.services import host_of, load_balancer_backends
+from ko_tui.backend.model.facts.services import load_balancer_backends
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.model.flows.shared import shared_flows
@@ -63,6 +63,7 @@ from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN
 from ko_tui.ovn.explain.trace.verdict import packet_at
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Stage
+from ko_tui.ovn.packet import host_of
 from ko_tui.ovn.row_names import PolicyNames, port_group_of
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import join, tr

@@ -14,7 +14,7 @@ from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.deciding_route import is_specific_route
 from ko_tui.backend.paths.diagnosis.model import TO_ITSELF
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket, chosen_hop
-from ko_tui.ovn.addresses import in_networks, parse_networks
+from ko_tui.ovn.addresses import in_networks, networks_overlap
 from ko_tui.ovn.packet import Protocol, is_address
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import tr
@@ -48,7 +48,7 @@ def other_vpc(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     if peerings is None:
         advice = tr("Their peerings were not checked.")
-    elif _overlap(source, destination):
+    elif networks_overlap(source.cidr, destination.cidr):
         advice = tr("These overlap and cannot be peered: use a NAT gateway.")
     else:
         advice = tr("Connect them by VPC peering, or use a NAT gateway.")
@@ -105,10 +105,6 @@ def _one_way_peering(peerings: set[tuple[str, str]], model: Model) -> Finding | 
 
     own, remote = min(peerings)
     return path_finding(OneWayPeering(ObjectAudit.named(Vpc, own), remote), Verdict.DROPPED, model.namespace)
-
-
-def _overlap(source: Endpoint, destination: Endpoint) -> bool:
-    return any(a.overlaps(b) for a in parse_networks(source.cidr) for b in parse_networks(destination.cidr))
 
 
 def other_port(trace: TracedPacket, model: Model) -> Finding | None:

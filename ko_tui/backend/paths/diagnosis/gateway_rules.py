@@ -8,7 +8,6 @@ from ko_tui.backend.access.cluster.endpoints import pod_endpoints
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.model.facts.ports import known_bindings
-from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.facts.stack import NO_FORWARDING
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
@@ -24,6 +23,7 @@ from ko_tui.backend.paths.diagnosis.subject_rules import end_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.output.nat_rules import NatRule
+from ko_tui.ovn.packet import host_of
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import join, plural, tr
 

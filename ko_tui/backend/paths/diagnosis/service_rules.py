@@ -9,7 +9,7 @@ from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.model.facts.controller import service_ranges
 from ko_tui.backend.model.facts.nodes import device_to, in_userspace
 from ko_tui.backend.model.facts.ports import known_bindings
-from ko_tui.backend.model.facts.services import host_of, load_balancer_backends
+from ko_tui.backend.model.facts.services import load_balancer_backends
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import path_finding
 from ko_tui.backend.model.model import Model
@@ -29,7 +29,7 @@ from ko_tui.backend.paths.diagnosis.route_rules import router_with_own_next_hop
 from ko_tui.backend.paths.diagnosis.subject_rules import deciding_finding, packet_path
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket, translates_destination
 from ko_tui.ovn.addresses import in_networks
-from ko_tui.ovn.packet import PORT_PROTOCOLS, Protocol, split_port
+from ko_tui.ovn.packet import PORT_PROTOCOLS, Protocol, host_of, split_port
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import tr
 

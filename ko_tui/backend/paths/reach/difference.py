@@ -10,7 +10,6 @@ from typing import Literal, NamedTuple
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.progress import counted
-from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.names.lookup import service_ports
 from ko_tui.backend.paths.reach.all_ports import port_ranges
@@ -20,7 +19,7 @@ from ko_tui.backend.paths.reach.port_ranges import PortRange, split_ports
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.reach.state_sets import StateSets
 from ko_tui.ovn.addresses import ANY_NETWORK, parse_networks
-from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT
+from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, host_of
 from ko_tui.ovn.sets.changes import changed_prefixes
 from ko_tui.ovn.sets.evaluation import Extent
 from ko_tui.ovn.sets.space import PacketSet, Variable

@@ -8,14 +8,13 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.current import current_model
-from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.simulator import SIMULATOR_LOCK, load_simulator
 from ko_tui.backend.paths.reach.likeness import kinds_of
 from ko_tui.backend.paths.reach.results import Example
 from ko_tui.backend.paths.reach.tracer import DestinationTracer
 from ko_tui.backend.paths.trace.quick import QuickTracer
 from ko_tui.ovn.addresses import ip_field, is_plain_address
-from ko_tui.ovn.packet import MAC
+from ko_tui.ovn.packet import MAC, host_of
 from ko_tui.ovn.simulate.stand_in import SendingPort, StandIn
 
 MIN_PODS = 8  # fewer are faster to trace one by one

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ko_tui.backend.model.facts.services import host_of, load_balancer_backends
+from ko_tui.backend.model.facts.services import load_balancer_backends
 from ko_tui.backend.paths.diagnosis.endpoint_rules import receiver_has_address
 from ko_tui.backend.paths.trace.model import Leg
-from ko_tui.ovn.packet import IP_PROTOCOLS, Packet, is_address, split_port
+from ko_tui.ovn.packet import IP_PROTOCOLS, Packet, host_of, is_address, split_port
 
 
 def packet_to_backend(leg: Leg, flow_uuid: str) -> Packet | None:

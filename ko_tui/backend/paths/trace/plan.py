@@ -18,7 +18,7 @@ from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.controller import controller_flags
 from ko_tui.backend.model.facts.policies import namespace_labels
 from ko_tui.backend.model.facts.port_bindings import port_bindings
-from ko_tui.backend.model.facts.services import host_of, not_an_endpoint
+from ko_tui.backend.model.facts.services import not_an_endpoint
 from ko_tui.backend.model.facts.static_routes import unused_routes
 from ko_tui.backend.model.names.lookup import (
     NotResolvedError,
@@ -60,6 +60,7 @@ from ko_tui.ovn.packet import (
     PORT_PROTOCOLS,
     Packet,
     Protocol,
+    host_of,
     is_address,
     link_local,
     split_port,

@@ -10,9 +10,10 @@ from msgspec.structs import replace
 
 from ko_tui.ovn.explain.northbound import NbRow, NbRows
 from ko_tui.ovn.explain.objects import load_balancer_object
-from ko_tui.ovn.explain.row_owners import describe_row, without_port
+from ko_tui.ovn.explain.row_owners import describe_row
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.ovn.packet import host_of
 
 RuleLookup = Callable[[str], Mapping[str, ObjectRef]]
 """Returns NAT rules by ``EXTERNAL INTERNAL`` address, SwitchLBRules by their VIP, or Vips by ``NAMESPACE/NAME``."""
@@ -45,7 +46,7 @@ class HistoryRows(NbRows):
 
     def vip_owner(self, vip: str, balancer_owner: ObjectRef | None) -> ObjectRef | None:
         """OVN does not keep the name of a deleted Service, so in a load balancer of a Vpc the address is its name."""
-        address = without_port(vip)
+        address = host_of(vip)
         if (
             known := self._services.get(vip)
             or self._services.get(address)
@@ -85,7 +86,7 @@ class HistoryRows(NbRows):
     @cached_property
     def _checked_addresses(self) -> set[str]:
         """The VIPs with a health check. Kube-OVN writes one only for those of SwitchLBRules and RouterLBRules."""
-        return {without_port(row.text("vip")) for row in self.of_table("Load_Balancer_Health_Check")}
+        return {host_of(row.text("vip")) for row in self.of_table("Load_Balancer_Health_Check")}
 
     @cached_property
     def _subnets_by_network(self) -> dict[str, ObjectRef]:

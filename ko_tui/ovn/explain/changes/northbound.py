@@ -20,11 +20,11 @@ from ko_tui.ovn.explain.changes.row_details import DetailReader
 from ko_tui.ovn.explain.changes.row_facts import STATUS_COLUMNS, FactReader, RowFact, existence
 from ko_tui.ovn.explain.northbound import HINT_LENGTH, NbRow
 from ko_tui.ovn.explain.objects import describe_object
-from ko_tui.ovn.explain.row_owners import without_port
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.ovsdb.rows import Row, many
+from ko_tui.ovn.packet import host_of
 from ko_tui.texts.i18n import english, tr
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.regex import regex
@@ -289,7 +289,7 @@ def _deletion_note(delta: Delta) -> Iterator[str]:
     counts = [
         count
         for fact, count in delta.balance.items()
-        if fact.form == "service" and without_port(fact.about.partition(" ")[0]) == delta.object.name
+        if fact.form == "service" and host_of(fact.about.partition(" ")[0]) == delta.object.name
     ]
     if counts and max(counts) < 0:
         yield tr("probably deleted: no {kind} with this address was found", kind=delta.object.kind)
@@ -392,9 +392,9 @@ def _versions(updates: Iterable[_RowUpdate]) -> Iterator[tuple[NbRow, NbRow | No
 def _row_keys(row: NbRow, fact: RowFact) -> list[str]:
     """Return what flows call the row of a fact. A load balancer is shared, so there it is only the VIP."""
     if fact.form in ("service", "endpoint"):
-        return [without_port(fact.about.partition(" ")[0])]
+        return [host_of(fact.about.partition(" ")[0])]
     if row.table == "Load_Balancer_Health_Check":
-        return [without_port(row.text("vip"))]
+        return [host_of(row.text("vip"))]
     return list(filter(None, (intern(row.uuid[:HINT_LENGTH]), row.text("name"))))
 
 

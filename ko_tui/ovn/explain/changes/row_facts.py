@@ -13,10 +13,10 @@ from msgspec import Struct
 from ko_tui.ovn.explain.changes.history_rows import HistoryRows
 from ko_tui.ovn.explain.northbound import NbRow, policy_next_hops
 from ko_tui.ovn.explain.objects import describe_object
-from ko_tui.ovn.explain.row_owners import without_port
 from ko_tui.ovn.explain.traffic import describe_traffic
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import many
+from ko_tui.ovn.packet import host_of
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import english, join, tr
 from ko_tui.util.regex import regex
@@ -162,7 +162,7 @@ class FactReader(Struct, frozen=True):
             about = f"{vip} {balancer.text('protocol') or 'tcp'}"
             yield service, RowFact("service", about)
             for endpoint in filter(None, endpoints.split(",")):
-                yield service, RowFact("endpoint", about, endpoint, port=without_port(endpoint))
+                yield service, RowFact("endpoint", about, endpoint, port=host_of(endpoint))
 
     def _group_facts(self, group: NbRow, other: NbRow | None, owner: ObjectRef) -> Iterator[OwnedFact]:
         is_placement = owner.kind in ("Node", "Subnet")  # it has the pods of a node

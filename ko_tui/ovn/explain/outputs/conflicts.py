@@ -7,7 +7,7 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from functools import lru_cache
 from typing import TypeVar
 
-from ko_tui.ovn.addresses import parse_network
+from ko_tui.ovn.addresses import is_subnet
 from ko_tui.ovn.output.listings import Acl, Policy, Qos
 from ko_tui.util.regex import regex
 
@@ -27,15 +27,6 @@ def shared_keys(pairs: Iterable[tuple[_Key, str]]) -> dict[_Key, list[str]]:
 def repeated(keys: Iterable[_Key]) -> dict[_Key, int]:
     """Return each key that occurs more than once, with its count."""
     return {key: count for key, count in Counter(keys).items() if count > 1}
-
-
-def is_subnet(inner: str, outer: str) -> bool:
-    """Return whether the network ``inner`` lies within ``outer``. False if either cannot be parsed."""
-    small = parse_network(inner)
-    large = parse_network(outer)
-    if small is None or large is None:
-        return False
-    return small.prefixlen >= large.prefixlen and small.network_address in large
 
 
 def hidden_rules(

@@ -13,7 +13,6 @@ from ko_tui.backend.access.kinds.registry import OVN_NAT_KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import Vpc, VpcEgressGateway
 from ko_tui.backend.access.objects import KubeObject, Metadata
-from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.difference import nbctl_command
 from ko_tui.backend.network.subnets.rows.differences import (
@@ -47,6 +46,7 @@ from ko_tui.backend.network.writers.underlay import U2O_IDS
 from ko_tui.backend.network.writers.vpc_external import GATEWAY_LABEL, gateway_nodes
 from ko_tui.ovn.addresses import ip_field
 from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.ovn.packet import host_of
 from ko_tui.texts.i18n import N_, tr
 
 RESYNC_ANNOTATION = "resync.kubernetes.io/time"  # 1.16 ignores annotations of a Vpc without ".kubernetes.io/"
