@@ -14,7 +14,7 @@ from ko_tui.ovn.explain.model import ExplainedFlow, RegisterValue
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.priorities import purpose_of
 from ko_tui.ovn.explain.releases import infer_version
-from ko_tui.ovn.explain.values import describe_value
+from ko_tui.ovn.explain.trace.stage import register_value
 from ko_tui.ovn.language.actions import Assign, ResultCall, walk
 from ko_tui.ovn.language.match import Expression, fields
 from ko_tui.ovn.language.match_parser import parse_or_none
@@ -72,10 +72,4 @@ def _used_fields(match: Expression | None, actions: str, version: OvnVersion) ->
 
 
 def _explain_registers(values: dict[str, str], context: MatchContext) -> Iterator[RegisterValue]:
-    for name, value in values.items():
-        register = context.register(name)
-        if register is not None and (meaning := meaning_of("registers", register.key)):
-            fact = context.fact(name, value == "1") if value in ("0", "1") else ""
-            yield RegisterValue(
-                name, meaning.title, meaning.meaning, value, describe_value(register.kind, value), fact
-            )
+    return (register_value(name, value, context) for name, value in values.items() if context.register(name))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import tr
@@ -29,7 +29,7 @@ def capitalize(text: str) -> str:
     return text[:1].upper() + text[1:]
 
 
-def first_names(names: list[str]) -> str:
+def first_names(names: Sequence[str]) -> str:
     """Return the first MAX_NAMED names, with an ellipsis if there are more."""
     text = ", ".join(names[:MAX_NAMED])
     return f"{text} ..." if len(names) > MAX_NAMED else text

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.temporary.leftovers import find_leftovers, remove_leftovers
-from ko_tui.errors import KoError
+from ko_tui.backend.model.unread import read_or
 from ko_tui.texts.i18n import tr
 
 
@@ -21,10 +21,8 @@ def offer_cleanup(cluster: Cluster, frontend: Frontend) -> None:
     """Show what killed runs have left in this cluster. With --allow-write and a terminal, offer to remove it."""
     if not cluster.live:
         return
-    try:
-        leftovers = [leftover for leftover in find_leftovers(cluster) if not leftover.busy]
-    except KoError:
-        return  # the command itself reports what is wrong with the cluster
+    # The command itself reports what is wrong with the cluster.
+    leftovers = [leftover for leftover in read_or((), find_leftovers, cluster) if not leftover.busy]
     if not leftovers:
         return
     for leftover in leftovers:

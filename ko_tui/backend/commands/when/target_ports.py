@@ -5,8 +5,8 @@ from __future__ import annotations
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import PODS
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.connection.model import Connection
-from ko_tui.errors import KoError
 from ko_tui.ovn.packet import host_of, split_port
 
 
@@ -21,9 +21,5 @@ def container_ports(cluster: Cluster, result: Connection | None) -> set[int]:
     addresses = set(map(host_of, result.leg.service_endpoints if result else ()))
     pods = (end for end in cluster.inventory().endpoints if end.kind in ("pod", "vm") and end.lsp)
     pod = next((pod for pod in pods if addresses.intersection(pod.ips)), None)
-    if pod is None:
-        return set()
-    try:
-        return {port.port for port in Pod(cluster.source.get(PODS, pod.namespace, pod.name)).ports}
-    except KoError:
-        return set()
+    item = read_or(None, cluster.source.get, PODS, pod.namespace, pod.name) if pod else None
+    return {port.port for port in Pod(item).ports} if item else set()

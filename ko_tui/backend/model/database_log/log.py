@@ -19,7 +19,7 @@ from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.database_log.consistency import is_far_from_saved
 from ko_tui.backend.model.database_log.files import NoHistory, fetch_log, log_cache_key, prefer_longest_log
 from ko_tui.backend.model.facts.clock import cluster_now
-from ko_tui.errors import KoError
+from ko_tui.backend.model.unread import read_or
 from ko_tui.ovn.explain.northbound import HINT_LENGTH
 from ko_tui.ovn.ovsdb.history import MAX_CLOCK_SKEW, History, read_history
 from ko_tui.texts.i18n import tr
@@ -145,10 +145,7 @@ def _prepend(snapshot: Cluster, cluster: Cluster, database: DatabaseName, histor
 
 def _verified(cluster: Cluster, database: DatabaseName, log: DatabaseLog) -> DatabaseLog:
     """Return a saved log, marked ``unverified`` if it cannot be checked. Raises NoHistory if the database differs."""
-    try:
-        differs = is_far_from_saved(cluster, database, log.history)
-    except KoError:
-        differs = None
+    differs = read_or(None, is_far_from_saved, cluster, database, log.history)
     if differs:
         raise NoHistory(
             tr(

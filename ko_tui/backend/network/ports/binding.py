@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 
 from ko_tui.backend.access.cluster.endpoints import pod_endpoints
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.model.facts.nat import Translation, gateway_translations
 from ko_tui.backend.model.facts.nodes import bridge, chassis_table, ports_on_several_nodes, unready_nodes
+from ko_tui.backend.model.facts.pods import is_unplugged
 from ko_tui.backend.model.facts.port_bindings import PortBinding
 from ko_tui.backend.model.facts.ports import binding, kubelet_failures, unbound_port, vm_status
 from ko_tui.backend.model.finding import Severity
@@ -242,7 +242,7 @@ def _other_claims(model: Model, nic: Nic) -> Iterator[Misplaced]:
         other = chassis_table(model).hostnames.get(port.chassis, port.chassis)
         is_node = any(read_or(True, model.object, Node, name) for name in (other, other.partition(".")[0]))
         variant = Misplaced if is_node else ClaimedByStray
-        yield OnlyElsewhere(nic, other) if _lacks_interface(model, nic) else variant(nic, other)
+        yield OnlyElsewhere(nic, other) if is_unplugged(model, nic.endpoint) else variant(nic, other)
     elif (nodes := ports_on_several_nodes(model).get(nic.port)) and not _is_pinned_to_vm(model, nic, port):
         yield Misplaced(nic, next(node for node in nodes if node != nic.node))
 
@@ -288,9 +288,3 @@ def is_bound_to(model: Model, port: PortBinding, node: str) -> bool:
     """Return whether a chassis of a node has claimed a port."""
     host = chassis_table(model).hostnames.get(port.chassis, "")
     return node in (host, host.partition(".")[0])
-
-
-def _lacks_interface(model: Model, nic: Nic) -> bool:
-    with suppress(UnreadError):
-        return nic.port not in bridge(model, nic.node).by_port
-    return False

@@ -45,6 +45,7 @@ from ko_tui.backend.network.writers.service_backends import listed_backends
 from ko_tui.backend.network.writers.services import ServiceVip, owned_addresses, service_vips
 from ko_tui.backend.network.writers.topology_rows import SWITCH
 from ko_tui.ovn.addresses import canonical_text
+from ko_tui.ovn.explain.wording import first_names
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.packet import host_of, split_port, with_port
@@ -233,12 +234,12 @@ def _unmapped(
         unmapped = unmapped_backends(model, entry.vip, item)
         if missing := [target for target in unmapped if target in entry.targets and host_of(target) in pods]:
             vip = _title(entry.vip, entry.protocol)
-            seen = tr("{vip} has no ip_port_mappings for {backends}", vip=vip, backends=_first(missing))
+            seen = tr("{vip} has no ip_port_mappings for {backends}", vip=vip, backends=first_names(missing))
             if ports := [f"{host_of(target)}={unmapped[target]}" for target in missing if unmapped[target]]:
                 seen = tr(
                     "ip_port_mappings of {vip} names ports that do not exist: {ports}",
                     vip=vip,
-                    ports=_first(ports),
+                    ports=first_names(ports),
                 )
             difference = _difference(service, entry, item.name, "some", "missing", seen)
             yield replace(difference, column="ip_port_mappings", expected=",".join(missing))
@@ -253,17 +254,13 @@ def _compare_backends(
     if entry.targets and actual.isdisjoint(entry.targets):
         case = "none"
     if stale:
-        seen = tr("{vip} still has {backends}", vip=vip, backends=_first(stale))
+        seen = tr("{vip} still has {backends}", vip=vip, backends=first_names(stale))
         yield replace(_difference(service, entry, balancer, case, "stale", seen), actual=",".join(stale))
     if missing := sorted(set(entry.targets) - actual):
-        seen = tr("{vip} lacks {backends}", vip=vip, backends=_first(missing))
+        seen = tr("{vip} lacks {backends}", vip=vip, backends=first_names(missing))
         yield replace(
             _difference(service, entry, balancer, case, "missing", seen), expected=",".join(missing)
         )
-
-
-def _first(backends: Sequence[str]) -> str:
-    return ", ".join(backends[:3]) + (", …" if len(backends) > 3 else "")
 
 
 def _title(vip: str, protocol: str) -> str:
