@@ -16,8 +16,6 @@ from ko_tui.widgets.line_view import MOVES
 from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.wrapping_view import WrappingView
 
-__all__ = ["SORTING", "Column", "LineTable", "haystack_of"]
-
 T = TypeVar("T")
 SAMPLE_ROWS = 2000  # the first rows, which decide the column widths
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ko_tui.ovn.explain.model import ExplainedFlow, ExplainedStage, ExplainedTrace, RegisterValue, Sentence
@@ -19,8 +18,8 @@ def fields_of(struct: object, names: str) -> dict[str, Any]:
     return {name: getattr(struct, name) for name in names.split()}
 
 
-def to_json(explained: ExplainedTrace, commands: Sequence[Mapping[str, Any]] = ()) -> dict[str, Any]:
-    """Return the whole trace as plain values. ``commands`` are those that ran."""
+def to_json(explained: ExplainedTrace) -> dict[str, Any]:
+    """Return the whole trace as plain values."""
     return {
         "schema": SCHEMA,
         "ovn_version": explained.version,
@@ -36,7 +35,7 @@ def to_json(explained: ExplainedTrace, commands: Sequence[Mapping[str, Any]] = (
         "errors": list(explained.trace.errors),
         "flow": explained.trace.flow,
         "stages": [stage_json(stage) for stage in explained.stages],
-        "commands": [dict(command) for command in commands],
+        "commands": [],
     }
 
 

@@ -199,7 +199,7 @@ def test_an_unknown_table_is_shown_as_itself():
 
 
 def test_json_form_holds_what_its_page_promises():
-    form = to_json(explained("trace-acl-np-ingress-drop"), commands=[{"tool": "ovn-trace", "argv": []}])
+    form = to_json(explained("trace-acl-np-ingress-drop"))
     again = json.loads(json.dumps(form, ensure_ascii=False))
     assert again == form
     assert {"verdict", "outputs", "commands", "stages", "headline", "hops", "schema"} <= set(form)

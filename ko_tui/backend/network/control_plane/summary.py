@@ -39,7 +39,7 @@ from ko_tui.backend.network.control_plane.controller import (
 )
 from ko_tui.backend.network.control_plane.growth import leader_term
 from ko_tui.backend.network.control_plane.leaders import LeaderEndpoint, leader_endpoints, leader_labels
-from ko_tui.backend.network.control_plane.raft_state import accepts_writes, clustered
+from ko_tui.backend.network.control_plane.raft_state import accepts_writes
 from ko_tui.backend.network.control_plane.restore import RestoreHealth, unfinished_restore
 from ko_tui.backend.network.control_plane.translation import Translation, translation_state
 from ko_tui.backend.network.control_plane.workloads import ComponentHealth, all_components, versions_of
@@ -95,14 +95,10 @@ class ControlPlane(Struct, frozen=True):
 
     def counts(self) -> dict[str, float | None]:
         """Return the values whose trends are kept."""
-        responding = clustered(self.all_members)
         return {
             "mac_bindings": self.mac_bindings,
             "logical_flows": self.logical_flows,
             **{f"{database}_term": leader_term(members) for database, members in self.members.items()},
-            "disconnections": sum(member.status.disconnections for member in responding)
-            if responding
-            else None,
         }
 
 

@@ -56,7 +56,7 @@ class _Passage(NamedTuple):
         return self.packet.ip_src if self.direction is INGRESS else self.packet.ip_dst
 
     def with_expected(self, expected: Sequence[ExpectedAcl]) -> AclPassage:
-        acls = [f"{acl.direction} {acl.priority} ({acl.match}) {acl.action}" for _, acl, _ in expected]
+        acls = [f"{acl.direction} {acl.priority} ({acl.match}) {acl.action}" for _, acl in expected]
         matches = [flow.match for flow in self.flows]
         return AclPassage(
             self.nic, self.direction.acl_direction, self.peer_address, self.is_dropped, acls, matches

@@ -43,11 +43,10 @@ _PORT_NUMBER = 1
 
 
 class ExpectedAcl(NamedTuple):
-    """An ACL that the object ``owner`` should have in a ``port_group``, or on its switch."""
+    """An ACL that the object ``owner`` should have in its port group, or on its switch."""
 
     owner: ObjectRef
     acl: AclSpec
-    port_group: str
 
     @property
     def drops(self) -> bool:
@@ -82,7 +81,7 @@ class PortFilter:
             for group in set(peer.security_groups).difference(self._nic.security_groups):
                 sets |= {entry.name: tuple(entry.addresses) for entry in member_sets(group, peer.ips)}
         matching = [
-            ExpectedAcl(owner, acl, part.port_group)
+            ExpectedAcl(owner, acl)
             for owner, part in rows
             for acl in part.acls
             if _is_in_stage(acl, direction, after_lb) and self._matches(acl, direction, packet, sets)
