@@ -156,7 +156,6 @@ def _cluster_groups(
         CheckGroup(tr("CRDs"), partial(installation.check_crds, cluster)),
         CheckGroup(tr("service accounts"), partial(installation.check_accounts, cluster)),
         CheckGroup(tr("services"), partial(installation.check_system_workloads, cluster)),
-        CheckGroup(tr("northbound"), partial(installation.check_default_vpc, cluster)),
     ]
 
 

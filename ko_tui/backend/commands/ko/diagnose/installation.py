@@ -1,4 +1,4 @@
-"""Check what an installation of Kube-OVN needs: its CRDs and accounts, DNS, kube-proxy, and the default VPC."""
+"""Check what an installation of Kube-OVN needs: its CRDs and accounts, DNS and kube-proxy."""
 
 from __future__ import annotations
 
@@ -18,12 +18,9 @@ from ko_tui.backend.access.source import (
     NotFoundError,
     Resource,
 )
-from ko_tui.backend.model.facts.controller import controller_flags, predates
-from ko_tui.backend.model.facts.controller_flags import ControllerFlags
+from ko_tui.backend.model.facts.controller import predates
 from ko_tui.backend.model.facts.rollout_state import rollout_of
 from ko_tui.backend.model.finding import Finding, Severity
-from ko_tui.backend.network.gateways.routes import EmptyRouter
-from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.texts.i18n import tr
 
 SERVICE_ACCOUNTS = Resource("", "v1", "serviceaccounts")
@@ -116,39 +113,3 @@ def _check_workload(cluster: Cluster, name: str, resources: Sequence[Resource]) 
         advice = tr("kubectl -n {namespace} get pods -o wide | grep {name}", **facts)
         return result(Severity.WARNING, evidence=evidence, next_step=advice, facts=facts)
     return None
-
-
-def check_default_vpc(cluster: Cluster) -> list[Finding]:
-    """Check the router and the switch that Kube-OVN creates first, and count address sets and ACLs."""
-    checks = []
-    flags = controller_flags(cluster)
-    columns = ("name", "policies", "static_routes")
-    for router in cluster.rows("nb", "Logical_Router", columns, record=flags.cluster_router).value:
-        policies = len(many(router["policies"]))
-        routes = len(many(router["static_routes"]))
-        if policies and routes:  # otherwise the status has a finding
-            facts = {"name": flags.cluster_router, "policies": policies, "routes": routes}
-            title = tr("Router {name}", **facts)
-            evidence = tr("{policies} policies, {routes} routes", **facts)
-            checks.append(Finding(Severity.OK, EmptyRouter.key, title, evidence, facts=facts))
-    for switch in cluster.rows(
-        "nb", "Logical_Switch", ("name", "load_balancer"), record=flags.default_ls
-    ).value:
-        checks.append(_load_balancers(flags, len(many(switch["load_balancer"]))))
-    address_sets = cluster.rows("nb", "Address_Set", ("name",)).value
-    acls = cluster.rows("nb", "ACL", ("priority",)).value
-    facts = {"sets": len(address_sets), "acls": len(acls)}
-    counts = tr("{sets} address sets, {acls} ACLs", **facts)
-    return [*checks, Finding(Severity.OK, "northbound.rows", tr("Northbound database"), counts, facts=facts)]
-
-
-def _load_balancers(flags: ControllerFlags, number: int) -> Finding:
-    facts = {"name": flags.default_ls, "number": number}
-    result = partial(Finding, key="switch.load_balancers", title=tr("Switch {name}", **facts), facts=facts)
-    evidence = tr("{number} load balancers", number=number)
-    if number:
-        return result(Severity.OK, evidence=evidence)
-    if flags.enable_lb is False:
-        return result(Severity.OK, evidence=tr("no load balancers (--enable-lb=false)"))
-    advice = tr("Services have no effect on this subnet unless kube-proxy serves them.")
-    return result(Severity.INFO, evidence=evidence, next_step=advice)
