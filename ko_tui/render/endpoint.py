@@ -1,4 +1,4 @@
-"""Render one endpoint: the state of its network, what Kube-OVN gave it, and its rows in the databases."""
+"""Render one endpoint: the state of its network, what Kube-OVN gave it, and its interface."""
 
 from __future__ import annotations
 
@@ -94,23 +94,6 @@ def _facts(endpoint: Endpoint) -> list[tuple[str, str]]:
 
 def _fact_line(label: str, value: str) -> Line:
     return [(f"{padded(label, 13)} ", "dim"), (one_line(value), "")]
-
-
-def row_lines(title: str, row: Mapping[str, Any]) -> list[Line]:
-    """Return the columns of a database row that are not empty."""
-    lines: list[Line] = [[(title, "dim")]] if title else []
-    for column, value in sorted(row.items()):
-        if value not in (None, "", (), {}, []):
-            lines.append([(f"{column:<16} ", "dim"), (one_line(_column_text(value)), "")])
-    return lines
-
-
-def _column_text(value: object) -> str:
-    if isinstance(value, Mapping):
-        return ", ".join(f"{key}={item}" for key, item in value.items())
-    if isinstance(value, tuple):
-        return ", ".join(map(str, value))
-    return str(value).lower() if isinstance(value, bool) else str(value)
 
 
 def related_lines(related: Sequence[RelatedObject], none: str) -> list[Line]:

@@ -24,13 +24,10 @@ if TYPE_CHECKING:
 
 REST_SECONDS = 0.2  # that the cursor stays on a row before its details are read
 SECTIONS = {
-    "detail-network": N_("Network"),
     "detail-backends": N_("Backends"),
     "detail-services": N_("Services"),
     "detail-policies": N_("Policies"),
     "detail-interface": N_("Interface on the node"),
-    "detail-port": N_("Logical switch port (northbound)"),
-    "detail-binding": N_("Port binding (southbound)"),
 }
 """The headings of the sections that are read from the cluster, in order, by the topic of their task."""
 _POD_SECTIONS = {"detail-services", "detail-policies"}
@@ -110,9 +107,7 @@ def sections_of(endpoint: Endpoint) -> list[str]:
     """Return the keys of SECTIONS that apply to an endpoint."""
     sections = set(_SECTIONS_BY_KIND.get(endpoint.kind, _POD_SECTIONS))
     if endpoint.kind not in ("service", "address") and endpoint.lsp and not endpoint.host_network:
-        sections |= {"detail-interface", "detail-port", "detail-binding"}
-    if endpoint.phase == "Pending" and not endpoint.host_network:
-        sections.add("detail-network")
+        sections.add("detail-interface")
     return [section for section in SECTIONS if section in sections]
 
 

@@ -13,7 +13,6 @@ from rapidfuzz import fuzz, process
 
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.source import NODES, PODS, SERVICES, Cancel
-from ko_tui.backend.commands.pod_states.pod_network import pod_network
 from ko_tui.backend.commands.pods.policies import policies_of
 from ko_tui.backend.commands.whois.owners import canonical
 from ko_tui.backend.commands.whois.query import whois
@@ -24,20 +23,17 @@ from ko_tui.backend.model.names.selection import pod_filter
 from ko_tui.backend.model.names.syntax import parse_resource
 from ko_tui.backend.network.services.related_objects import backends_of, services_of
 from ko_tui.errors import KoError
-from ko_tui.render.endpoint import interface_lines, related_lines, row_lines
+from ko_tui.render.endpoint import interface_lines, related_lines
 from ko_tui.render.lines import Line, plain
-from ko_tui.render.report import step_lines
 from ko_tui.render.whois import whois_lines
 from ko_tui.screens.frame.tasks import TYPING_PAUSE
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
-from ko_tui.widgets.bars import age_text
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.cluster.endpoints import Endpoint
 
-UNFOLDED_WIDTH = 1000  # the pane folds its lines itself
 MIN_SIMILARITY = 62  # of 100, for a row to be offered as the closest match
 MAX_SIMILAR_ROWS = 200
 _PARTIAL_ADDRESS = regex(r"[\da-fA-F]*[.:][\da-fA-F.:]*")
@@ -131,13 +127,8 @@ def default_port(endpoint: Endpoint, session: Cluster) -> str:
 
 
 def read_section(section: str, endpoint: Endpoint, session: Cluster) -> Sequence[Line]:
-    """Return a section of ``pod_details.SECTIONS`` for an endpoint. Raises KoError if it cannot be read."""
+    """Return a section of ``details.SECTIONS`` for an endpoint. Raises KoError if it cannot be read."""
     return _SECTION_READERS[section](session, endpoint)
-
-
-def _network(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:
-    checks = pod_network(session, endpoint, *endpoint.attached).checks
-    return step_lines(checks, UNFOLDED_WIDTH)
 
 
 def _backends(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:
@@ -156,32 +147,9 @@ def _interface(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:
     return interface_lines(interface_of(session, endpoint), endpoint.node)
 
 
-def _switch_port(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:
-    rows = session.rows("nb", "Logical_Switch_Port", where=(f'name="{endpoint.lsp}"',))
-    if not rows.value:
-        return [[(tr("Not in the NB database: Kube-OVN has not created the port."), "bad")]]
-    return row_lines(_age_title(rows.taken_at), rows.value[0])
-
-
-def _port_binding(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:
-    rows = session.rows("sb", "Port_Binding", where=(f'logical_port="{endpoint.lsp}"',))
-    if not rows.value:
-        return [[(tr("Not in the SB database: ovn-northd has not created the port."), "bad")]]
-    return row_lines(_age_title(rows.taken_at), rows.value[0])
-
-
-def _age_title(taken_at: float) -> str:
-    """Return the age of a row; "" if it was just read."""
-    age = age_text(taken_at)
-    return "" if age == age_text(taken_at, taken_at) else age
-
-
 _SECTION_READERS: dict[str, Callable[[Cluster, Endpoint], Sequence[Line]]] = {
-    "detail-network": _network,
     "detail-backends": _backends,
     "detail-services": _services,
     "detail-policies": _policies,
     "detail-interface": _interface,
-    "detail-port": _switch_port,
-    "detail-binding": _port_binding,
 }

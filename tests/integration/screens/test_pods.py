@@ -153,11 +153,10 @@ async def test_a_service_sends_nothing(running: Running) -> None:
         assert driven.app.current_mode == "pods"
 
 
-@drives("pods.details")
-async def test_the_details_of_a_pending_pod_tell_why_it_has_no_network(running: Running) -> None:
+async def test_the_view_of_a_pending_pod_tells_why_it_has_no_network(running: Running) -> None:
     async with running((160, 48), open_session=open_model) as driven:
         screen_of(driven).filter_changed("pending")
-        await driven.press("d")
+        await driven.press("enter")
         await driven.sees("pending is not scheduled", "3 Insufficient")
 
 
@@ -166,7 +165,7 @@ async def test_details_come_part_by_part_and_errors_stand_in_their_place(running
     source = Recorded()
     async with running((120, 60), open_session=opened(source)) as driven:
         await driven.press("d")
-        await driven.sees("Logical switch port", "Port binding", "Policies", "Services")
+        await driven.sees("Interface on the node", "Policies", "Services")
         await driven.until(lambda: "loading" not in driven.text(), "every part has come")
         topics = {m.topic for m in driven.heard(TaskResult)}
         assert {"detail-services", "detail-policies"} <= topics
@@ -174,8 +173,8 @@ async def test_details_come_part_by_part_and_errors_stand_in_their_place(running
         assert "No interface on" in shown
         source.broken = ApiUnavailableError("It is away.")
         await driven.press("j")
-        # Lists fail, single objects and rows do not.
-        await driven.sees("The API server cannot be reached", "Logical switch port")
+        # Lists fail, single objects do not.
+        await driven.sees("The API server cannot be reached", "Interface on the node")
         await driven.press("tab")
         assert driven.app.focused is driven.app.screen.query_one("#details")
         await driven.press("tab", "d")
