@@ -9,18 +9,14 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from ko_tui.backend.access.kinds.attachments import parse_attachments
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.ips import Vip
 from ko_tui.backend.access.kinds.nat_gateways import VpcNatGateway
-from ko_tui.backend.access.kinds.pods import NETWORK_ANNOTATIONS, Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import Vpc, VpcEgressGateway
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import read_if_available
-from ko_tui.backend.network.gateways.pods import NAT_GATEWAY, gateway_name, gateway_pods
-from ko_tui.backend.network.objects.subject import kubectl_command
 from ko_tui.ovn.addresses import in_networks, split_addresses
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.texts.i18n import join, tr
@@ -31,14 +27,12 @@ def with_intended_owner(model: Model, loss: Finding, router: str, hop: str) -> F
     subnets = (item for item in model.objects(Subnet) if item.vpc == router)
     subnet = next((item for item in subnets if in_networks(hop, item.spec.cidr_block)), None)
     owner = next(_owners(model, subnet, hop), None) if subnet else None
-    if subnet is None or owner is None:
+    if owner is None:
         return replace(loss, title=join(" ", (loss.title, *_other_hops(model, router, hop))))
     text = tr("That address belongs to {kind} {name}.", kind=owner.kind, name=owner.key)
     advice = tr(
-        "Read its status and events: {command}", command=kubectl_command("describe", owner.kind, owner.key)
+        "See its fields, events and log lines: ko-tui why {kind}/{path}", kind=owner.kind, path=owner.key
     )
-    if isinstance(owner, VpcNatGateway):
-        text = _describe_gateway(model, owner, subnet)
     cause = ObjectRef(owner.kind, owner.name, namespace=owner.namespace)
     return replace(loss, title=join(" ", (loss.title, text)), next_step=advice, cause=cause)
 
@@ -53,24 +47,6 @@ def _owners(model: Model, subnet: Subnet, hop: str) -> Iterator[TypedObject]:
             yield egress
     vips = read_if_available((), model.objects, Vip)
     yield from (vip for vip in vips if vip.subnet == subnet.name and hop in vip.addresses)
-
-
-def _describe_gateway(model: Model, gateway: VpcNatGateway, subnet: Subnet) -> str:
-    pods = gateway_pods(model.cluster, NAT_GATEWAY)
-    pod = next((Pod(pod) for pod in pods if gateway_name(pod) == gateway.name), None)
-    if pod is None:
-        return tr("It is the lanIp of VpcNatGateway {name}, which has no running pod.", name=gateway.name)
-    values = {"name": gateway.name, "pod": pod.key}
-    attached = (item for name in NETWORK_ANNOTATIONS for item in parse_attachments(pod, name) or ())
-    if subnet.spec.provider in ("", "ovn", *(f"{item.name}.{item.namespace}.ovn" for item in attached)):
-        return tr("It is the lanIp of VpcNatGateway {name}, but its pod {pod} has no port with it.", **values)
-    return tr(
-        "It is the lanIp of VpcNatGateway {name}, but its pod {pod} is not attached to the network of subnet "
-        "{subnet} (provider {provider}).",
-        subnet=subnet.name,
-        provider=subnet.spec.provider,
-        **values,
-    )
 
 
 def _other_hops(model: Model, router: str, hop: str) -> Iterator[str]:
