@@ -223,7 +223,8 @@ def test_an_annotation_of_the_workload_has_no_effect(cluster: ChangedCluster) ->
 
 def test_a_subnet_with_its_own_problem_is_not_buried_in_a_diagnosis(cluster: ChangedCluster) -> None:
     cluster.patch_object("Subnet", "basic", spec={"enableDHCP": True})
-    assert {finding.object for finding in Why("subnet/basic").run(cluster.session).findings} == {"basic"}
+    findings = Why("subnet/basic").run(cluster.session).findings
+    assert {finding.object or finding.key for finding in findings} == {"basic", DIFFERING_FIELD}
 
 
 def test_a_trace_notes_an_affinity_that_the_rows_lack() -> None:
