@@ -68,3 +68,12 @@ def port_group_of(kind: str, namespace: str, name: str) -> str:
 def may_have_prefix(name: str) -> bool:
     """Return whether the name of a row may be that of a policy whose own name starts with a digit."""
     return any(name.startswith(key) and name[len(key) :][:1].isdecimal() for key in ("np", "anp", "cnp"))
+
+
+def short_provider(provider: str) -> str:
+    """Return ``net`` for ``net.default.ovn``, and ``net.eth2`` for ``net.default.ovn.eth2``.
+
+    Kube-OVN 1.16 adds the interface if a pod is attached to one network several times.
+    """
+    parts = provider.split(".")
+    return ".".join((parts[0], *parts[3:]))

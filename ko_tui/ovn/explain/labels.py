@@ -5,6 +5,7 @@ from __future__ import annotations
 from ko_tui.ovn.explain.objects import ObjectNames, describe_object
 from ko_tui.ovn.explain.wording import in_parentheses
 from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.row_names import short_provider
 
 _PREFIXES = {"Pod": "", "VirtualMachine": "", "Service": "svc/", "Node": "node/"}
 
@@ -16,7 +17,7 @@ def object_label(reference: ObjectRef | None) -> str:
     """
     if reference is None or reference.kind not in _PREFIXES:
         return ""
-    attachment = reference.detail.partition(".")[0]
+    attachment = short_provider(reference.detail)
     label = f"{_PREFIXES[reference.kind]}{reference.path}"
     return f"{label} ({attachment})" if attachment else label
 

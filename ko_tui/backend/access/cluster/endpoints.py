@@ -20,6 +20,7 @@ from ko_tui.backend.access.kinds.pods import NETWORK_ANNOTATIONS, Pod
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER, KubeObject
 from ko_tui.ovn.addresses import canonical_text, in_networks, split_addresses
+from ko_tui.ovn.row_names import short_provider
 from ko_tui.texts.i18n import tr
 from ko_tui.util.sharing import shared
 
@@ -103,9 +104,9 @@ class Endpoint(Struct, frozen=True):
 
     @property
     def short_name(self) -> str:
-        """The name in lists: that of a VM instead of its pod, and only the first part of a NIC's provider."""
+        """The name in lists: that of a VM instead of its pod, and the short form of a NIC's provider."""
         if self.kind == "attachment":
-            return f"{self.vm or self.name}@{self.provider.split('.')[0]}"
+            return f"{self.vm or self.name}@{short_provider(self.provider)}"
         if self.in_guest == "absent":
             return f"{self.name}@{self.provider}"
         return self.vm if self.kind == "vm" else self.name

@@ -64,7 +64,7 @@ class EndpointChecks(Struct, frozen=True, dict=True):
         own = self.problems.own(endpoint)
         shown = [problem for problem in (*own, *self.problems.inherited(endpoint)) if problem.brief]
         of_exits = [finding_of(problem, self.namespace) for problem in self.problems.of_exits(endpoint)]
-        shown.sort(key=self.result.causes.__contains__)
+        shown.sort(key=lambda problem: (problem in self.result.causes, RANK[problem.severity]))
         rows = dict.fromkeys(self._row_findings[item.group, item.label] for item in differences_in(own))
         return [*(pod_finding(problem, self.namespace) for problem in shown), *rows, *of_exits]
 

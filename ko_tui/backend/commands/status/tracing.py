@@ -37,6 +37,7 @@ from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.model.names.lookup import nics_by_port_binding, service_ports
 from ko_tui.backend.model.node_limit import MAX_NODES, NodeLimit
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.network.endpoint_problems import EndpointProblems
 from ko_tui.backend.network.objects.ignored import Ignored
 from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.network.services.endpoints import backend_addresses, known_backends
@@ -257,7 +258,9 @@ class _Targets:
         plain = PodPath(TargetPacket(request.destination, str(request.protocol), request.dst_port))
         paths = {result.source.key: plain for result in results}
         failures = []
-        may_be_down = {result.reached for result in results if not result.is_by_policy} - {None} == {False}
+        may_be_down = any(result.key in _HANDED_OVER for result in results) and self._lacks_servers(
+            destination
+        )
         for result in (result for result in results if not result.reached):
             if result.reached is None and result.key in _HANDED_OVER and not may_be_down:
                 remark = tr("It depends on the physical network or on a proxy outside OVN.")
@@ -268,6 +271,17 @@ class _Targets:
             else:
                 failures.append(self._failure(target, request, destination, result))
         return TargetCheck(target, paths, failures)
+
+    def _lacks_servers(self, service: Endpoint) -> bool:
+        """Return whether each ready endpoint of a Service is a pod with a fault that may lose packets."""
+        ready = {backend.pod for backend in known_backends(self._cluster, service) if backend.ready}
+        pods = [pod for key in ready if (pod := self._tracer.endpoints.get(key)) and needs_port(pod)]
+        with self._tracer.nodes.applied():
+            problems = EndpointProblems(check_subjects(self._tracer.nodes.model, map(Nic.of, pods)))
+        lost = {
+            pod.key for pod in pods for item in (*problems.own(pod), *problems.inherited(pod)) if item.verdict
+        }
+        return ready == lost and service.kind == "service" and service.key != API_SERVICE
 
     def _awaits_mac(self, target: Target, result: Reach) -> bool:
         """Return whether a connection may work once OVN has learned the MAC address of a physical router."""

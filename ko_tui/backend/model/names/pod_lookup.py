@@ -16,6 +16,7 @@ from ko_tui.backend.model.names.past_pods import nics_at_the_time
 from ko_tui.backend.model.names.syntax import WORKLOADS, ResourceName, is_abbreviation, parse_resource
 from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import UsageError
+from ko_tui.ovn.row_names import short_provider
 from ko_tui.texts.i18n import tr
 
 _MAX_LISTED = 5
@@ -120,7 +121,7 @@ def _select_nic(nics: Sequence[Endpoint], provider: str) -> Endpoint:
 
 def _nic_of_provider(nics: Sequence[Endpoint], provider: str, namespace: str, name: str) -> Endpoint:
     for nic in nics:
-        if provider in (nic.provider, nic.provider.split(".")[0]):
+        if provider in (nic.provider, short_provider(nic.provider)):
             return nic
     raise UsageError(
         tr(
