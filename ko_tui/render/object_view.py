@@ -107,10 +107,11 @@ def message_lines(view: ObjectView, *, is_unfolded: bool, others: int = MAX_OTHE
 def _message_rows(message: ObjectMessage, now: str, *, is_whole: bool) -> Iterator[Line]:
     glyph, tone = sign("warning" if message.is_error else "info")
     count = f" {message.count}x" if message.count > 1 else ""
+    source = tr("{source} (by address)", source=message.source) if message.is_by_address else message.source
     head: Line = [
         (f" {glyph} ", tone),
         (one_line(_clock(message.time, now) + count), "dim"),
-        (f" {one_line(message.source)}: ", "name"),
+        (f" {one_line(source)}: ", "name"),
     ]
     for text in message.lines:
         yield [*head, (one_line(text if is_whole else quoted(text)), "")]

@@ -342,7 +342,11 @@ def test_lost_gateway_does_not_mean_no_network() -> None:
 
 @pytest.mark.parametrize(
     ("connection", "route", "ok"),
-    [(OUT, "ten-a 198.51.100.7/32 10.50.0.99", None), (FROM_PEER, "ten-b 10.16.0.0/26 169.254.0.3", False)],
+    [
+        (OUT, "ten-a 198.51.100.7/32 10.50.0.99", None),
+        (FROM_PEER, "ten-b 10.16.0.0/26 169.254.0.3", False),
+        ("node/kube-ovn-worker 10.16.0.250 icmp", "ovn-cluster 10.16.0.250/32 100.64.0.99", False),
+    ],
 )
 def test_only_a_next_hop_among_pods_may_be_a_second_address(
     connection: str, route: str, ok: bool | None
@@ -353,8 +357,35 @@ def test_only_a_next_hop_among_pods_may_be_a_second_address(
     assert (result.ok, result.reason) == (ok, "unowned_address")
 
 
-@pytest.mark.parametrize(("match", "ok"), [("tcp.flags == 0x18", None), ("tcp.dst == 9", True)])
-def test_reach_does_not_pass_an_acl_for_later_packets(match: str, ok: bool | None) -> None:
+@pytest.mark.parametrize(
+    ("rule", "protocol", "ok"),
+    [
+        ("acl-add ovn-default to-lport 1500 'tcp.flags == 0x18' drop", "tcp", None),
+        ("acl-add ovn-default to-lport 1500 'tcp.flags == 0x18' drop", "udp", True),
+        ("acl-add ovn-default to-lport 1500 ct.est allow-related", "tcp", True),
+        ("lr-policy-add ovn-cluster 32100 'tcp.flags == 0x10' drop", "tcp", None),
+    ],
+)
+def test_reach_does_not_pass_a_rule_for_later_packets(rule: str, protocol: str, ok: bool | None) -> None:
     cluster = ChangedCluster(DEMO)
-    cluster.nbctl(f"acl-add ovn-default to-lport 1500 '{match}' drop")
-    assert ReachQuery(("default/server", "tcp", "80"), sources="default/client").run(cluster.session).ok is ok
+    cluster.nbctl(rule)
+    assert (
+        ReachQuery(("default/server", protocol, "80"), sources="default/dhcp-pod").run(cluster.session).ok
+        is ok
+    )
+
+
+def test_a_vpc_shows_what_its_own_route_blocks() -> None:
+    cluster = ChangedCluster(DEMO)
+    route = {"priority": 32100, "match": "udp.dst == 53", "action": "drop"}
+    cluster.edit_object("Vpc", "ovn-cluster", lambda vpc: vpc["spec"]["policyRoutes"].append(route))
+    cluster.nbctl("lr-policy-add ovn-cluster 32100 'udp.dst == 53' drop")
+    findings = Why("vpc/ovn-cluster").run(cluster.session).findings
+    assert ("unreachable.dns", "info") in [(finding.key, finding.severity) for finding in findings]
+
+
+def test_the_inner_address_of_a_nat_rule_may_be_a_second_address() -> None:
+    cluster = ChangedCluster(DEMO)
+    cluster.nbctl("lr-nat-add ovn-cluster dnat_and_snat 203.0.113.77 10.17.0.77")
+    result = TraceQuery(("203.0.113.1", "203.0.113.77", "icmp")).run(cluster.session)
+    assert (result.ok, result.reason) == (None, "unowned_address")

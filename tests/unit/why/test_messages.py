@@ -10,15 +10,17 @@ from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.access.source import MAX_LOG_BYTES
 from ko_tui.backend.commands.why.objects import FAILED_READ, ObjectReport
 from ko_tui.backend.commands.why.query import Why
+from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.facts.daemon_logs import LogLine, read_log
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.messages.collect import ObjectMessage
 from ko_tui.backend.network.messages.entries import log_entries
-from ko_tui.backend.network.messages.mentions import is_about_namesake, is_about_twin, mention_pattern
+from ko_tui.backend.network.messages.mentions import is_about_namesake, mention_pattern
 from ko_tui.backend.network.messages.repeated import ObjectError
 from ko_tui.backend.network.nodes.logs import NodeLogs, check_logs
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.explain.logs.summary import explain_log
+from ko_tui.util.escaping import utc_time
 from tests.support.changed_rows import ChangedCluster
 from tests.support.folders import ROOT
 from tests.support.saved import uncached
@@ -125,15 +127,15 @@ def test_an_object_does_not_pass_if_its_logs_cannot_be_read(monkeypatch: pytest.
 
 
 @pytest.mark.parametrize(
-    ("text", "is_other"),
+    ("name", "text", "is_by_address"),
     [
-        ("allocated 10.16.0.10 for vpc2/tenant-a", True),
-        ("port tenant-a.vpc2: 10.16.0.10", True),
-        ("10.16.0.10 of vpc2/tenant-a conflicts with default/client", False),
-        ("default/server requests 10.16.0.10", False),
+        ("default/client", "no 10.16.0.10 for vpc2/tenant-a", True),
+        ("default/client", "no 10.16.0.10 for port client.default", False),
+        ("subnet/ovn-default", "no route for 10.16.0.0/16 in vpc2", True),
     ],
 )
-def test_the_same_address_in_another_vpc(text: str, is_other: bool) -> None:
-    model = Model(ChangedCluster(str(ROOT / "ko_tui/demo/demo.kosnap")).session)
-    pod = model.object(Pod, "default/client")
-    assert pod and is_about_twin(model, pod, text) is is_other
+def test_a_line_with_only_an_address_is_marked(name: str, text: str, is_by_address: bool) -> None:
+    cluster = ChangedCluster(str(ROOT / "ko_tui/demo/demo.kosnap"))
+    line = f"{utc_time(cluster_now(cluster.session))} E0101 00:00:00.000000 7 pod.go:1] {text}\n"
+    cluster.set_log(cluster.session.app_pods("kube-ovn-controller")[0].name, line)
+    assert [message.is_by_address for message in errors(cluster, name)] == [is_by_address]

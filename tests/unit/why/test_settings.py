@@ -231,4 +231,5 @@ def test_a_trace_notes_an_affinity_that_the_rows_lack() -> None:
     cluster = ChangedCluster()
     cluster.patch_object("Service", "shop/web", spec={"sessionAffinity": "ClientIP"})
     findings = TraceQuery(("default/client", "svc/shop/web", "tcp", "80")).run(cluster.session).findings
-    assert {"field": "spec.sessionAffinity", "effect": "differs"} in [finding.facts for finding in findings]
+    notes = [finding.facts for finding in findings if finding.key == UNMET_SETTING]
+    assert notes == [{"field": "spec.sessionAffinity", "effect": "differs"}]

@@ -35,7 +35,7 @@ from ko_tui.backend.paths.reach.grid import (
     reach_grid,
     summarize_grid,
 )
-from ko_tui.backend.paths.reach.later_packets import unchecked_later_packets
+from ko_tui.backend.paths.reach.later_packets import rules_for_later_packets
 from ko_tui.backend.paths.reach.openings import OpenPorts
 from ko_tui.backend.paths.reach.peer_names import workload_key
 from ko_tui.backend.paths.reach.policy_rows import failed_comparison, policy_findings
@@ -44,6 +44,7 @@ from ko_tui.backend.paths.reach.result import Reach, ReachState
 from ko_tui.backend.paths.reach.virtual_ips import unchecked_virtual_ips
 from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest, check_request, parse_words
 from ko_tui.errors import UsageError
+from ko_tui.ovn.packet import Protocol
 from ko_tui.texts.i18n import N_, abbreviate, tr
 from ko_tui.util.arguments import OUTPUT
 
@@ -135,10 +136,8 @@ class ReachQuery(Query[ReachResult], frozen=True):
                 result = trace(cluster, nodes, cancel, frontend)
         notes = [] if cancel.cancelled else [*failed_comparison(cluster), *_unread_meters(cluster)]
         unlisted = inventory_findings(cluster.inventory()) if cluster.live else []
-        acls = (
-            () if cancel.cancelled else read_or((), northbound_rows, current_model(cluster), "ACL", "match")
-        )
-        unchecked = [*unlisted, *unchecked_later_packets(acl["match"] for acl in acls)]
+        later = [] if cancel.cancelled else rules_for_later_packets(current_model(cluster), self._protocol)
+        unchecked = [*unlisted, *later]
         for note in (*nodes.notes, *(finding.title for finding in (*notes, *unchecked))):
             frontend.note(note)
         findings = [*result.findings, *nodes.findings, *notes, *unchecked]
@@ -266,6 +265,11 @@ class ReachQuery(Query[ReachResult], frozen=True):
             grouping=self._grouping,
             ok=True if is_complete and not nodes.misses_receivers else None,
         )
+
+    @property
+    def _protocol(self) -> Protocol | None:
+        request = self.request or (self.typed_request() if self.words else None)
+        return request.protocol if request and not request.any_protocol else None
 
     @property
     def _grouping(self) -> Grouping:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Mapping, Sequence
+from collections.abc import Hashable, Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
@@ -173,6 +173,16 @@ def connection_findings(connections: PodConnections, causes: Sequence[Finding] =
         (cause.key, name): cause for cause in reversed(causes) for name in cause.facts.get("objects", ())
     }
     return [_finding(failures, root) for root, failures in _groups(connections, roots)]
+
+
+def blocked_by(connections: PodConnections, kind: str, name: str) -> Iterator[Finding]:
+    """Yield a note for each target that the rules of an object are meant to block for some pods."""
+    for check in connections.checks:
+        blocked = (each for each in check.failures if each.is_intended)
+        if own := [
+            each for each in blocked if each.cause and (each.cause.kind, each.cause.path) == (kind, name)
+        ]:
+            yield _finding(own, None)
 
 
 def _groups(

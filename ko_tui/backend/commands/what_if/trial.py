@@ -28,7 +28,7 @@ from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.network.writers.manifests import ObjectManifest
 from ko_tui.backend.network.writers.notes import install_notes
 from ko_tui.backend.paths.reach.comparison import NetworkComparison, comparable_endpoints, compare
-from ko_tui.backend.paths.reach.later_packets import unchecked_later_packets
+from ko_tui.backend.paths.reach.later_packets import changes_for_later_packets
 from ko_tui.backend.paths.reach.network_state import NetworkState
 from ko_tui.ovn.simulate.southbound import release_of
 from ko_tui.texts.i18n import tr
@@ -103,12 +103,8 @@ def try_change(
         endpoints = comparable_endpoints([*inventory.endpoints, *new_nics])
         comparison = compare(before, after, endpoints, witness)
         notes = list(_release_notes(cluster, release_of(old_databases["sb"])))
-    matches = (
-        acl["match"]
-        for each in (old_databases, new_databases)
-        for acl in each["nb"].table("ACL").rows(("match",))
-    )
-    unknown = [*doubts(cluster), *disputed_findings(comparison), *unchecked_later_packets(matches)]
+    unknown = [*doubts(cluster), *disputed_findings(comparison)]
+    unknown += changes_for_later_packets(old_databases["nb"], new_databases["nb"])
     if copy.cluster_has_stock_ranking:
         states = old_databases, new_databases
         unknown += stock_ranking_findings(cluster, states, applied.objects, comparison)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from itertools import chain
 
 from msgspec.structs import asdict, replace
 
@@ -11,11 +12,15 @@ from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.pod_states.pod_network import passed_step
 from ko_tui.backend.commands.reach.query import ReachResult
 from ko_tui.backend.commands.report_result import ReportResult, report_result
 from ko_tui.backend.commands.status.connection_cache import current_traces
+from ko_tui.backend.commands.status.connections import STEP_NAMES, describe_counts
 from ko_tui.backend.commands.status.consequences import (
+    CLUSTER_KEYS,
     UNVERIFIED,
+    blocked_by,
     connection_findings,
     why_unfinished,
     with_problems,
@@ -28,6 +33,7 @@ from ko_tui.backend.model.findings import add_unread, cluster_findings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.syntax import kind_of
 from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.row_subjects import ObjectRows
 from ko_tui.backend.model.slow_reads import list_in_parallel
@@ -98,7 +104,7 @@ def check_object(model: Model, item: TypedObject, cancel: Cancel) -> Report:
     result = check_subjects(model, subjects)
     checks = [*cluster_findings(result.problems, result.causes, model.namespace), *result.crashes]
     if item.kind == "Vpc" and not model.cluster.is_past:
-        checks += _lost_connections(model.cluster, item.name, result, checks, cancel)
+        checks += _connection_checks(model.cluster, item.name, result, checks, cancel)
     checks = causes_first(checks)
     for error in result.errors:
         add_unread(checks, error)
@@ -107,19 +113,25 @@ def check_object(model: Model, item: TypedObject, cancel: Cancel) -> Report:
         checks.append(
             Finding(Severity.UNKNOWN, "object.changing", title, next_step=tr("Check again in a few seconds."))
         )
-    worst = next((check for check in checks if check.severity is not Severity.INFO), None)
+    faults = (check for check in checks if RANK[check.severity] < RANK[Severity.INFO])
+    worst = next(chain(faults, (check for check in checks if check.key in CLUSTER_KEYS.values())), None)
     title = (
         worst.title if worst else tr("No check of {kind} {name} has failed.", kind=item.kind, name=item.key)
     )
     return Report(title, [*checks, *_description(item)])
 
 
-def _lost_connections(
+def _connection_checks(
     cluster: Cluster, vpc: str, result: CheckResult, causes: Sequence[Finding], cancel: Cancel
 ) -> list[Finding]:
-    """Return the findings for the pods of a VPC whose logical flows do not reach their gateway, DNS or the API."""
+    """Return whether the logical flows let the pods of a VPC reach their gateway, DNS and the API server."""
     traced = current_traces(cluster, None, is_source=lambda nic: nic.vpc == vpc, cancel=cancel).connections
     findings = [*connection_findings(with_problems(traced, result), causes), *traced.crashes]
+    findings += blocked_by(traced, "Vpc", vpc)
+    for check in (check for check in traced.checks if not check.failures):
+        text = tr("{counts}, in the first IP family of each pod", counts=describe_counts(check))
+        outcome = Outcome.NOT_CHECKED if check.unknown_pods else Outcome.ALLOWED
+        findings.append(passed_step("pod.traced", tr(STEP_NAMES[check.target]), text, outcome=outcome.value))
     if why := why_unfinished(traced):
         findings.append(
             Finding(Severity.UNKNOWN, UNVERIFIED, tr("Some connections of its pods were not checked"), why)

@@ -28,12 +28,7 @@ from ko_tui.backend.model.facts.pod_messages import LOG_LINES
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.messages.entries import LogEntry, count_repeats, log_entries
-from ko_tui.backend.network.messages.mentions import (
-    is_about_namesake,
-    is_about_twin,
-    mention_pattern,
-    named_object,
-)
+from ko_tui.backend.network.messages.mentions import is_about_namesake, mention_pattern, named_object
 from ko_tui.backend.network.messages.repeated import lasting_errors
 from ko_tui.errors import KoError
 from ko_tui.texts.i18n import tr
@@ -53,7 +48,8 @@ _BAD_IF_TRUE = regex(
 class ObjectMessage(Struct, frozen=True):
     """The ``lines`` of a condition, event or log entry. It occurred ``count`` times, last at ``time`` (RFC 3339).
 
-    An error ``is_lasting`` if ``status`` would report it for the object.
+    An error ``is_lasting`` if ``status`` would report it for the object. An entry ``is_by_address`` if it does not have
+    the object's name: another VPC may use the same address.
     """
 
     time: str
@@ -62,6 +58,7 @@ class ObjectMessage(Struct, frozen=True):
     is_error: bool
     count: int = 1
     is_lasting: bool = False
+    is_by_address: bool = False
 
 
 class ReadSource(Struct, frozen=True):
@@ -178,17 +175,14 @@ def _daemons(cluster: Cluster, nodes: Sequence[str]) -> Iterator[tuple[str, Pod]
 
 def _log_messages(model: Model, daemon: str, pod: Pod, items: Sequence[TypedObject]) -> _Read:
     lines = read_log(model.cluster, tool_container(pod.raw), tail=LOG_LINES, timeout=LOG_SECONDS)
-    entries = count_repeats(
-        entry
-        for entry in _entries_about(items, daemon, lines)
-        if not is_about_twin(model, items[0], entry.text)
-    )
+    entries = count_repeats(_entries_about(items, daemon, lines))
     may_last = model.cluster.options.log_seconds and any(entry.is_error for entry in entries)
     lasting = {
         entry.last
         for entry in (lasting_errors(model.cluster, lines) if may_last else ())
         if named_object(model, entry.text, pod.node if daemon == CNI else None) in items
     }
+    names = [mention_pattern(item, by_address=False) for item in items]
     messages = [
         ObjectMessage(
             entry.last,
@@ -197,6 +191,8 @@ def _log_messages(model: Model, daemon: str, pod: Pod, items: Sequence[TypedObje
             entry.is_error and WRITE_CONFLICT not in entry.text,
             entry.count,
             entry.is_error and entry.last in lasting,
+            not isinstance(items[0], Node)
+            and not any(name.search(text) for name in names for text in entry.texts),
         )
         for entry in reversed(entries)
     ]

@@ -5,22 +5,19 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Sequence
 
-from ko_tui.backend.access.cluster.endpoints import Endpoint, logical_ports, nics_of_pod
+from ko_tui.backend.access.cluster.endpoints import logical_ports
 from ko_tui.backend.access.kinds.base import AddressHolder, TypedObject
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.policies import NetworkPolicy
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.kinds.subnets import Subnet
-from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.logged_errors import queue_name
-from ko_tui.backend.model.facts.ports import BINDINGS
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.names.lookup import nics_by_port_binding
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS, needs_network
 from ko_tui.backend.network.policies.written_rows.targets import pods_with_address
-from ko_tui.ovn.addresses import is_plain_address, split_list
+from ko_tui.ovn.addresses import is_plain_address, parse_network, split_list
 from ko_tui.util.regex import regex
 
 _KIND_WORDS = (
@@ -31,13 +28,13 @@ _QUEUE_KEY = regex(r"""error syncing (?:\S+ ([\w ]+) )?["']([^"']+)["']""")
 _NAMED_KINDS: Sequence[type[TypedObject]] = (Pod, Service, NetworkPolicy, *CHECKED_KINDS.values(), Node)
 
 
-def mention_pattern(item: TypedObject) -> re.Pattern[str]:
-    """Return the pattern for the names and addresses of an object.
+def mention_pattern(item: TypedObject, *, by_address: bool = True) -> re.Pattern[str]:
+    """Return the pattern for the names of an object, and with ``by_address`` for its IP addresses.
 
     A name that is a plain word, such as ``join``, counts only in quotes or after the word for a kind.
     """
     names = {item.key, f"{item.name}.{item.namespace}".rstrip("."), *_other_names(item)} - {""}
-    patterns = sorted(map(_name_pattern, names))
+    patterns = sorted(_name_pattern(name) for name in names if by_address or not parse_network(name))
     if isinstance(item, Pod) and "-" in item.name:
         patterns.append(rf"(?<![\w./-]){re.escape(item.name)}(?!\.\w)")  # without any namespace
     return re.compile(rf"(?:{'|'.join(patterns)})(?![\w-]|\.\d)")
@@ -56,26 +53,6 @@ def is_about_namesake(item: TypedObject, text: str) -> bool:
         return False
     name = queue_name(re.split(r"\b(?:for|of) ", queue[1])[-1])
     return any(name == queue_name(kind.kind) for kind in _NAMED_KINDS if kind.kind != item.kind)
-
-
-def is_about_twin(model: Model, item: TypedObject, text: str) -> bool:
-    """Return whether a text does not name a pod, but one that has the same address in another VPC."""
-    if not isinstance(item, Pod) or any(_names_nic(text, nic) for nic in nics_of_pod(item)):
-        return False
-    return any(
-        twin.vpc != nic.vpc and _names_nic(text, twin)
-        for nic in nics_of_pod(item)
-        for twin in read_or((), _nics_with_addresses, model, tuple(nic.ips))
-    )
-
-
-def _names_nic(text: str, nic: Endpoint) -> bool:
-    return not {nic.pod_key, nic.lsp}.isdisjoint(_WORD.findall(text))
-
-
-@fact(BINDINGS)
-def _nics_with_addresses(model: Model, addresses: tuple[str, ...]) -> list[Endpoint]:
-    return nics_by_port_binding(model.cluster, set(addresses))
 
 
 def _other_names(item: TypedObject) -> Iterable[str]:

@@ -117,6 +117,8 @@ def _rows_naming(field: SetField, rows: _Rows) -> _Rows:
 
 def _rows_with(field: SetField, value: object) -> _Rows:
     spec = {key: each for key, each in (field.item.raw.spec | {field.key: value}).items() if each is not None}
+    if not field.key.startswith("sessionAffinity"):  # its rows would count for each port and address too
+        spec.pop("sessionAffinity", None)
     return field.model.shared(
         _rows_of, field.item.kind, msgspec.json.encode(replace(field.item.raw, spec=spec))
     )

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.facts.ports import known_bindings
@@ -89,20 +89,28 @@ def next_hop_without_port(trace: TracedPacket, model: Model) -> Finding | None:
         from ko_tui.backend.paths.diagnosis.intended_hops import with_intended_owner
 
         loss = read_or(loss, with_intended_owner, model, loss, trace.last_stage.datapath, hop)
-        may_exist = not loss.cause and _has_workloads(model, port)
+        may_exist = not loss.cause and _has_pods(model, port)
     else:
         is_from_proxy = trace.source.kind == "node" and not trace.is_reply and hop != trace.requested
-        may_exist = may_be_second_address(model.cluster, trace.destination, hop) and not is_from_proxy
+        is_from_nat = any(
+            action.startswith("ct_dnat") and f"({hop})" in action for action in trace.flows.trace.actions
+        )
+        may_exist = not is_from_proxy and (
+            is_from_nat or may_be_second_address(model.cluster, trace.destination, hop)
+        )
     if may_exist:
         return replace(loss, verdict=Verdict.UNKNOWN, title=join(" ", (loss.title, tr(SECOND_ADDRESS))))
     return loss
 
 
-def _has_workloads(model: Model, router_port: str) -> bool:
-    """Return whether pods, VMs or nodes are behind a router port."""
+def _has_pods(model: Model, router_port: str) -> bool:
+    """Return whether pods or VMs are behind a router port."""
     ports = known_bindings(model).ports
     switch = ports[ports[router_port].peer].datapath
-    return any(port.datapath == switch and not port.type for port in ports.values())
+    return any(
+        port.datapath == switch and not (port.type or port.name.startswith(NODE_PORT))
+        for port in ports.values()
+    )
 
 
 def subnet_gateway_problem(trace: TracedPacket, model: Model) -> Finding | None:

@@ -1,24 +1,55 @@
-"""Name the ACLs that the sets of connections cannot judge: these cover only a first packet and its reply."""
+"""Name the rules whose effect does not show in the first packet of a connection and its reply."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 
 from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.rows import northbound_rows
+from ko_tui.backend.model.unread import read_or
+from ko_tui.ovn.ovsdb.database import Database
+from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.ovn.packet import Protocol
 from ko_tui.texts.i18n import abbreviate, tr
 from ko_tui.util.regex import regex
 
-_CHANGING_FIELD = regex(r"(?<![\w$@.])(?:ct\.(?:new|est)|ct_state|tcp\.flags)\b")
+_TABLES = ("ACL", "Logical_Router_Policy")
+_COLUMNS = ("match", "action")
+_CHANGING_FIELD = regex(r"(?<![\w$@.])!?(?:ct\.(?:new|est)|ct_state|tcp\.flags)\b")
 _MAX_NAMED = 3
 
 
-def unchecked_later_packets(matches: Iterable[str]) -> list[Finding]:
-    """Return a finding if one of these matches of ACLs has a field that changes during a connection."""
-    changing = sorted(set(filter(_CHANGING_FIELD.search, matches)))
+def rules_for_later_packets(model: Model, protocol: Protocol | None) -> list[Finding]:
+    """Return a finding if a rule may stop the later packets of a protocol, or with None of any."""
+    rules = (rule for table in _TABLES for rule in read_or((), northbound_rows, model, table, *_COLUMNS))
+    return _findings(rule["match"] for rule in rules if _may_stop_later(rule, protocol))
+
+
+def changes_for_later_packets(before: Database, after: Database) -> list[Finding]:
+    """Return a finding if such a rule, or a rate limit, differs between two northbound databases."""
+    return _findings(match for match, _ in _rules_in(before) ^ _rules_in(after))
+
+
+def _rules_in(northbound: Database) -> set[tuple[str, str]]:
+    rules = (rule for table in _TABLES for rule in northbound.table(table).rows(_COLUMNS))
+    limits = northbound.table("QoS").rows(("match", "bandwidth"))
+    return {(rule["match"], rule["action"]) for rule in rules if _may_stop_later(rule, None)} | {
+        (rule["match"], str(rule["bandwidth"])) for rule in limits if rule["bandwidth"]
+    }
+
+
+def _may_stop_later(rule: Row, protocol: Protocol | None) -> bool:
+    fields = set(_CHANGING_FIELD.findall(rule["match"]))
+    if protocol not in (None, Protocol.TCP):
+        fields.discard("tcp.flags")
+    return bool(fields - {"ct.est"} if rule["action"].startswith("allow") else fields)
+
+
+def _findings(matches: Iterable[str]) -> list[Finding]:
+    named = sorted(set(matches))
     title = tr(
-        "Not checked: the later packets of connections, for the ACLs {matches}. Trace these connections.",
-        matches=abbreviate(changing, _MAX_NAMED),
+        "Not checked: the later packets of a connection that match {matches}.",
+        matches=abbreviate([f'"{match}"' for match in named], _MAX_NAMED),
     )
-    return (
-        [Finding(Severity.UNKNOWN, "later_packets", title, facts={"matches": changing})] if changing else []
-    )
+    return [Finding(Severity.UNKNOWN, "later_packets", title, facts={"matches": named})] if named else []

@@ -20,6 +20,7 @@ _COMMAND = regex(
     rf"(?P<name>{'|'.join(QUERIES)})(?![\w-])"
 )
 _ADVISED = regex(rf"(?:^|[ ：]):((?:{'|'.join(QUERIES)})(?: .*?)?)(?:[.;,](?: |$)|[。；，]|$)")
+_BARE_COLON = regex(r"(?i)(?<!run)(?<!usage)(?<!运行|用法)(?:: |：)$")
 _NAMESPACE = regex(r" --namespace (\S+)")
 _REDIRECTION = regex(r"(?:(?!\. ).)* [|>] ")
 
@@ -42,8 +43,8 @@ def screen_advice(text: str, options: SessionOptions | None) -> str:
         typed = f":{command['name']}"
         if namespace and not command["name"].endswith("ctl"):  # all words after a tool are its own
             typed += f" -n {namespace[1]}"
-        follows_colon = text.endswith((": ", "："), 0, command.start())
-        return str(tr("type {command}", command=typed)) if follows_colon else typed
+        lacks_verb = _BARE_COLON.search(text, 0, command.start())
+        return str(tr("type {command}", command=typed)) if lacks_verb else typed
 
     return _COMMAND.sub(restyle, text)
 

@@ -10,6 +10,8 @@ from functools import partial
 from itertools import starmap
 from typing import Literal
 
+from msgspec.structs import replace
+
 from ko_tui.backend.access.cluster.all_nodes import UnresponsiveNodes, node_runner
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
@@ -24,7 +26,7 @@ from ko_tui.backend.commands.ko.diagnose.pinger import run_pingers, validate_tar
 from ko_tui.backend.commands.ko.node_checks import needs_live_cluster, stopped
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.connection_cache import current_traces
-from ko_tui.backend.commands.status.consequences import with_connections
+from ko_tui.backend.commands.status.consequences import blocked_by, with_connections
 from ko_tui.backend.commands.status.node_connections import follow_nodes
 from ko_tui.backend.commands.status.rules import passed_checks
 from ko_tui.backend.commands.status.subjects import StatusScope
@@ -146,6 +148,11 @@ def _cluster_groups(
         connections = follow_nodes(cluster, health, connections, cancel, in_turns=False)
         health = with_connections(cluster, health, connections)
         checks = [*health.findings, *starmap(unread, health.not_read), *passed_checks(health)]
+        add_flags = cluster.options.add_cluster_flags_to_advice
+        checks += (
+            replace(note, next_step=add_flags(note.next_step))
+            for note in blocked_by(connections, "Subnet", subnet)
+        )
         if connections.not_checked and not connections.is_error:
             title = tr("Connections from pods")
             checks.append(Finding(Severity.SKIPPED, "connection.skipped", title, connections.not_checked))
