@@ -14,6 +14,8 @@ from ko_tui.backend.access.kinds.registry import OVN_NAT_KINDS
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.network.difference import Difference
+from ko_tui.backend.network.policies.rows import LOGGED_ACTIONS_ANNOTATION
 from tests.support.controller_drift import drift, session_of
 from tests.support.differences import all_differences
 from tests.support.drift import cluster
@@ -22,7 +24,7 @@ from tests.support.drift.faults import FAULTS, Fault, Shell, nbctl, uuid
 from tests.support.drift.mutation_run import names_any, problems
 from tests.support.lab.kube_ovn.lab import ControllerLab
 from tests.support.lab.kube_ovn.programs import has_controller
-from tests.support.lab.places import until
+from tests.support.lab.places import LabFailed, until
 
 pytestmark = [
     pytest.mark.lab,
@@ -42,6 +44,12 @@ ROW_FAULTS = [
     if isinstance(fault.change[0], Shell) and fault.change[0].place == "nb" and "by hand" not in fault.name
 ]
 """For a row that was added by hand, the advice is only to look at it."""
+CLUSTER_POLICIES = {
+    "AdminNetworkPolicy bank": "bank",
+    "BaselineAdminNetworkPolicy default": "default",
+    "ClusterNetworkPolicy edge": "edge",
+}
+"""Each with its port group."""
 
 
 @pytest.fixture(scope="module")
@@ -73,15 +81,38 @@ def follow(lab: ControllerLab, advice: str) -> None:
     for words in map(shlex.split, commands.split(" && ")):
         if words[0] == "ko-tui":
             lab.cluster.nbctl(*words[words.index("nbctl") + 1 :])
+        elif words[1:3] == ["rollout", "restart"]:
+            restart_controller(lab, words[1:])
         else:
             result = lab.kubectl(*words[1:])
             assert result.returncode == 0, result.stdout
-        if words[1:3] == ["rollout", "restart"]:  # a controller that starts later would repair the next fault
-            assert lab.kubectl("rollout", "status", "--timeout=120s", *words[3:]).returncode == 0
 
 
-def is_repaired(lab: ControllerLab) -> bool:
-    return not any(item.is_fault for item in all_differences(drift(lab)))
+def restart_controller(lab: ControllerLab, arguments: Sequence[str]) -> None:
+    """Restart it with kubectl, and wait for the end of its start, which would repair the next fault.
+
+    Then check again, as the advice says: v1.16.2 can need a second step for the cluster-wide policies.
+    """
+    old = {running.log for running in lab.kubelet.controllers}
+    result = lab.kubectl(*arguments)
+    assert result.returncode == 0, result.stdout
+    until(lambda: old.isdisjoint(running.log for running in lab.kubelet.controllers), "the old pods to end")
+    lab.wait_for_controller()
+    for owner in {f"{item.case} {item.label}" for item in faulty_rows(lab)} & CLUSTER_POLICIES.keys():
+        follow(lab, finding_about(lab, [owner]).next_step)
+
+
+def faulty_rows(lab: ControllerLab) -> list[Difference]:
+    return [item for item in all_differences(drift(lab)) if item.is_fault]
+
+
+def wait_for_rows(lab: ControllerLab) -> None:
+    """Wait until all rows match the objects, or fail with those that differ."""
+    try:
+        until(lambda: has_ready_rules(lab) and not faulty_rows(lab), "the rows and the NAT rules", 80, 1)
+    except LabFailed as error:
+        pytest.fail(f"{error}: {faulty_rows(lab)}")
+    lab.settle()
 
 
 def has_ready_rules(lab: ControllerLab) -> bool:
@@ -98,8 +129,7 @@ def test_the_advice_restores_the_connection(lab: ControllerLab, fault: Fault) ->
     finding = finding_about(lab, fault.owners)
     follow(lab, finding.next_step)
     until(lambda: connects(lab, fault.connection) is worked, f"the effect of: {finding.next_step}", 60, 1)
-    until(lambda: is_repaired(lab), f"the rows after: {finding.next_step}", 80, 1)
-    lab.settle()
+    wait_for_rows(lab)
 
 
 @pytest.mark.parametrize(
@@ -109,4 +139,20 @@ def test_the_advice_restores_the_connection(lab: ControllerLab, fault: Fault) ->
 def test_the_advice_restores_a_nat_rule(lab: ControllerLab, owner: str, removal: str) -> None:
     take(lab, nbctl(removal))
     follow(lab, finding_about(lab, [owner]).next_step)
-    until(lambda: has_ready_rules(lab) and is_repaired(lab), f"the rows of {owner}", 80, 1)
+    wait_for_rows(lab)
+
+
+@pytest.mark.parametrize("owner", CLUSTER_POLICIES)
+def test_a_cluster_policy_is_restored_with_its_logging_and_without_a_restart(
+    lab: ControllerLab, owner: str
+) -> None:
+    group = CLUSTER_POLICIES[owner]
+    take(lab, [("annotate", *owner.split(), "--overwrite", f"{LOGGED_ACTIONS_ANNOTATION}=drop")])
+    acls = lab.cluster.nbctl("acl-list", group)
+    assert "log(" in acls
+    take(lab, nbctl(f"pg-del {group}"))
+    advice = finding_about(lab, [owner]).next_step
+    assert "restart" not in advice
+    follow(lab, advice)
+    wait_for_rows(lab)
+    assert lab.cluster.nbctl("acl-list", group) == acls

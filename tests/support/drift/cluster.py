@@ -173,7 +173,10 @@ _ROUTING = [
         policyRoutes=[_DROPPED],
     ),
     patch(
-        "vpc/ten-b", vpcPeerings=_peering("ten-a", 2), staticRoutes=[_route("10.50.0.0/15", "169.254.0.1")]
+        "vpc/ten-b",
+        vpcPeerings=_peering("ten-a", 2),
+        # Without Kube-OVN's patches, a shorter prefix would lose against the source route of the subnet.
+        staticRoutes=[_route(network, "169.254.0.1") for network in ("10.50.0.0/24", "10.51.0.0/24")],
     ),
 ]
 _DNAT = manifest(

@@ -48,6 +48,10 @@ def uuid(table: str, *conditions: str) -> str:
     return f"$(ovn-nbctl --bare --columns=_uuid find {table} {quoted})"
 
 
+def address(port: str) -> str:
+    return f"$(ovn-nbctl lsp-get-addresses {port} | cut -d ' ' -f 2)"
+
+
 def leave_group(group: str, port: str) -> list[Step | Shell]:
     return nbctl(f"remove Port_Group {group} ports {uuid('Logical_Switch_Port', f'name={port}')}")
 
@@ -76,6 +80,7 @@ PEER = "tenant-a/a1 tenant-b/b1 tcp 80"
 POLICY = ["NetworkPolicy prod/back"]
 _PEER_ROUTE = uuid("Logical_Router_Static_Route", "nexthop=169.254.0.2")
 _WEB_VIP = """Load_Balancer cluster-tcp-loadbalancer 'vips:"10.96.0.100:80"=\""""
+_BACK_PEERS = "Address_Set back.prod.ingress.allow.IPv4.0 addresses"
 _UNRELATED = "acl-add attach-net to-lport 900 'udp.dst == 9' drop"
 _DENY = policy("shop/deny", "web", ingress=[])
 _BENCH = pod("lab/bench", 1, app="bench")
@@ -108,10 +113,10 @@ FAULTS = [
     Fault("policy lacks a pod", NOT_BACK, POLICY, leave_group("back.prod", "back-2.prod"), pod="prod/back-2"),
     Fault("policy has no port group", NOT_BACK, POLICY, nbctl("pg-del back.prod"), pod="prod/back-2"),
     Fault("policy lacks a peer", BACK, POLICY,
-          nbctl("remove Address_Set back.prod.ingress.allow.IPv4.0 addresses 10.16.0.18", _UNRELATED),
+          nbctl(f"remove {_BACK_PEERS} {address('front-1.prod')}", _UNRELATED),
           pod="prod/back-2", row="prod/front-1"),
     Fault("policy has a stale peer", NOT_BACK, POLICY,
-          nbctl("add Address_Set back.prod.ingress.allow.IPv4.0 addresses 10.16.0.5"), pod="prod/back-2",
+          nbctl(f"add {_BACK_PEERS} {address('client.default')}"), pod="prod/back-2",
           row="default/client"),
     Fault("policy has a pod that it does not select", CLIENT, POLICY,
           nbctl(f"add Port_Group back.prod ports {uuid('Logical_Switch_Port', 'name=web-2.shop')}"), pod="shop/web-2"),
@@ -149,7 +154,7 @@ FAULTS = [
     Fault("router policy by hand drops", PLAIN, ["Vpc ovn-cluster"],
           nbctl("lr-policy-add ovn-cluster 32500 'ip4.src == 10.30.0.0/24' drop")),
     Fault("route is deleted", "tenant-b/b1 tenant-a/a1 tcp 80", ["Vpc ten-b"],
-          nbctl("lr-route-del ten-b 10.50.0.0/15", _UNRELATED)),
+          nbctl("lr-route-del ten-b 10.50.0.0/24", _UNRELATED)),
     Fault("route is in another table", PEER, ["Vpc ten-a"],
           nbctl(f"set Logical_Router_Static_Route {_PEER_ROUTE} route_table=other")),
     Fault("SNAT rule is deleted", f"tenant-a/a2 {OUTSIDE} icmp", ["OvnSnatRule out"],

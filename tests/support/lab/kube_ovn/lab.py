@@ -179,7 +179,14 @@ class ControllerLab:
         """Restart the controller's processes in their pods, and wait until its first periodic passes are done."""
         starts = self._completed_starts()
         self._restart_processes()
-        self._wait(lambda: self._completed_starts() > starts, "the controller to start")
+        self.wait_for_controller(starts)
+
+    def wait_for_controller(self, earlier_starts: int = 0) -> None:
+        """Wait until a controller of the current pods has started, and has written all rows again.
+
+        Its pod is ready long before. ``settle`` is not enough either: the start has a silent pause of 3 s.
+        """
+        self._wait(lambda: self._completed_starts() > earlier_starts, "the controller to start")
         self.settle(QUIET_AFTER_RETRY)
 
     def _restart_processes(self) -> None:

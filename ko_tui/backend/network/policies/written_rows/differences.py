@@ -12,21 +12,39 @@ from ko_tui.backend.model.packet_findings import SKIPS_POLICY
 from ko_tui.backend.model.path import AclPassage, PacketPath
 from ko_tui.backend.model.row_subjects import row_subject
 from ko_tui.backend.network.difference import Difference, last_change
+from ko_tui.backend.network.policies.rows import ACL_ACTIONS, LOGGED_ACTIONS_ANNOTATION
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.texts.i18n import N_, tr
 
-_ADVICE = {
-    "NetworkPolicy": N_(
-        "Change an annotation, so that kube-ovn-controller rewrites the policy: kubectl annotate -n "
-        "{owner_namespace} networkpolicy {owner_name} --overwrite ovn.kubernetes.io/resync=$(date +%s)"
-    ),
-    "SecurityGroup": N_(
-        "Reset the group's status and restart kube-ovn-controller, which then rewrites it "
-        "({interrupts_controller}): kubectl patch security-groups {owner_name} --subresource=status "
-        "--type=merge -p 'status: {{ingressLastSyncSuccess: false, egressLastSyncSuccess: false}}' && kubectl "
-        "rollout restart -n {namespace} deployment kube-ovn-controller"
-    ),
-}
+_RESET_GROUP = N_(
+    "Reset the group's status and restart kube-ovn-controller, which then rewrites it "
+    "({interrupts_controller}): kubectl patch security-groups {owner_name} --subresource=status "
+    "--type=merge -p 'status: {{ingressLastSyncSuccess: false, egressLastSyncSuccess: false}}' && kubectl "
+    "rollout restart -n {namespace} deployment kube-ovn-controller"
+)
+
+
+def _advice(kind: str, item: HasMetadata, namespace: str) -> str:
+    """Return how to make the controller, which runs in ``namespace``, write the rows of an object again."""
+    if not kind.endswith("NetworkPolicy"):
+        text = _RESET_GROUP if kind == "SecurityGroup" else Difference.advice
+        return tr(text, owner_name=item.name, namespace=namespace)
+    if kind == "NetworkPolicy":
+        return tr(
+            "Change an annotation, so that kube-ovn-controller rewrites the policy: kubectl annotate -n "
+            "{owner_namespace} networkpolicy {owner_name} --overwrite ovn.kubernetes.io/resync=$(date +%s)",
+            owner_name=item.name,
+            owner_namespace=item.namespace,
+        )
+    # A restart of v1.16.2 does not always restore these rows. It watches only this annotation, and skips unknown words.
+    logged = item.annotations.get(LOGGED_ACTIONS_ANNOTATION, "").split(",")
+    return tr(
+        "Change this annotation, so that kube-ovn-controller rewrites the policy. Logging stays the same: kubectl "
+        "annotate {kind} {owner_name} --overwrite ovn.kubernetes.io/log_acl_actions={actions}$(date +%s)",
+        kind=kind.lower(),
+        owner_name=item.name,
+        actions="".join(f"{action}," for action in ACL_ACTIONS.values() if action in logged),
+    )
 
 
 class FilterScope(NamedTuple):
@@ -57,17 +75,11 @@ class PolicyDifference(Difference, frozen=True, kw_only=True):
         cls, model: Model, kind: str, item: HasMetadata, inputs: Iterable[HasMetadata] = (), **fields: Any
     ) -> Self:
         """Return a difference of an object. The controller also writes the row when one of the ``inputs`` changes."""
-        fix = tr(
-            _ADVICE.get(kind, Difference.advice),
-            owner_name=item.name,
-            owner_namespace=item.namespace,
-            namespace=model.namespace,
-        )
         return cls(
             subject=row_subject(kind, item.key),
             case=kind,
             changed_at=last_change(item, *inputs),
-            fix=fix,
+            fix=_advice(kind, item, model.namespace),
             **fields,
         )
 
