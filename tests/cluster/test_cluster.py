@@ -151,7 +151,7 @@ def test_the_verdict_agrees_with_a_real_connection(
 
 def test_most_verdicts_are_definite(results: list[Result], capsys: pytest.CaptureFixture[str]) -> None:
     if not results:
-        pytest.skip("no connection was compared")
+        pytest.skip("needs the results of test_the_verdict_agrees_with_a_real_connection")
     inside = Counter(result.grade for result in results if result.is_inside)
     outside = Counter(result.grade for result in results if not result.is_inside)
     with capsys.disabled():

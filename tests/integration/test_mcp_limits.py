@@ -12,6 +12,7 @@ from mcp.client.stdio import StdioServerParameters, stdio_client
 
 import ko_tui
 from ko_tui.cli.mcp.server import MAX_CALLS
+from tests.support.lab.places import until
 
 ENVIRONMENT = {"PYTHONPATH": str(Path(ko_tui.__file__).parents[1])}
 # The server, which writes to a file how many calls run whenever it starts one.
@@ -27,7 +28,7 @@ def counted(*args):
     with open(sys.argv[1], "a") as log:
         print(len(running), file=log)
     try:
-        time.sleep(0.1)
+        time.sleep(0.1)  # a slow call
         return call_tool(*args)
     finally:
         running.pop()
@@ -84,8 +85,6 @@ def test_a_call_that_takes_too_long_is_cancelled(tmp_path: Path) -> None:
         async with stdio_client(server) as streams, ClientSession(*streams) as session:
             await session.initialize()
             assert (await session.call_tool("whois", {"text": "web"})).is_error
-            with anyio.fail_after(20):
-                while not marker.exists():
-                    await anyio.sleep(0.05)
+            await anyio.to_thread.run_sync(until, marker.exists, "the cancellation", 20)
 
     anyio.run(call)

@@ -164,7 +164,7 @@ def test_nothing_is_made_read_only(own_api: ApiOnlyLab, state: Path) -> None:
 
 
 KILLED = """
-import sys, time
+import sys, threading
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.commands.temporary.run import TemporaryObjects
 from ko_tui.backend.commands.ko.perf.run import perf_pod, perf_service
@@ -175,7 +175,7 @@ with TemporaryObjects(session, "perf") as made:
     made.create(PODS, perf_pod(made, "client", node=sys.argv[2], image="image"))
     made.create(SERVICES, perf_service(made))
     print("made", flush=True)
-    time.sleep(600)
+    threading.Event().wait()
 """
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import shutil
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -17,8 +16,7 @@ from ko_tui.backend.access.kube.kubeconfig import ContextConfig, load_kubeconfig
 from ko_tui.backend.access.source import LoginError, RequestCancelledError
 from tests.support.logins.kubeconfigs import Case, oidc
 from tests.support.logins.servers import REFRESHED, VALID, Servers, running_servers
-
-needs_kubectl = pytest.mark.skipif(not shutil.which("kubectl"), reason="kubectl is not installed")
+from tests.support.prerequisites import needs_kubectl
 
 
 @pytest.fixture

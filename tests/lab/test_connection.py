@@ -201,7 +201,7 @@ def test_unknown_condition_gives_no_verdict(lab: RunningLab) -> None:
     assert (answer.status, answer.document["reason"]) == (3, "kernel.unknown_rule")
 
 
-@pytest.mark.skipif(HAS_PODS_OF_1_17, reason="that image has nft")
+@pytest.mark.skipif(HAS_PODS_OF_1_17, reason="needs an image without nft: unset LAB_PODS")
 def test_nftables_table_is_not_taken_for_empty(lab: RunningLab) -> None:
     with changed(
         lab, f"{SERVER}: nft add table inet firewalld", f"{SERVER}: nft delete table inet firewalld"

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import shutil
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -14,11 +13,12 @@ from tests.lab.command_line import CommandLine
 from tests.support.lab.migration import VM
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
+from tests.support.prerequisites import needs_programs
 
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.slow,
-    pytest.mark.skipif(not shutil.which("busybox"), reason="needs BusyBox"),
+    needs_programs("busybox"),
 ]
 
 USUAL = {

@@ -13,8 +13,7 @@ import shutil
 import signal
 import subprocess
 import tempfile
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -23,6 +22,7 @@ from hypothesis import strategies as st
 
 from ko_tui.backend.access.guard.check import check
 from tests.support.folders import FIXTURES
+from tests.support.lab.places import until
 
 pytestmark = pytest.mark.lab
 
@@ -71,7 +71,7 @@ class Daemons:
                 f"--unixctl={self.directory / control}",
                 f"{name}.db",
             )
-            self.until(lambda s=socket: (self.directory / f"{s}.sock").exists())
+            until(lambda s=socket: (self.directory / f"{s}.sock").exists(), socket)
         self.call("ovs-vsctl", "--no-wait", "init")
         self.daemon(
             "ovs-vswitchd",
@@ -81,7 +81,7 @@ class Daemons:
         )
         for control, schema in (("ovnnb_db", "OVN_Northbound"), ("ovnsb_db", "OVN_Southbound")):
             ask = ("ovn-appctl", "-t", f"{self.directory}/{control}.ctl", "cluster/status", schema)
-            self.until(lambda a=ask: b"Role: leader" in self.call(*a))
+            until(lambda a=ask: b"Role: leader" in self.call(*a), "a leader")
         self.call("ovn-nbctl", "init")
         self.call("ovn-sbctl", "init")
         self.daemon("ovn-northd", f"--unixctl={self.directory}/ovn-northd.1.ctl")
@@ -94,7 +94,7 @@ class Daemons:
         # ovn-controller names its control socket itself.
         self.daemon("ovn-controller")
         own = self.directory / f"ovn-controller.{self._running[-1].pid}.ctl"
-        self.until(own.exists)
+        until(own.exists, own.name)
         (self.directory / "ovn-controller.1.ctl").symlink_to(own)
         for words in (
             "ls-add ovn-default",
@@ -134,12 +134,6 @@ class Daemons:
         return subprocess.run(
             argv, cwd=self.directory, env=self.environment, check=True, capture_output=True
         ).stdout
-
-    def until(self, condition: Callable[[], bool], seconds: float = 10) -> None:
-        deadline = time.monotonic() + seconds
-        while not condition():
-            assert time.monotonic() < deadline
-            time.sleep(0.01)
 
     def run(self, tool: str, argv: tuple[str, ...]) -> subprocess.CompletedProcess[bytes]:
         """The argv as the policy hands it out, with the containers' directories replaced by ours."""

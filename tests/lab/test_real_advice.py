@@ -23,14 +23,14 @@ from tests.support.drift.fault_lab import connects, take
 from tests.support.drift.faults import FAULTS, Fault, Shell, nbctl, uuid
 from tests.support.drift.mutation_run import names_any, problems
 from tests.support.lab.kube_ovn.lab import ControllerLab
-from tests.support.lab.kube_ovn.programs import has_controller
 from tests.support.lab.places import LabFailed, until
+from tests.support.prerequisites import needs_controller
 
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.slow,
     pytest.mark.timeout(900),
-    pytest.mark.skipif(not has_controller(), reason="KUBE_OVN_CONTROLLER is not set"),
+    needs_controller,
 ]
 
 SNAT_DELETED = next(fault for fault in FAULTS if fault.name == "SNAT rule is deleted")

@@ -14,13 +14,13 @@ from ko_tui.backend.access.session import open_session
 from tests.lab.command_line import CommandLine
 from tests.support.controller_objects import WEB_FROM_PAY, address_of, new_pod
 from tests.support.lab.kube_ovn.lab import ControllerLab
-from tests.support.lab.kube_ovn.programs import has_controller
 from tests.support.lab.places import until
+from tests.support.prerequisites import needs_controller
 from tests.support.round_trip import traced
 
 pytestmark = [
     pytest.mark.lab,
-    pytest.mark.skipif(not has_controller(), reason="KUBE_OVN_CONTROLLER is not set"),
+    needs_controller,
 ]
 
 SOURCES = ("default/client", "pay-ments/api", "priv/vault", "tenant-a/a2")

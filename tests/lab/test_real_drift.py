@@ -17,14 +17,14 @@ from tests.support.controller_drift import confirmed_rows, drift, session_of
 from tests.support.controller_objects import WEB_FROM_PAY, address_of, new_pod
 from tests.support.differences import all_differences
 from tests.support.lab.kube_ovn.lab import ControllerLab
-from tests.support.lab.kube_ovn.programs import has_controller
 from tests.support.lab.places import until
+from tests.support.prerequisites import needs_controller
 
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.slow,
     pytest.mark.timeout(900),
-    pytest.mark.skipif(not has_controller(), reason="KUBE_OVN_CONTROLLER is not set"),
+    needs_controller,
 ]
 
 PORT = "client.default"

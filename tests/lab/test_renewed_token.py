@@ -41,6 +41,11 @@ from tests.support.lab.running import RunningLab
 from tests.support.lab.scale import ScaleLab
 from tests.support.pods_screen import QUICK, ask, pod, pods_screen
 
+needs_stand_in = pytest.mark.skipif(
+    assets() is not None,
+    reason="needs the lab's own API server: kube-apiserver caches an accepted token for 10 s",
+)
+
 __all__ = ["own_files"]
 V1 = "client.authentication.k8s.io/v1"
 CLIENT = PodRef("default", "client", "client")
@@ -188,7 +193,7 @@ class OneByOne(Executor):
 
 
 @pytest.mark.lab
-@pytest.mark.skipif(assets() is not None, reason="kube-apiserver caches an accepted token for 10 s")
+@needs_stand_in
 def test_between_the_commands_of_a_trace(running_lab: RunningLab, tmp_path: Path) -> None:
     """Every command of the trace finds its token refused."""
     issuer = Issuer(running_lab, tmp_path)
@@ -288,7 +293,7 @@ async def test_pods_shows_an_expired_login_while_its_watches_run(own_api: ApiOnl
 
 
 @pytest.mark.lab
-@pytest.mark.skipif(assets() is not None, reason="kube-apiserver caches an accepted token for 10 s")
+@needs_stand_in
 def test_a_login_that_expires_during_a_status_is_not_blamed_on_nodes(
     running_lab: RunningLab, tmp_path: Path
 ) -> None:

@@ -7,7 +7,6 @@ import datetime
 import json
 import re
 import shlex
-import shutil
 import subprocess
 from collections.abc import Callable, Iterator
 from contextlib import closing
@@ -46,6 +45,7 @@ from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NODES
 from tests.support.moved_clock import MovedClock
+from tests.support.prerequisites import needs_kubectl
 from tests.support.startup_records import RECORDS
 
 pytestmark = pytest.mark.lab
@@ -112,7 +112,7 @@ def test_a_well_cluster(running_lab: RunningLab) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(shutil.which("kubectl") is None, reason="kubectl is not installed")
+@needs_kubectl
 def test_the_commands_that_were_run_can_be_run_by_hand(running_lab: RunningLab) -> None:
     """One of a kind is: they differ by pod and database alone."""
     session = opened(running_lab)

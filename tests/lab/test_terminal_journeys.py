@@ -10,12 +10,10 @@ import pytest
 from tests.integration.e2e import ssh
 from tests.integration.e2e.terminal import PROGRAM, Terminal
 from tests.support.lab.running import RunningLab
-from tests.support.terminal_form import compose, needs_tmux
+from tests.support.prerequisites import needs_tmux
+from tests.support.terminal_form import compose
 
-__all__ = ["needs_tmux"]
-
-
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, needs_tmux]
 
 
 @pytest.mark.lab

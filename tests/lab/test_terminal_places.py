@@ -6,10 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.integration.e2e.terminal import PROGRAM, Terminal, why_unavailable
+from tests.integration.e2e.terminal import PROGRAM, Terminal
 from tests.support.lab.running import RunningLab
+from tests.support.prerequisites import needs_tmux
 
-pytestmark = [pytest.mark.e2e, pytest.mark.lab, pytest.mark.skipif(bool(why_unavailable()), reason="no tmux")]
+pytestmark = [pytest.mark.e2e, pytest.mark.lab, needs_tmux]
 
 
 @pytest.mark.slow

@@ -18,10 +18,10 @@ from ko_tui.backend.commands.what_if.validation import ObjectRefusedError, dry_r
 from ko_tui.backend.commands.what_if.writers import WRITERS
 from ko_tui.backend.network.writers.manifests import read_manifests
 from tests.support.lab.kube_ovn.lab import ControllerLab
-from tests.support.lab.kube_ovn.programs import has_controller
+from tests.support.prerequisites import needs_controller
 from tests.support.recordings import FOLDER, load_cases
 
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(not has_controller(), reason="needs KUBE_OVN_CONTROLLER")]
+pytestmark = [pytest.mark.lab, needs_controller]
 WITHOUT_RECORD = """
 {apiVersion: v1, kind: Service, metadata: {name: ovn-nb, namespace: kube-system},
  spec: {ports: [{name: ovn-nb, port: 6651}]}}

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import os
 import pty
-import shutil
 import signal
 import subprocess
 from collections.abc import Callable
@@ -15,8 +14,9 @@ import pytest
 
 from tests.support.lab.handle import ApiOnlyLab
 from tests.support.lab.places import until
+from tests.support.prerequisites import needs_kubectl
 
-pytestmark = pytest.mark.skipif(shutil.which("kubectl") is None, reason="kubectl is not installed")
+pytestmark = needs_kubectl
 
 Kubectl = Callable[..., "subprocess.CompletedProcess[str]"]
 

@@ -18,7 +18,7 @@ MISSING = [name for name in ("micromamba", "mmdebstrap") if not shutil.which(nam
 pytestmark = [
     pytest.mark.e2e,
     pytest.mark.timeout(900),  # it builds the file
-    pytest.mark.skipif(bool(MISSING) or os.geteuid() != 0, reason=f"needs root and {' and '.join(MISSING)}"),
+    pytest.mark.skipif(bool(MISSING) or os.geteuid() != 0, reason="needs root, micromamba and mmdebstrap"),
 ]
 
 

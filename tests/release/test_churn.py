@@ -24,8 +24,9 @@ import pytest
 from tests.support.lab.kube_ovn.lab import ControllerLab
 from tests.support.lab.places import until
 from tests.support.lab.topology import NODES
+from tests.support.prerequisites import needs_controller
 
-pytestmark = pytest.mark.skipif(not os.environ.get("KUBE_OVN_CONTROLLER"), reason="needs KUBE_OVN_CONTROLLER")
+pytestmark = needs_controller
 
 RUNS = int(os.environ.get("CHURN_RUNS", "100"))
 RUN_SECONDS = 18  # from the start of one run to that of the next

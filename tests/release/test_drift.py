@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-import os
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 
-pytestmark = pytest.mark.skipif(not os.environ.get("KUBE_OVN_CONTROLLER"), reason="needs KUBE_OVN_CONTROLLER")
+from tests.support.prerequisites import needs_controller
+
+pytestmark = needs_controller
 
 
 @pytest.mark.timeout(7200)

@@ -10,12 +10,13 @@ from pathlib import Path
 
 import pytest
 
-from tests.integration.e2e.terminal import PROGRAM, Terminal, why_unavailable
+from tests.integration.e2e.terminal import PROGRAM, Terminal
 from tests.lab.command_line import cluster
 from tests.support.captures import WEB0, remote
 from tests.support.folders import ROOT
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
+from tests.support.prerequisites import needs_tmux
 
 pytestmark = pytest.mark.lab
 # In a mount namespace of its own the small disk goes when its last process does.
@@ -150,7 +151,7 @@ def test_standard_output(running_lab: RunningLab, tmp_path: Path) -> None:
         assert len(error.splitlines()) == 2, done.stderr
 
 
-@pytest.mark.skipif(bool(why_unavailable()), reason=why_unavailable())
+@needs_tmux
 def test_the_program_lives(running_lab: RunningLab, tmp_path: Path) -> None:
     """State, clipboard file, history, audit log and what is saved are all on the full disk."""
     disk = tmp_path / "disk"

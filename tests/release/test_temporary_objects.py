@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import signal
 import subprocess
 import sys
@@ -33,11 +32,12 @@ from ko_tui.backend.commands.temporary.journal import (
 from ko_tui.backend.commands.temporary.manifests import MANAGED_BY_LABEL, MANAGER
 from ko_tui.backend.model.finding import Severity
 from ko_tui.cli.entry import main
-from tests.integration.e2e.terminal import PROGRAM, Terminal, why_unavailable
+from tests.integration.e2e.terminal import PROGRAM, Terminal
 from tests.support.lab.api.identity import User
 from tests.support.lab.places import NETNS, LabFailed, until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import CONTROL, NAMESPACE, WORKER, WORKER2
+from tests.support.prerequisites import needs_tmux
 from tests.support.rbac_resources import RBAC
 
 pytestmark = pytest.mark.lab
@@ -159,7 +159,7 @@ def test_a_perf_that_is_told_to_stop_removes_what_it_made(lab: RunningLab, numbe
 
 
 @pytest.mark.e2e
-@pytest.mark.skipif(bool(why_unavailable()) and os.environ.get("CI") != "true", reason=why_unavailable())
+@needs_tmux
 def test_the_screen_tells_of_a_killed_run_and_perf_cleans_up_when_the_terminal_is_closed(
     lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

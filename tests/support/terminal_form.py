@@ -2,20 +2,7 @@
 
 from __future__ import annotations
 
-import os
-
-import pytest
-
-from tests.integration.e2e.terminal import Terminal, why_unavailable
-
-
-@pytest.fixture(autouse=True)
-def needs_tmux() -> None:
-    reason = why_unavailable()
-    if reason and os.environ.get("CI") == "true":
-        pytest.fail(reason)
-    if reason:
-        pytest.skip(reason)
+from tests.integration.e2e.terminal import Terminal
 
 
 def compose(terminal: Terminal) -> str:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import secrets
 import shlex
-import shutil
 import subprocess
 import sys
 from collections.abc import Mapping, Sequence
@@ -15,10 +14,6 @@ from tests.support.folders import ROOT
 from tests.support.lab.places import until
 
 PROGRAM = (sys.executable, "-m", "ko_tui")
-
-
-def why_unavailable() -> str:
-    return "" if shutil.which("tmux") else "tmux is not installed"
 
 
 class Terminal:

@@ -15,12 +15,13 @@ from pathlib import Path
 import pytest
 
 from tests.integration.e2e.interrupts import main
-from tests.integration.e2e.terminal import PROGRAM, Terminal, why_unavailable
+from tests.integration.e2e.terminal import PROGRAM, Terminal
 from tests.support.lab.places import until
+from tests.support.prerequisites import needs_tmux
 
 pytestmark = [
     pytest.mark.e2e,
-    pytest.mark.skipif(bool(why_unavailable()) and os.environ.get("CI") != "true", reason=why_unavailable()),
+    needs_tmux,
 ]
 DEMO = [*PROGRAM, "--demo"]
 

@@ -23,12 +23,13 @@ from tests.support.logins.kubeconfigs import (
     Case,
 )
 from tests.support.logins.servers import Servers, encoded, running_servers
+from tests.support.prerequisites import needs_kubectl
 
 KUBECTL = shutil.which("kubectl") or ""
 CASES = ACCEPTED | REFUSED
 
 pytestmark = [
-    pytest.mark.skipif(not KUBECTL, reason="kubectl is not installed"),
+    needs_kubectl,
     pytest.mark.filterwarnings("ignore:This process .* is multi-threaded:DeprecationWarning"),
 ]
 

@@ -7,11 +7,10 @@ from pathlib import Path
 import pytest
 
 from tests.integration.e2e.terminal import PROGRAM, Terminal
-from tests.support.terminal_form import compose, needs_tmux
+from tests.support.prerequisites import needs_tmux
+from tests.support.terminal_form import compose
 
-__all__ = ["needs_tmux"]
-
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, needs_tmux]
 
 
 def test_the_demo_needs_nothing(tmp_path: Path) -> None:

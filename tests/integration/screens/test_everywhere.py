@@ -17,10 +17,11 @@ from ko_tui.widgets.keymap import keymap_problems, textual_keymap
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.prompt import PromptLine
-from tests.integration.e2e.terminal import PROGRAM, Terminal, why_unavailable
+from tests.integration.e2e.terminal import PROGRAM, Terminal
 from tests.integration.screens.conftest import Driven, Running
 from tests.integration.screens.driving import drives
 from tests.support.lab.places import until
+from tests.support.prerequisites import needs_tmux
 from tests.support.saved import ON_MODEL, open_model
 
 
@@ -366,7 +367,7 @@ async def test_lists_move_by_arrows_pages_and_as_in_vim(running: Running) -> Non
 
 
 @pytest.mark.e2e
-@pytest.mark.skipif(bool(why_unavailable()), reason="no tmux")
+@needs_tmux
 def test_the_mouse_is_left_to_the_terminal_when_that_is_wanted(tmp_path: Path) -> None:
     settings = tmp_path / "config.toml"
     settings.write_text("mouse = false")

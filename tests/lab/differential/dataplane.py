@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import socket
 import struct
-import time
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
@@ -13,6 +12,7 @@ from typing import Any
 from ko_tui.ovn.ovsdb.rows import Row
 from tests.lab.differential.frames import Frame, decode, encode
 from tests.lab.differential.ovn import ScratchOvn
+from tests.support.lab.places import until
 
 CHASSIS = "ch1"
 OVS_SCHEMA = "/usr/share/openvswitch/vswitch.ovsschema"
@@ -202,11 +202,7 @@ class DataPlane(ScratchOvn):
 
     def _await_marker(self) -> None:
         """Wait for ovn-controller's answer to the packet sent last: it has then answered all before it too."""
-        deadline = time.monotonic() + 10
-        while not self.wires[MARKER].frames():
-            if time.monotonic() > deadline:
-                raise TimeoutError("ovn-controller did not answer")
-            time.sleep(0.001)
+        until(self.wires[MARKER].frames, "the reply of ovn-controller", 10, 0.001)
 
     def gave_up(self) -> int:
         """Return how many packets the userspace datapath dropped because they recirculated too often for it."""

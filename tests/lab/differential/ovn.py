@@ -7,10 +7,11 @@ import shutil
 import signal
 import subprocess
 import tempfile
-import time
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
+
+from tests.support.lab.places import LabFailed, until
 
 SCHEMAS = Path("/usr/share/ovn")
 DEADLINE = 20.0
@@ -133,8 +134,8 @@ class ScratchOvn:
         return subprocess.run(command, capture_output=True, text=True, check=True).stdout
 
     def _wait_for(self, path: Path) -> None:
-        deadline = time.monotonic() + DEADLINE
-        while not path.exists():
-            if time.monotonic() > deadline:
-                raise TimeoutError(f"{path} did not appear: {(self.directory / 'log').read_text()}")
-            time.sleep(0.01)
+        try:
+            until(path.exists, str(path), DEADLINE, 0.01)
+        except LabFailed as error:
+            error.add_note((self.directory / "log").read_text())
+            raise

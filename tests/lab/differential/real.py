@@ -25,6 +25,7 @@ from tests.lab.differential.cluster import Maker
 from tests.lab.differential.dataplane import DataPlane
 from tests.lab.differential.frames import Frame, decode, encode
 from tests.lab.differential.packets import Chooser, Request
+from tests.support.lab.places import LabFailed, until
 
 PACKETS_PER_CLUSTER = 20
 CHOICES = 40
@@ -139,10 +140,11 @@ def send(
 
 def _learns(ovn: DataPlane, known: Any, seconds: float) -> bool:
     """Return whether ovn-controller writes what it learned from a packet, within so many seconds."""
-    deadline = time.monotonic() + seconds
-    while (same := ovn.learned() == known) and time.monotonic() < deadline:
-        time.sleep(0.005)
-    return not same
+    try:
+        until(lambda: ovn.learned() != known, "a learned row", seconds, 0.005)
+    except LabFailed:
+        return False
+    return True
 
 
 def _inport(request: Request) -> str:

@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import shutil
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import closing
@@ -21,11 +20,10 @@ from ko_tui.backend.paths.reach.comparison import NetworkComparison, comparable_
 from ko_tui.backend.paths.reach.network_state import CONNECTED, NetworkState, Traffic, _outputs
 from ko_tui.ovn.addresses import ANY_NETWORK, EXAMPLE_ADDRESS
 from ko_tui.ovn.packet import Protocol
+from tests.support.prerequisites import needs_ovn
 from tests.support.saved import open_model
 
-pytestmark = pytest.mark.skipif(
-    not shutil.which("ovn-northd", path="/usr/bin:/usr/sbin"), reason="OVN is not installed"
-)
+pytestmark = needs_ovn
 SUBNETS = {"ovn-default": "10.16", "dhcp-net": "10.17"}
 OUTSIDE = Endpoint("address", ANY_NETWORK[4], ips=(EXAMPLE_ADDRESS[4],))
 TRAFFIC = (

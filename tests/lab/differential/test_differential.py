@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-import shutil
-
 import pytest
 
 from tests.lab.differential.runs import run
+from tests.support.prerequisites import needs_ovn
 
 SEED = 20260
 PACKETS = 360
 SECONDS = 40  # a slow machine compares fewer packets, not for longer
 
 pytestmark = [
-    pytest.mark.skipif(shutil.which("ovn-trace") is None, reason="OVN is not installed here"),
+    needs_ovn,
     pytest.mark.slow,
 ]
 

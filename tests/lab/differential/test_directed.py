@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import shutil
 from random import Random
 
 import pytest
@@ -16,8 +15,7 @@ from ko_tui.ovn.simulate.simulator import Simulator
 from tests.lab.differential.layout import lay_out
 from tests.lab.differential.ovn import ScratchOvn
 from tests.lab.differential.ties import ties_as_in
-
-needs_ovn = pytest.mark.skipif(shutil.which("ovn-trace") is None, reason="OVN is not installed here")
+from tests.support.prerequisites import needs_ovn
 
 
 def same(

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-import shutil
 from random import Random
 
 import pytest
@@ -12,9 +11,10 @@ import pytest
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.simulate.simulator import Simulator
 from tests.lab.differential.ovn import ScratchOvn
+from tests.support.prerequisites import needs_ovn
 
 # ruff: noqa: SIM905 (words are easier to read than a list of strings)
-pytestmark = pytest.mark.skipif(shutil.which("ovn-trace") is None, reason="OVN is not installed here")
+pytestmark = needs_ovn
 
 _NUMBERS = (
     "ip.proto ip.ttl ip.dscp tcp.src tcp.dst udp.dst sctp.dst icmp4.type icmp6.code arp.op eth.type vlan.vid vlan.tci "

@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import re
 import shlex
-import shutil
 import time
 from bisect import bisect
 from collections.abc import Iterator
@@ -31,6 +30,7 @@ from ko_tui.util.escaping import utc_time
 from tests.lab.differential.history import one_history
 from tests.support.history import history, rewritten
 from tests.support.lab.topology import NODES, mac
+from tests.support.prerequisites import needs_ovn
 from tests.support.saved import open_model
 
 START = 1_797_940_000.0
@@ -38,9 +38,7 @@ PAIR = "default/client default/server tcp 80"
 BLOCK = 'acl-add ovn-default to-lport 1500 "ip4.dst == 10.16.0.11 && tcp.dst == 80" drop'
 ALLOW = 'acl-del ovn-default to-lport 1500 "ip4.dst == 10.16.0.11 && tcp.dst == 80"'
 
-pytestmark = pytest.mark.skipif(
-    not shutil.which("ovn-northd", path="/usr/bin:/usr/sbin"), reason="OVN is not installed"
-)
+pytestmark = needs_ovn
 
 
 @pytest.mark.parametrize("seed", [0, 2, 9])

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 from collections.abc import Iterator
 from itertools import product
 
@@ -12,8 +11,9 @@ from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.simulate.simulator import Simulator
 from tests.lab.differential.ovn import ScratchOvn
 from tests.lab.differential.ties import ties_as_in
+from tests.support.prerequisites import needs_ovn
 
-pytestmark = pytest.mark.skipif(shutil.which("ovn-trace") is None, reason="OVN is not installed here")
+pytestmark = needs_ovn
 
 MICROFLOWS = [
     "",

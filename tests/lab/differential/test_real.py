@@ -14,8 +14,8 @@ from ko_tui.ovn.simulate.simulator import Simulator, simulate_in_network
 from tests.lab.differential.dataplane import DataPlane
 from tests.lab.differential.layout import lay_out
 from tests.lab.differential.packets import Request
-from tests.lab.differential.programs import needs_dataplane
 from tests.lab.differential.real import ATTEMPTS, bindings_of, judge, send, told
+from tests.support.prerequisites import needs_dataplane
 
 SEED = 9
 PACKETS = 120

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 from pathlib import Path
 
 import pytest
@@ -12,8 +11,9 @@ from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from tests.lab.differential.ovn import ScratchOvn
+from tests.support.prerequisites import needs_ovn
 
-pytestmark = pytest.mark.skipif(shutil.which("ovn-trace") is None, reason="OVN is not installed here")
+pytestmark = needs_ovn
 
 
 def test_the_port_tells_the_switch(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

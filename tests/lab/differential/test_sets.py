@@ -7,7 +7,7 @@ from collections.abc import Callable
 import pytest
 
 from tests.lab.differential import real_sets, sets
-from tests.lab.differential.programs import needs_dataplane
+from tests.support.prerequisites import needs_dataplane
 from tests.support.set_check import Tally
 
 pytestmark = needs_dataplane

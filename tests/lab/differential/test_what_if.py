@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import shutil
 from random import Random
 
 import pytest
@@ -13,11 +12,10 @@ from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.paths.reach.comparison import comparable_endpoints, compare
 from ko_tui.backend.paths.reach.network_state import NetworkState, Traffic
 from ko_tui.ovn.packet import IP_PROTOCOLS, Protocol
+from tests.support.prerequisites import needs_ovn
 from tests.support.saved import open_model
 
-pytestmark = pytest.mark.skipif(
-    not shutil.which("ovn-northd", path="/usr/bin:/usr/sbin"), reason="OVN is not installed"
-)
+pytestmark = needs_ovn
 CHANGES = (
     ("acl-add", "ovn-default", "to-lport", "2500", "ip4.src == 10.16.0.0/28 && tcp.dst == 80", "drop"),
     ("acl-add", "ovn-default", "from-lport", "3500", "udp.dst >= 8000 && ip4.dst != 10.16.0.11", "drop"),

@@ -16,7 +16,7 @@ from ko_tui.backend.network.services.endpoints import service_slices
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.vms import TAP, make_vm
-from tests.support.ovn_programs import needs_ovn
+from tests.support.prerequisites import needs_ovn
 from tests.support.problem_examples import patched
 from tests.support.saved import DIGIT_FILE, PEERING_FILE
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 from collections.abc import Iterator
 
 import pytest
@@ -16,8 +15,9 @@ from ko_tui.ovn.ovsdb.file import load, loads
 from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.simulator import Simulator
 from tests.lab.differential.ovn import ScratchOvn
+from tests.support.prerequisites import needs_ovn
 
-pytestmark = pytest.mark.skipif(shutil.which("ovn-northd") is None, reason="OVN is not installed here")
+pytestmark = needs_ovn
 
 CLIENT, SERVER, FAR, DOWN = "0a:00:00:00:00:01", "0a:00:00:00:00:02", "0a:00:00:00:00:03", "0a:00:00:00:00:04"
 LOOSE, ROUTER, ROUTER2 = "0a:00:00:00:00:05", "0e:00:00:00:00:01", "0e:00:00:00:00:02"

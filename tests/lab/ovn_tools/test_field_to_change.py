@@ -9,7 +9,7 @@ import pytest
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.diagnosis.field_to_change import FIELD, field_to_change
 from ko_tui.backend.paths.trace.request import parse_line
-from tests.support.ovn_programs import needs_ovn
+from tests.support.prerequisites import needs_ovn
 from tests.support.suggested_commands import CommandRunner
 from tests.unit.made_faults import Fault, model_with
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import shutil
 from collections.abc import Callable
 from pathlib import Path
 
@@ -17,6 +16,7 @@ from ko_tui.backend.commands.what_if.edits import Edit
 from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.cli.entry import main
+from tests.support.prerequisites import needs_ovn
 from tests.support.saved import MODEL_COMMAND, ON_MODEL
 from tests.unit.made_faults import (
     HALF_PEERED,
@@ -29,9 +29,7 @@ from tests.unit.made_faults import (
     model_with,
 )
 
-pytestmark = pytest.mark.skipif(
-    not shutil.which("ovn-northd", path="/usr/bin:/usr/sbin"), reason="OVN is not installed"
-)
+pytestmark = needs_ovn
 Fix = Callable[..., str]
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import shutil
 import subprocess
 from collections.abc import Iterator
 from contextlib import closing
@@ -18,8 +17,9 @@ from ko_tui.backend.network.control_plane.invalid_rows import check_row_addresse
 from ko_tui.backend.network.control_plane.subject import NorthboundRows
 from ko_tui.ovn.address_columns import ADDRESS_COLUMNS
 from tests.lab.ovn_tools.northd import Northd, running_northd
+from tests.support.prerequisites import needs_ovn
 
-pytestmark = pytest.mark.skipif(not shutil.which("ovn-northd"), reason="OVN is not installed")
+pytestmark = needs_ovn
 
 MAC = "00:00:00:00:00:09"
 NOT_NETWORKS = ("10.0.0.9,10.0.0.8", "10.0.0.9/33", "10.0.0.9 ", "x")

@@ -2,18 +2,14 @@
 
 from __future__ import annotations
 
-import shutil
 from pathlib import Path
 
 import pytest
 
 from ko_tui.cli.entry import main
 from tests.support.manifests import ANP, SUBNET
+from tests.support.prerequisites import needs_ovn
 from tests.support.saved import ON_MODEL
-
-needs_ovn = pytest.mark.skipif(
-    not shutil.which("ovn-northd", path="/usr/bin:/usr/sbin"), reason="OVN is not installed"
-)
 
 
 @pytest.mark.sample(every=2)

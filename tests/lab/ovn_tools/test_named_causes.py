@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -13,11 +12,10 @@ from ko_tui.backend.commands.map.query import network_map
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
+from tests.support.prerequisites import needs_ovn
 from tests.unit.made_faults import Fault, model_with
 
-pytestmark = pytest.mark.skipif(
-    not shutil.which("ovn-northd", path="/usr/bin:/usr/sbin"), reason="OVN is not installed"
-)
+pytestmark = needs_ovn
 
 FAULTS = """
 lr-route-add ovn-cluster 198.51.100.0/28 100.10.0.1

@@ -3,18 +3,16 @@
 from __future__ import annotations
 
 import json
-import shutil
 import subprocess
 from pathlib import Path
 from typing import Any
 
-import pytest
-
 from ko_tui.ovn.ovsdb.file import load
 from tests.support.ovsdb_schema import SCHEMA
+from tests.support.prerequisites import needs_ovn
 
 
-@pytest.mark.skipif(shutil.which("ovsdb-tool") is None, reason="Open vSwitch is not installed here")
+@needs_ovn
 def test_the_real_tools_files_are_read(tmp_path: Path) -> None:
     schema, db = tmp_path / "s.json", tmp_path / "t.db"
     schema.write_text(json.dumps(SCHEMA))

@@ -11,7 +11,7 @@ import pytest
 
 from ko_tui.backend.access.snapshot.archive import Archive, write_archive
 from ko_tui.cli.entry import main
-from tests.support.ovn_programs import needs_ovn
+from tests.support.prerequisites import needs_ovn
 from tests.support.recordings import FOLDER
 
 STOCK = FOLDER / "real-v1.16.2.kosnap"

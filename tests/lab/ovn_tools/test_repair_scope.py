@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import shutil
 from pathlib import Path
 from typing import Any
 
@@ -16,11 +15,10 @@ from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.model.names.kinds import LAST_APPLIED
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.render.fix.repairs import repair_lines, summary_line
+from tests.support.prerequisites import needs_ovn
 from tests.unit.made_faults import Fault, model_with
 
-pytestmark = pytest.mark.skipif(
-    not shutil.which("ovn-northd", path="/usr/bin:/usr/sbin"), reason="OVN is not installed"
-)
+pytestmark = needs_ovn
 TO_API = "default/server prod/api-6b9f7 tcp 80"
 
 

@@ -3,18 +3,16 @@
 from __future__ import annotations
 
 import shlex
-import shutil
 import subprocess
-
-import pytest
 
 from ko_tui.backend.access.snapshot.saved_tools import tool_output
 from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import loads
 from tests.lab.differential.ovn import ScratchOvn
+from tests.support.prerequisites import needs_ovn
 
-pytestmark = pytest.mark.skipif(shutil.which("ovn-nbctl") is None, reason="OVN is not installed here")
+pytestmark = needs_ovn
 
 MADE = """
 ls-add s1

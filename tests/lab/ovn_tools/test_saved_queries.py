@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -17,9 +16,10 @@ from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import loads
 from tests.lab.differential.ovn import SCHEMAS
+from tests.support.prerequisites import needs_ovn
 from tests.support.saved import MODEL_FILE, ON_MODEL
 
-pytestmark = pytest.mark.skipif(shutil.which("ovn-nbctl") is None, reason="OVN is not installed here")
+pytestmark = needs_ovn
 
 OPERATORS = ("=", "!=", "<", ">", "<=", ">=", "{=}", "{!=}", "{<}", "{>}", "{<=}", "{>=}", "{in}", "{not-in}")
 VALUES = [

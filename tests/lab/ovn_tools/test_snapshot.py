@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 import subprocess
 import zipfile
 from collections.abc import Iterator, Sequence
@@ -33,9 +32,8 @@ from ko_tui.errors import UsageError
 from ko_tui.ovn.simulate.simulator import Simulator
 from tests.lab.differential.ovn import ScratchOvn
 from tests.support.component_pods import pod
+from tests.support.prerequisites import needs_ovn
 from tests.support.redaction import all_text, redact
-
-needs_ovn = pytest.mark.skipif(shutil.which("ovn-northd") is None, reason="OVN is not installed here")
 
 
 class LocalCluster:

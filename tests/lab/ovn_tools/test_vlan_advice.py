@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-import shutil
 from itertools import product
 from pathlib import Path
 
-import pytest
-
 from ko_tui.backend.network.subnets.vlan_advice import vlan_advice
 from tests.lab.ovn_tools.northd import running_northd
+from tests.support.prerequisites import needs_ovn
 
-pytestmark = pytest.mark.skipif(not shutil.which("ovn-northd"), reason="OVN is not installed")
+pytestmark = needs_ovn
 STATES = ("tag=[] tag_request=[]", "tag=7 tag_request=[]", "tag=7 tag_request=7", "tag=7 tag_request=0")
 
 

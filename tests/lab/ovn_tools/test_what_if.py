@@ -18,7 +18,7 @@ from ko_tui.backend.access.source import Cancel, ExecCancelledError
 from ko_tui.backend.commands.what_if.query import WhatIf
 from ko_tui.cli.entry import main
 from tests.support.lab.places import until
-from tests.support.ovn_programs import needs_ovn
+from tests.support.prerequisites import needs_ovn
 from tests.support.saved import MODEL_FILE, ON_MODEL
 from tests.support.what_if import GROUP, model, told_of
 

@@ -63,7 +63,7 @@ def add_vpc_dns(lab: ControllerLab) -> None:
     network = {"cniVersion": "0.3.1", "type": "kube-ovn", "provider": config["nad-provider"]}
     take_steps(lab, [manifest("NetworkAttachmentDefinition", "default/ovn-nad", config=json.dumps(network))])
     take_steps(lab, [config_map | {"metadata": {"name": "vpc-dns-config", "namespace": "kube-system"}}])
-    time.sleep(5)  # the controller reads this ConfigMap on a timer
+    time.sleep(5)  # the controller reads this ConfigMap on a timer, and gives no sign of it
     take_steps(lab, [manifest("VpcDns", "b", vpc="ten-b", subnet="ten-b-net", replicas=1)])
     take_steps(lab, [policy("tenant-b/no-egress", "b", egress=[]), pod("tenant-b/b2", {})])
 

@@ -45,6 +45,11 @@ HEALTH_CHECK = [
     "options:timeout=1 options:failure_count=1 -- "
     "add load_balancer cluster-tcp-session-loadbalancer health_check @check",
 ]
+MONITORED = (
+    "central-0: until ovn-sbctl --no-leader-only find Service_Monitor logical_port={}.default status={} | grep -q .; "
+    "do sleep 0.1; done"
+)
+SYNC = "nb: --wait=hv sync"
 NO_HEALTH_CHECK = [
     "nb: clear load_balancer cluster-tcp-session-loadbalancer health_check -- "
     "clear load_balancer cluster-tcp-session-loadbalancer ip_port_mappings",
@@ -567,7 +572,8 @@ FAULTS = (
         f"{CONTROL} default/web-1", "default/web-1 drops them",
         [
             STICKY.format("10.16.0.13:8080"), CALL_STICKY, STICKY.format("10.16.0.12:8080,10.16.0.13:8080"),
-            "default/web-1: iptables -A INPUT -j DROP", *HEALTH_CHECK, "default/client: sleep 5",
+            "default/web-1: iptables -A INPUT -j DROP", *HEALTH_CHECK,
+            MONITORED.format("web-0", "online"), MONITORED.format("web-1", "offline"), SYNC,
         ],
         ["default/web-1: iptables -D INPUT -j DROP", *NO_HEALTH_CHECK],
         # Open vSwitch in userspace does not pass on what such a connection repeats.
@@ -636,7 +642,8 @@ while True:
         "one of two next hops is dead", "default/dhcp-pod 198.51.100.1 tcp 8088", "", "203.0.113.77",
         [
             "outside: ip addr add 198.51.100.1/32 dev lo; "
-            "timeout 60 python3 -m http.server 8088 --bind 198.51.100.1 >/dev/null 2>&1 & sleep 1",
+            "timeout 60 python3 -m http.server 8088 --bind 198.51.100.1 >/dev/null 2>&1 & "
+            "until ss -ltn | grep -q :8088; do sleep 0.1; done",
             "nb: --ecmp lr-route-add ovn-cluster 198.51.100.0/24 203.0.113.1",
             "nb: --wait=hv --ecmp lr-route-add ovn-cluster 198.51.100.0/24 203.0.113.77",
         ],
@@ -656,7 +663,7 @@ HEALTHY = (
         make=[
             STICKY.format("10.16.0.13:8080"), CALL_STICKY, STICKY.format("10.16.0.12:8080,10.16.0.13:8080"),
             *(f"default/{pod}: iptables -A INPUT -s 10.16.0.250 -j DROP" for pod in ("web-0", "web-1")),
-            *HEALTH_CHECK, "default/client: sleep 5",
+            *HEALTH_CHECK, *(MONITORED.format(pod, "offline") for pod in ("web-0", "web-1")), SYNC,
         ],
         end=[
             *(f"default/{pod}: iptables -D INPUT -s 10.16.0.250 -j DROP" for pod in ("web-0", "web-1")),

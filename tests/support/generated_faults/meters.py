@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 import subprocess
-import time
 from contextlib import ExitStack
 
 from tests.support.generated_faults.change import Change, Draw, together
 from tests.support.generated_faults.databases import northbound
+from tests.support.lab.places import run, until
 from tests.support.lab.running import RunningLab
 
 _LOWEST = "rate=1 burst=1"  # in kbit: 125 bytes at once, and in each second
-_DRAIN_SECONDS = 0.3
 
 
 def _qos(draw: Draw, limit: str, match: str = "ip") -> Change:
@@ -48,7 +47,8 @@ def _pings(pod: str, address: str) -> Change:
     def apply(lab: RunningLab, stack: ExitStack) -> None:
         argv = ("ip", "netns", "exec", lab.cluster.netns(pod), *command)
         stack.callback(stack.enter_context(subprocess.Popen(argv, stdout=subprocess.DEVNULL)).kill)
-        time.sleep(_DRAIN_SECONDS)
+        single = (*argv[:4], "ping", "-c1", "-s0", "-W0.1", address)
+        until(lambda: run(*single, check=False).returncode, "the meter to drop a packet")
 
     return Change(f"{pod}: {' '.join(command)} &", apply, ())
 

@@ -127,7 +127,7 @@ class Program:
                 try:
                     view = view[os.write(self._terminal, view) :]
                 except BlockingIOError:
-                    await asyncio.sleep(0.01)
+                    await _writable(self._terminal)
                 except OSError:
                     return
             return
@@ -202,3 +202,12 @@ def _check(prefix: Sequence[str], argv: Sequence[str], environment: dict[str, st
             raise CannotStart(f"{start}: permission denied")
     elif shutil.which(name, path=path) is None:
         raise CannotStart(f"{start}: executable file not found in $PATH")
+
+
+async def _writable(descriptor: int) -> None:
+    loop, ready = asyncio.get_running_loop(), asyncio.Event()
+    loop.add_writer(descriptor, ready.set)
+    try:
+        await ready.wait()
+    finally:
+        loop.remove_writer(descriptor)

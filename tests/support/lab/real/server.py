@@ -58,7 +58,7 @@ class StreamFaults(Faults):
         if kind not in STREAM_FAULTS:
             import pytest
 
-            pytest.skip(f"a real API server does not {kind} on request")
+            pytest.skip(f"needs the lab's own API server: a real one does not {kind} on request")
         return super().add(kind, **conditions)
 
 

@@ -37,6 +37,8 @@ class SpdySocket(asyncio.Protocol):
         self._opening = channels  # those that the client has still to open, in its order
         self._streams: dict[int, int] = {}  # channel -> stream
         self._opened = asyncio.Event()
+        self._writable = asyncio.Event()
+        self._writable.set()
         self._received = b""
         self._messages: asyncio.Queue[Message | None] = asyncio.Queue()
         self._headers = zlib.compressobj()
@@ -71,8 +73,13 @@ class SpdySocket(asyncio.Protocol):
             raise ConnectionResetError("the client has gone")
         if len(message) > 1:
             self._data(stream, message[1:])
-        while self._transport.get_write_buffer_size() > 1 << 20:
-            await asyncio.sleep(0.01)
+        await self._writable.wait()
+
+    def pause_writing(self) -> None:
+        self._writable.clear()
+
+    def resume_writing(self) -> None:
+        self._writable.set()
 
     async def close(self) -> None:
         for stream in self._streams.values():
@@ -99,6 +106,7 @@ class SpdySocket(asyncio.Protocol):
                 self._take(first, flags, payload)
 
     def connection_lost(self, error: Exception | None) -> None:
+        self._writable.set()
         self._messages.put_nowait(None)
 
     def _control(self, kind: int, payload: bytes) -> None:
