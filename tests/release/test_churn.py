@@ -98,6 +98,7 @@ class Dashboard:
 
 @contextmanager
 def dashboard_under_churn(lab: ControllerLab, socket: Path) -> Iterator[Dashboard]:
+    lab.listen("kube-system/coredns-1", 53, "UDP")
     dashboard = Dashboard(lab, socket)
     stop = threading.Event()
     with ThreadPoolExecutor() as pool:
