@@ -13,7 +13,7 @@ import shutil
 import signal
 import tempfile
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -31,6 +31,8 @@ if TYPE_CHECKING:
     from tests.support.lab.running import RunningLab
 
 __all__ = ["checked_execs", "crashed_checks", "no_crashed_checks", "only_permitted_execs"]
+
+GC_THRESHOLD = (200_000, 10, 10)
 
 pytest.register_assert_rewrite("tests.support")
 
@@ -58,6 +60,7 @@ def language(request: pytest.FixtureRequest) -> Iterator[None]:
     set_language(ENGLISH)
     set_command_style(None)
     errors._secrets.clear()
+    gc.set_threshold(*GC_THRESHOLD)  # a command sets its own
 
 
 @pytest.fixture(autouse=True, scope="session")
@@ -106,12 +109,22 @@ def pytest_sessionstart() -> None:
     gc.set_threshold(0)
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_sessionfinish(session: pytest.Session) -> Generator[None, None, None]:
+    """Let syrupy search for unused recordings only among the test files that have any. With all, it takes 30 s."""
+    syrupy = session.config._syrupy
+    files = {item.path for item in syrupy._collected_items if "snapshot" in item.fixturenames}
+    for item in [item for item in syrupy._collected_items if item.path not in files]:
+        syrupy._collected_items.remove(item)
+        syrupy._selected_items.pop(item.nodeid, None)
+    yield
+
+
 def pytest_collection_finish() -> None:
     """Thousands of tests stay in memory to the end: the garbage collector need not go through them again and again,
     which took a quarter of the time of the screens' tests."""
-    gc.collect()
     gc.freeze()
-    gc.set_threshold(200_000, 10, 10)
+    gc.set_threshold(*GC_THRESHOLD)
 
 
 @pytest.fixture(autouse=True, scope="module")
