@@ -7,12 +7,15 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.model import model as state
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.network.endpoint_problems import EndpointProblems
+from ko_tui.backend.network.policies.rows import LOGGED_ACTIONS_ANNOTATION
+from ko_tui.backend.network.policies.written_rows.differences import _advice
 from ko_tui.backend.paths.connection.tracing import trace_one_path
 from ko_tui.backend.paths.diagnosis.wording import worded
 from ko_tui.backend.paths.reach.reachability import reach
@@ -316,6 +319,12 @@ def test_an_old_release_marks_the_groups_of_nodes_as_policies(
     drift = row_differences(cluster.session)
     assert not [item for item in drift if item.key.startswith("drift.deleted_policy")]
     assert "ACL" in {item.kind for item in uncompared(check_all_rows(cluster.session))}
+
+
+def test_the_advice_for_an_admin_policy_keeps_only_known_logged_actions() -> None:
+    metadata = Metadata(name="bank", annotations={LOGGED_ACTIONS_ANNOTATION: "pass,other words,drop,17"})
+    advice = _advice("AdminNetworkPolicy", KubeObject(metadata=metadata), "kube-system")
+    assert advice.endswith(f" {LOGGED_ACTIONS_ANNOTATION}=drop,pass,$(date +%s)")
 
 
 def test_a_restart_is_not_the_advice_for_a_deleted_admin_policy(cluster: ChangedCluster) -> None:
