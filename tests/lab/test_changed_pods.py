@@ -12,6 +12,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.pod_states import pod_survey
 from ko_tui.backend.commands.pods.query import Pods
 from ko_tui.backend.commands.status import connection_cache
+from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.connection_cache import current_traces
 from ko_tui.backend.commands.status.connections import PodConnections
 from tests.integration.source_lab import opened
@@ -177,3 +178,20 @@ def test_unread_endpoints_give_no_verdict(running_lab: RunningLab, session: Clus
         assert Pods(name).run(session).ok is None
     finally:
         running_lab.faults.clear()
+
+
+def test_an_unbound_port_counts_once_the_checks_have_found_it(
+    running_lab: RunningLab, session: Cluster
+) -> None:
+    before = collect_health(session)
+    nbctl = running_lab.cluster.nbctl
+    options = nbctl("get", "Logical_Switch_Port", "server.default", "options").strip()
+    nbctl("--wait=hv", "lsp-set-options", "server.default", "iface-id-ver=other")
+    try:
+        catch_up(session)
+        session.forget()
+        assert SERVER in current_traces(session, before).connections.check("gateway").unknown_pods
+        failures = current_traces(session, collect_health(session)).connections.failures()
+        assert SERVER in {failure.pod for failure in failures}
+    finally:
+        nbctl("--wait=hv", "set", "Logical_Switch_Port", "server.default", f"options={options}")

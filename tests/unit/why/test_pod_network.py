@@ -176,9 +176,9 @@ def test_a_crashing_controller_is_named_beside_another_cause() -> None:
     cluster.patch_object(
         "Node", "kube-ovn-worker", status={"conditions": [{"type": "Ready", "status": "False"}]}
     )
-    for name, severity in (("default/pending", "critical"), ("vpc2/tenant-b", "info")):
+    for name in ("default/pending", "vpc2/tenant-b"):
         checks = Why(name).run(cluster.session).checks
-        assert [check.severity for check in checks if check.key == "component.failed"] == [severity]
+        assert [check.severity for check in checks if check.key == "component.failed"] == ["critical"]
 
 
 def test_a_drop_by_the_conntrack_state_at_a_router_port_is_not_checked() -> None:
