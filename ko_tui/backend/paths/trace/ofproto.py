@@ -20,10 +20,11 @@ from ko_tui.backend.model.facts.northd import ovn_version
 from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.facts.switch_ports import BRIDGE, SwitchPort, SwitchPorts, switch_ports
 from ko_tui.backend.model.flows.openflow import flows_by_cookie
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.bindings import nodes_passed
 from ko_tui.backend.paths.diagnosis.model import TIE
 from ko_tui.backend.paths.trace.model import Leg
-from ko_tui.backend.paths.trace.ofproto_choice import packet_to_backend
+from ko_tui.backend.paths.trace.ofproto_choice import hash_of_next_hop, packet_to_backend
 from ko_tui.backend.paths.trace.ofproto_comparison import compare_with_logical
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
 from ko_tui.backend.paths.trace.ofproto_passes import (
@@ -226,11 +227,11 @@ class _Tracer:
         ][:_CT_STATES]
         options = [word for state in states for word in ("--ct-next", state)]
         argv = ("ovs-appctl", f"--timeout={self._seconds}", "ofproto/trace", *options, BRIDGE, flow)
-        traced, run = self._run(ports.node, argv)
+        traced, run = self._run_through_ecmp(ports.node, argv)
         for _attempt in range(self._retries):  # a trace makes the switch send an ARP request
             if not traced.no_neighbour or (self._cancel or Cancel()).wait(NEIGHBOUR_SECONDS):
                 break
-            traced, run = self._run(ports.node, argv)
+            traced, run = self._run_through_ecmp(ports.node, argv)
         self._commands.append(run)
         self._ct_lookups += sum("conntrack" in block.resumed_because for block in traced.blocks)
         self._tunnelled = tunnelled_copies(traced)
@@ -254,6 +255,21 @@ class _Tracer:
             outputs=output_ports(lookups, ports),
             sent=next(reversed(copies), None),
         )
+
+    def _run_through_ecmp(self, node: str, argv: tuple[str, ...]) -> tuple[OfTrace, CommandRun]:
+        """Run ofproto/trace. If it stops at a choice of next hops, repeat it for that of the logical trace."""
+        traced, run = self._run(node, argv)
+        groups = (
+            [lookup.uuid for lookup in read_lookups(traced) if lookup.uses_group]
+            if end_of(traced) == "chosen"
+            else []
+        )
+        if groups and (choice := hash_of_next_hop(self._result, groups[-1])):
+            value, member_flow = choice
+            repeated = read_or(None, self._run, node, (*argv[:-1], f"{argv[-1]},dp_hash={value}"))
+            if repeated and any(lookup.uuid == member_flow for lookup in read_lookups(repeated[0])):
+                return repeated
+        return traced, run
 
     def _run(self, node: str, argv: tuple[str, ...]) -> tuple[OfTrace, CommandRun]:
         """Run and parse ofproto/trace. Raises NoDatapathTrace if it fails or has no lookups."""
