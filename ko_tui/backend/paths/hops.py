@@ -14,6 +14,7 @@ from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import tr
 
 PATH_UNREAD = "path_unread"  # the key for a part of the path that could not be read
+PHYSICAL_ROUTE = "physical_route"  # the key for a path that returns to the cluster by a router outside of it
 
 _EFFECTS: dict[Verdict | None, Effect] = {
     Verdict.DELIVERED: Effect.PASSES,
@@ -112,3 +113,9 @@ def last_described(hops: Sequence[Hop]) -> Hop:
 def swapped(hops: Iterable[Hop], old: Hop, new: Hop) -> tuple[Hop, ...]:
     """Return the hops with one in place of another."""
     return tuple(new if hop is old else hop for hop in hops)
+
+
+def physical_route(address: str) -> Hop:
+    """Return the hop at which a packet for an address of the cluster is left to the physical network."""
+    hop = Hop("wire", address, tr("its route on the physical network is unknown"), Effect.NOT_READ)
+    return replace(hop, finding=replace(hop.statement, key=PHYSICAL_ROUTE))

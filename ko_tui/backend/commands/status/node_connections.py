@@ -39,6 +39,7 @@ from ko_tui.backend.model.session_state import state_since_refresh
 from ko_tui.backend.model.simulator import update_southbound
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.connection.round_trip import follow_connections
+from ko_tui.backend.paths.hops import PHYSICAL_ROUTE
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import now
@@ -220,7 +221,8 @@ def _follow(cluster: Cluster, samples: Sequence[_Sample], cancel: Cancel | None)
     followed = {}
     for (pod, target, request), result in zip(samples, results, strict=True):
         summary = summarize_connection(request, result)
-        if summary.reason != "ended" and summary.outcome is not Outcome.BLOCKED:  # since its logical trace
+        # A pod may have ended or been blocked since its logical trace. A router outside is not the node's fault.
+        if summary.reason not in ("ended", PHYSICAL_ROUTE) and summary.outcome is not Outcome.BLOCKED:
             failure = summary.as_failure(pod.key, target) if summary.is_lost else None
             followed[pod.node] = NodeConnection(
                 pod.node,

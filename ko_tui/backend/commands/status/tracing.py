@@ -63,7 +63,7 @@ UNREAD_REASONS = (
     "unowned_address",
     "undefined_path",
 )
-_HANDED_OVER = ("leaves", "no_mac", "not_balanced")  # to the physical network, or to a proxy
+_HANDED_OVER = ("leaves", "no_mac", "not_balanced", "node_sends")  # to the physical network, or to a proxy
 _VPC_DNS = f"{SwitchLBRule.service_prefix}vpc-dns-"
 MAX_SERVERS = 4  # of DNS and the API, whose nodes are queried for the sake of their clients
 MAX_FEW = 150

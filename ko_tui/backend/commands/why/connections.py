@@ -34,7 +34,7 @@ from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.round_trip import follow_connections
 from ko_tui.backend.paths.diagnosis.model import BETWEEN_NODES
-from ko_tui.backend.paths.hops import PATH_UNREAD
+from ko_tui.backend.paths.hops import PATH_UNREAD, PHYSICAL_ROUTE
 from ko_tui.errors import KoError
 from ko_tui.ovn.packet import split_port
 from ko_tui.texts.i18n import english, join, tr
@@ -232,7 +232,8 @@ def _other_steps(target: Target | Purpose, followed: Sequence[_Followed]) -> Ite
             yield _unverified(
                 target,
                 summary.why,
-                is_unread=is_unread or not (target == "outside" or each.needed.is_physical),
+                is_unread=is_unread
+                or not (target == "outside" or each.needed.is_physical or summary.reason == PHYSICAL_ROUTE),
             )
     for (outcome, limit), addresses in alike.items():
         text = join("; ", filter(None, (", ".join(addresses), limit)))

@@ -27,7 +27,7 @@ from ko_tui.backend.paths.diagnosis.endpoint_rules import receiver_has_address
 from ko_tui.backend.paths.diagnosis.next_steps import capture_step, next_step
 from ko_tui.backend.paths.diagnosis.route_rules import diverting_route
 from ko_tui.backend.paths.diagnosis.service_rules import STATELESS_ACTION
-from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, NextStep
+from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, NextStep, physical_route
 from ko_tui.backend.paths.trace.model import Leg, TraceLeg, TracePlan
 from ko_tui.backend.paths.trace.next_hop import WrongGatewayError
 from ko_tui.backend.paths.trace.plan import plan_between
@@ -97,7 +97,21 @@ def _reply_obstacle(reply: Leg, request: Leg) -> Hop | None:
         return end.in_reply()  # another zone decides
     if not reply.difference and (route := diverting_route(reply.traced, reply.model, sender)):
         return replace(lost_reply(reply, route.title), next_steps=(NextStep(route.key, route.next_step),))
+    if sender.kind == "node" and _returns_by_physical_network(reply, request):
+        return physical_route(reply.traced.last_address()).in_reply()
     return lost_reply(reply, _why_lost(reply, sender))
+
+
+def _returns_by_physical_network(reply: Leg, request: Leg) -> bool:
+    """Return whether a reply leaves OVN for the address that the sending node has on the physical network."""
+    node = request.plan.source
+    address = reply.traced.last_address()
+    is_for_node = address in node.ips and not in_networks(address, node.cidr)
+    return (
+        is_for_node
+        and reply.traced.goes_to_physical_network
+        and not (reply.end.stops or reply.difference or ignored_reply(reply, request))
+    )
 
 
 def lost_reply(reply: Leg, why: str) -> Hop:

@@ -21,7 +21,7 @@ from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, noting,
 from ko_tui.backend.paths.connection.sockets import accept
 from ko_tui.backend.paths.connection.tunnels import check_neighbour
 from ko_tui.backend.paths.diagnosis.internal_addresses import UNTRANSLATED
-from ko_tui.backend.paths.hops import Hop
+from ko_tui.backend.paths.hops import Hop, physical_route
 from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.model import Effect
@@ -106,8 +106,7 @@ class Walk:
     def _outside(self, packet: KernelPacket, localnet: str = "", mac: str = "") -> tuple[Host, Routed]:
         """Take a machine outside of the cluster to get a request, so that the way of its reply is read too."""
         if self._is_in_cluster(packet):
-            why = tr("its route on the physical network is unknown")
-            raise PathEnds.unread("wire", packet.destination, why)
+            raise PathEnds(physical_route(packet.destination))
         if packet.is_reply:
             raise PathEnds
         nic = Endpoint("address", packet.destination, ips=(packet.destination,), lsp=localnet, mac=mac)
@@ -115,10 +114,16 @@ class Walk:
         return host, host.receive(packet, nic, mac)
 
     def _is_in_cluster(self, packet: KernelPacket) -> bool:
+        """Return whether a packet on the physical network is for a pod, a node or a Service."""
         end = self._plan.client if packet.is_reply else self._plan.destination
-        if end.kind == "service" and packet.destination not in (*end.ips, *end.outside):
-            return self._is_of_pod(packet.destination)
-        return end.kind != "address"
+        if packet.is_reply or (end.kind != "address" and packet.destination in (*end.ips, *end.outside)):
+            return end.kind != "address"
+        if node_with_address(self._model.cluster, packet.destination):
+            return True
+        is_translated = packet.destination != self._request.destination
+        return end.kind not in ("address", "service") or (
+            is_translated and self._is_of_pod(packet.destination)
+        )
 
     def _is_of_pod(self, address: str) -> bool:
         """Return whether a pod has an address. Raises ClusterError, where ``owner_of_address`` only finds none."""

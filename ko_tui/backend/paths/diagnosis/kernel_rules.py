@@ -97,7 +97,13 @@ def _routes_by_ovn0(node: str, address: str, model: Model) -> bool | None:
     subnets = model.objects(Subnet)
     if not subnets:
         return None
-    routed = (subnet for subnet in subnets if not subnet.spec.vlan or subnet.spec.logical_gateway)
+    routed = (
+        subnet
+        for subnet in subnets
+        if not subnet.spec.vlan
+        or subnet.spec.logical_gateway
+        or (subnet.spec.u2o_interconnection and not subnet.spec.enable_lb)
+    )
     return any(
         subnet.vpc == model.flags.cluster_router and in_networks(address, subnet.spec.cidr_block)
         for subnet in routed
