@@ -28,7 +28,7 @@ def render_preflight(result: PreflightResult, query: Preflight, page: Page) -> l
     problems = [text for finding in result.findings for text in (finding.title, finding.next_step) if text]
     if not result.permissions:
         return [*text_lines(*problems)]
-    verdict = problems or [tr("All permissions for reading are granted.")]
+    verdict = [tr("All permissions for reading are granted."), *problems] if result.ok else problems
     reasons = dict.fromkeys(row.problem for row in result.permissions if row.problem)
     rows = _permission_lines(result.permissions)
     policy = [_policy_text(result.admission_policy)]

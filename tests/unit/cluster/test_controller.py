@@ -27,6 +27,7 @@ DIGEST = "@sha256:" + "5e" * 32
         (["--enable-anp", "--enable-np=0"], {"enable_anp": True, "enable_np": False}),
         (["--enable-np=false", "--enable-np=True"], {}),
         (["--cluster-router", "main", "--node-switch=nodes"], {"cluster_router": "main", "node_switch": "nodes"}),
+        (['--np-enforcement="lax"'], {"np_enforcement": '"lax"'}),
         (["-c", "exec start --enable-lb=false --np-enforcement='lax'"], {"enable_lb": False, "np_enforcement": "lax"}),
         (["--enable-lb=$(LB)", "--default-ls=$(LS)", "--enable-np="], {"enable_lb": None, "enable_np": None}),
     ],

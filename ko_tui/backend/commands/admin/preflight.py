@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from contextlib import closing
 from typing import ClassVar
 
 from msgspec import Struct
@@ -17,7 +18,11 @@ from ko_tui.backend.access.source import PODS, Cancel
 from ko_tui.backend.commands.admin.enforcement import Enforcement, check_enforcement
 from ko_tui.backend.commands.query import Frontend, Query, Result, all_ok
 from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.findings import finding_of
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.network.control_plane.subject import Components
+from ko_tui.backend.network.control_plane.untested import check_switches
 from ko_tui.errors import KoError
 from ko_tui.texts.i18n import N_, abbreviate, tr
 
@@ -94,7 +99,12 @@ class Preflight(Query[PreflightResult], frozen=True):
             namespace,
             tests,
             ok=ok,
-            findings=[*_policy_findings(is_limited, command), *_findings(rows, command), *unreadable],
+            findings=[
+                *_policy_findings(is_limited, command),
+                *_findings(rows, command),
+                *unreadable,
+                *_untested(cluster),
+            ],
         )
 
 
@@ -158,6 +168,13 @@ def _unreadable_nodes(cluster: Cluster) -> list[Finding]:
             Severity.CRITICAL, "preflight.no_root", title, next_step=first.next_step, facts={"nodes": nodes}
         )
     ]
+
+
+def _untested(cluster: Cluster) -> list[Finding]:
+    """Return a note if the cluster uses untested switches of the chart. A refusal is among the permissions."""
+    with closing(Model(cluster)) as model:
+        problems = check_switches(model, Components(Components.names[0], ""))
+        return read_or([], lambda: [finding_of(problem, model.namespace) for problem in problems])
 
 
 def _row(check: PermissionCheck) -> PermissionRow:

@@ -22,6 +22,7 @@ _BOOLEANS = {
     **dict.fromkeys(("0", "f", "F", "false", "False", "FALSE"), False),
 }
 _NAME = regex(r"[a-z0-9][a-z0-9.-]*")  # of a Kubernetes object
+_SHELL_SCRIPT = regex(r"-[a-z]*c[a-z]*")  # the option of sh, as in -ec
 _UNREAD_VALUE = "$(UNKNOWN)"
 
 
@@ -41,6 +42,8 @@ class ControllerFlags(Struct, frozen=True, rename="kebab"):
     enable_external_vpc: bool | None = False
     enable_dns_name_resolver: bool | None = False
     enable_live_migration_optimize: bool | None = True
+    enable_ovn_ipsec: bool | None = False
+    default_exchange_link_name: bool | None = False
     keep_vm_ip: bool | None = True
     non_primary_cni_mode: bool | None = False
     np_enforcement: str | None = "standard"
@@ -127,7 +130,11 @@ def _command_line(container: Container) -> list[str] | None:
 
 
 def _flag_values(words: Sequence[str]) -> Mapping[str, str]:
-    """Return the last value of each known flag."""
+    """Return the last value of each known flag.
+
+    Only a shell removes quotes. The chart kube-ovn-v2 passes ``"lax"`` with them, which the controller ignores.
+    """
+    quotes = "\"'" if any(map(_SHELL_SCRIPT.fullmatch, words)) else ""
     values = {}
     remaining: Iterator[str] = iter(words)
     for word in remaining:
@@ -135,7 +142,7 @@ def _flag_values(words: Sequence[str]) -> Mapping[str, str]:
         if word.startswith("--") and flag in _FIELDS:
             if not equals:
                 text = "true" if _is_boolean(flag) else next(remaining, "")
-            values[flag] = text.strip("\"'")
+            values[flag] = text.strip(quotes)
     return values
 
 

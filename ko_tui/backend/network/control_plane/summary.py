@@ -24,6 +24,7 @@ from ko_tui.backend.network.control_plane import (  # noqa: F401 (registers the 
     placement,
     startup,
     unreached,
+    untested,
 )
 from ko_tui.backend.network.control_plane.central import (
     NorthdHealth,

@@ -30,7 +30,6 @@ from ko_tui.backend.model.unread import read_or
 from ko_tui.texts.i18n import join, tr
 
 PREVIOUS_LOG = join(" ", ["", "--previous"])  # as finished text, so that it is not quoted in a command
-_TLS_ON = EnvironmentVariable("ENABLE_SSL", "true")
 _ALWAYS_NEEDED = ("ovn-central", "kube-ovn-controller", "kube-ovn-cni")
 
 
@@ -47,8 +46,9 @@ class ComponentHealth(Struct, frozen=True):
     down: tuple[str, str] | None = None  # a pod whose container is not running, and why
     node_ips: tuple[str, ...] = ()  # of ovn-central: the addresses that should have a member
     has_tls: bool = False
+    has_offload: bool = False
 
-    not_in_json: ClassVar = ("node_ips", "has_tls")
+    not_in_json: ClassVar = ("node_ips", "has_tls", "has_offload")
 
     @property
     def lacks_pods(self) -> bool:
@@ -105,6 +105,7 @@ def _read_component(cluster: Cluster, workload: ComponentWorkload) -> ComponentH
         return ComponentHealth(workload.name, kind="", wanted=1, available=0, updated=0, restarts=0)
     rollout = rollout_of(item, resource)
     pods = component_pods(cluster, workload.name)
+    environment = [variable for container in Workload(item).pod_spec.containers for variable in container.env]
     return ComponentHealth(
         workload.name,
         kind=_KINDS[resource],
@@ -115,7 +116,8 @@ def _read_component(cluster: Cluster, workload: ComponentWorkload) -> ComponentH
         images=tuple(sorted({image for pod in pods for image in pod.images})),
         down=_first_down(pods),
         node_ips=tuple(node_ips(item)) if workload.name == CENTRAL else (),
-        has_tls=any(_TLS_ON in container.env for container in Workload(item).pod_spec.containers),
+        has_tls=EnvironmentVariable("ENABLE_SSL", "true") in environment,
+        has_offload=EnvironmentVariable("HW_OFFLOAD", "true") in environment,
     )
 
 
