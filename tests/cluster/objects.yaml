@@ -70,6 +70,33 @@ spec:
   ports:
   - {port: 80, targetPort: 8080}
 ---
+apiVersion: v1
+kind: Service
+metadata: {name: sticky}
+spec:
+  ipFamilyPolicy: PreferDualStack
+  sessionAffinity: ClientIP
+  selector: {role: server}
+  ports:
+  - {port: 80, targetPort: 8080}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: internal}
+spec:
+  ipFamilyPolicy: PreferDualStack
+  internalTrafficPolicy: Local
+  selector: {pod: far}
+  ports:
+  - {port: 80, targetPort: 8080}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: alias}
+spec:
+  type: ExternalName
+  externalName: kubernetes.default.svc.cluster.local
+---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: guarded}

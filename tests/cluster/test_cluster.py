@@ -12,6 +12,7 @@ from collections import Counter
 from collections.abc import Iterator
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import ExitStack, closing
+from functools import partial
 from itertools import count
 from pathlib import Path
 from typing import Any, cast
@@ -21,6 +22,7 @@ import pytest
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
+from ko_tui.backend.model.facts.controller import controller_flags
 from tests.cluster.connections import CONNECTIONS, INSIDE, WORKS_WHEN_READY
 from tests.cluster.context import Context
 from tests.cluster.workloads import Workloads, temporary_namespace
@@ -63,13 +65,13 @@ def workloads(context: Context) -> Iterator[Workloads]:
         yield created
 
 
-def is_ready(workloads: Workloads) -> bool:
+def is_ready(workloads: Workloads, *, has_policies: bool) -> bool:
     """Return whether the Services and policies are in effect."""
     return all(
         (workloads.connect(CONNECTIONS[name], version) == "ok") == works
         for name, works in WORKS_WHEN_READY.items()
         for version in workloads.addresses
-        if workloads.resolve(CONNECTIONS[name], version)
+        if (works or has_policies) and workloads.resolve(CONNECTIONS[name], version)
     )
 
 
@@ -77,8 +79,9 @@ def is_ready(workloads: Workloads) -> bool:
 def cluster(workloads: Workloads) -> Iterator[Cluster]:
     """A session, once the Services and policies exist. Some of them are broken on purpose."""
     workloads.start_services()
-    until(lambda: is_ready(workloads), "the Services and policies to take effect", seconds=120, step=1)
     with closing(open_session(SessionOptions(context=workloads.context.name))) as session:
+        ready = partial(is_ready, workloads, has_policies=controller_flags(session).enable_np is not False)
+        until(ready, "the Services and policies to take effect", seconds=120, step=1)
         yield session
 
 
@@ -88,9 +91,9 @@ def results() -> list[Result]:
     return []
 
 
-@pytest.mark.parametrize("command", HEALTH_COMMANDS)
+@pytest.mark.parametrize("command", [*HEALTH_COMMANDS, "pods -A", "why {namespace}/client"])
 def test_a_healthy_cluster_has_no_warning(workloads: Workloads, command: str) -> None:
-    result = workloads.context.ko_tui(*command.split())
+    result = workloads.context.ko_tui(*command.format(namespace=workloads.context.namespace).split())
     assert result.returncode == 0, result.stdout + result.stderr
 
 

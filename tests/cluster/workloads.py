@@ -71,8 +71,8 @@ class Workloads:
         """Create the Services and policies, and read the addresses and ports that they got."""
         self.context.create(*fill_manifests(FOLDER / "objects.yaml"))
         for name, service in self.context.get("services").items():
-            self._add(f"svc_{name}", *set(service["spec"]["clusterIPs"]) - {"None"})
-            for port in service["spec"]["ports"]:
+            self._add(f"svc_{name}", *set(service["spec"].get("clusterIPs", ())) - {"None"})
+            for port in service["spec"].get("ports", ()):
                 self.values[f"{name}_{port['protocol'].lower()}"] = port.get("nodePort")
 
     def start_outside(self, cleanup: ExitStack) -> None:
