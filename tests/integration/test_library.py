@@ -57,6 +57,7 @@ def test_every_name_is_loaded_on_first_use_and_needs_no_other_part(tmp_path: Pat
     others = {m for m in loaded if m.startswith("ko_tui.") and not m.startswith("ko_tui.ovn")}
     assert others <= {
         "ko_tui.errors",
+        "ko_tui.texts",
         "ko_tui.texts.i18n",
         "ko_tui.texts.interruptions",
         "ko_tui.texts.catalog",
