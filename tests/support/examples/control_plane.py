@@ -33,6 +33,7 @@ from ko_tui.backend.network.control_plane import (
     unreached,
 )
 from ko_tui.backend.network.control_plane.raft_state import DISCONNECTED
+from ko_tui.backend.network.control_plane.untested import UntestedSwitches
 from tests.support.changed_rows import ChangedCluster
 from tests.support.problem_examples import Example
 
@@ -199,6 +200,16 @@ EXAMPLES = [
     Example(northd.Paused, "ovn-northd", _output(_NORTHD, "Status: paused", *ALL)),
     Example(northd.SeveralActive, "ovn-northd", _output(_NORTHD, "Status: active", *ALL)),
     Example(northd.StandbySilent, "ovn-northd", _silence_standby),
+    Example(
+        UntestedSwitches,
+        "Kube-OVN",
+        _update(
+            "DaemonSet",
+            "ovs-ovn",
+            "spec",
+            template={"spec": {"containers": [{"env": [{"name": "HW_OFFLOAD", "value": "true"}]}]}},
+        ),
+    ),
     Example(translation.Untranslated, "northbound rows", _change_southbound),
     Example(
         invalid_rows.InvalidAddress,

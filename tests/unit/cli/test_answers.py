@@ -32,7 +32,6 @@ _LOG = "E1201 10:00:00.000000 1 pod.go:50]"
         (f"explain '{_LOG} failed to allocate address: NoAvailableAddress'", "✖ 1x", "▲ 1x"),
         ("why web-0", "sends it to the physical network", "proxy"),
         ("when server prod/api:80", "fix server prod/api:80", "A node"),
-        ("trace node kube-ovn-worker2 web-0:8080", "ip4.src == 10.16.0.12", "SNAT"),
         ("trace client web:8080", "targetPort", "node//"),
         ("trace 10.16.0.10 10.16.0.11 tcp 80", "vpc2/tenant-a", "tenant-b"),
         (
@@ -110,3 +109,9 @@ def test_an_address_without_a_port_leads_to_whois(capsys: pytest.CaptureFixture[
 
 def test_joined_chinese_sentences_keep_their_full_stops() -> None:
     assert join(" ", ("已丢弃。", "未检查。")) == "已丢弃。未检查。"
+
+
+def test_a_reply_that_may_return_from_outside_names_its_route(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["--demo", "trace", "node", "kube-ovn-worker2", "web-0:8080"]) == 3
+    text = capsys.readouterr().out
+    assert "ip4.src == 10.16.0.12" in text and "SNAT" not in text

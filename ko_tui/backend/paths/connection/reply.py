@@ -41,6 +41,7 @@ from ko_tui.texts.i18n import tr
 
 REPLY_STATE = ("est,rpl",) * 4  # for each pass through conntrack
 TCP_SYN_ACK = 0x12
+_SENT_OUT = ("rerouted_out", "routed_out")  # by a route, although the destination is inside the cluster
 
 
 def walk_reply(
@@ -98,7 +99,12 @@ def _reply_obstacle(reply: Leg, request: Leg) -> Hop | None:
     if not reply.difference and (route := diverting_route(reply.traced, reply.model, sender)):
         return replace(lost_reply(reply, route.title), next_steps=(NextStep(route.key, route.next_step),))
     if sender.kind == "node" and _returns_by_physical_network(reply, request):
-        return physical_route(reply.traced.last_address()).in_reply()
+        hop = physical_route(reply.traced.last_address())
+        if end.statement.key in _SENT_OUT:
+            hop = replace(
+                hop, finding=replace(hop.statement, title=end.statement.title), next_steps=end.next_steps
+            )
+        return hop.in_reply()
     return lost_reply(reply, _why_lost(reply, sender))
 
 
@@ -193,7 +199,7 @@ def _why_lost(reply: Leg, sender: Endpoint) -> str:
     finding = reply.end.statement
     if reply.difference:
         return reply.difference.title  # the route that the reply takes instead is not at fault
-    if not reply.diagnosis.arrives or finding.key in ("rerouted_out", "routed_out"):
+    if not reply.diagnosis.arrives or finding.key in _SENT_OUT:
         reason = reply.diagnosis.is_by_flows and reply.flows.reason
         return next((cause.title for cause in reply.end.causes), reason or finding.title)
     ports = ", ".join(trace.outputs)
