@@ -107,7 +107,8 @@ def test_status_says_what_is_lost_and_tells_the_rest(left: RunningLab, line: Com
     assert not [title for title in titles[1:] if "OVN_" in title]
     # What is in the databases is read from the one that is left.
     assert len(said["chassis"]) == len(NODES) and all(c["tunnel_ip"] for c in said["chassis"])
-    assert said["logical_flows"] > 100 and not said["partial"]
+    assert said["logical_flows"] > 100
+    assert [part.partition(":")[0] for part in said["partial"]] == ["connections"]  # the flows may be stale
 
 
 @pytest.mark.parametrize("database", ["nb", "sb"])
