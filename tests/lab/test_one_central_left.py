@@ -218,7 +218,7 @@ async def test_the_status_screen(left: RunningLab) -> None:
             driven = Driven(app, pilot, messages)
             await driven.press("1")
             await driven.sees("OVN_Northbound and OVN_Southbound have lost quorum")
-            await driven.sees("NB no leader", "SB no leader", "? northd", "0/3 connected")
+            await driven.sees("NB no leader", "SB no leader", "? northd", "3/3 faulty")
             shown = driven.text()
             assert "No ovn-northd is active" not in shown
             (consequence,) = (line for line in shown.splitlines() if "is not connected" in line)
