@@ -100,3 +100,11 @@ def test_a_local_service_gets_no_verdict_if_ipvs_was_not_saved() -> None:
 def test_ovn_alone_does_not_decide_a_local_service_with_ipvs(command: str) -> None:
     path, live = CASES["ipv4-ipvs-ipv4-outside-local-to-centralized-subnet"]
     assert main([f"--snapshot={path}", *command.split(), *live.line.split()]) == 3
+
+
+def test_an_underlay_pod_gets_no_verdict_for_an_external_ip(saved: Callable[[Path], Cluster]) -> None:
+    cluster = saved(FIXTURES / "clusters" / "ipv4-underlay.kosnap")
+    outcomes = [
+        trace(cluster, f"test/client {address} tcp 80")[0] for address in ("198.51.100.2", "192.0.2.10")
+    ]
+    assert outcomes == ["not_checked", "allowed"]

@@ -9,6 +9,7 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import PODS
 from ko_tui.backend.model.facts.ports import nic_of_port
 from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.flows.services import services_by_address
 from ko_tui.backend.model.names.lookup import node_with_address, owner_of_address
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.services.proxy import ServiceProxy, installed_proxy
@@ -105,7 +106,7 @@ class Walk:
 
     def _outside(self, packet: KernelPacket, localnet: str = "", mac: str = "") -> tuple[Host, Routed]:
         """Take a machine outside of the cluster to get a request, so that the way of its reply is read too."""
-        if self._is_in_cluster(packet):
+        if self._is_in_cluster(packet) or (localnet and self._is_for_service(packet)):
             raise PathEnds(physical_route(packet.destination))
         if packet.is_reply:
             raise PathEnds
@@ -124,6 +125,10 @@ class Walk:
         return end.kind not in ("address", "service") or (
             is_translated and self._is_of_pod(packet.destination)
         )
+
+    def _is_for_service(self, packet: KernelPacket) -> bool:
+        """Return whether a request is for an external address of a Service. It lists all Services."""
+        return not packet.is_reply and packet.destination in services_by_address(self._model.cluster)
 
     def _is_of_pod(self, address: str) -> bool:
         """Return whether a pod has an address. Raises ClusterError, where ``owner_of_address`` only finds none."""
