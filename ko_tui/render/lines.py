@@ -25,7 +25,7 @@ Line = Sequence[Piece]
 def with_unknown(text: str, unknown: int, count: int) -> str:
     """Return a result such as ``3 of 9 can connect`` with the number of unknown cases: ``, 2 not checked``."""
     if unknown and unknown == count:
-        return tr("not checked for all {count:,}", count=count)
+        return tr("{count:,} not checked", count=count)
     return tr("{text}, {unknown:,} not checked", text=text, unknown=unknown) if unknown else text
 
 

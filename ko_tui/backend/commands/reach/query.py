@@ -24,9 +24,6 @@ from ko_tui.backend.model.findings import inventory_findings
 from ko_tui.backend.model.names.lookup import find_destination
 from ko_tui.backend.model.names.selection import check_filter, endpoint_filter, pod_filter
 from ko_tui.backend.model.node_limit import MAX_NODES, NodeLimit
-from ko_tui.backend.model.packet_findings import warning_note
-from ko_tui.backend.model.rows import northbound_rows
-from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.reach.grid import (
     GridColumn,
     Grouping,
@@ -35,7 +32,7 @@ from ko_tui.backend.paths.reach.grid import (
     reach_grid,
     summarize_grid,
 )
-from ko_tui.backend.paths.reach.later_packets import rules_for_later_packets
+from ko_tui.backend.paths.reach.later_packets import rules_for_later_packets, unread_meters
 from ko_tui.backend.paths.reach.openings import OpenPorts
 from ko_tui.backend.paths.reach.peer_names import workload_key
 from ko_tui.backend.paths.reach.policy_rows import failed_comparison, policy_findings
@@ -45,7 +42,7 @@ from ko_tui.backend.paths.reach.virtual_ips import unchecked_virtual_ips
 from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest, check_request, parse_words
 from ko_tui.errors import UsageError
 from ko_tui.ovn.packet import Protocol
-from ko_tui.texts.i18n import N_, abbreviate, tr
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.arguments import OUTPUT
 
 _GRID = N_("table of all Services")
@@ -134,11 +131,13 @@ class ReachQuery(Query[ReachResult], frozen=True):
         else:
             with frontend.interruptible(tr("stopping; results so far:")):
                 result = trace(cluster, nodes, cancel, frontend)
-        notes = [] if cancel.cancelled else [*failed_comparison(cluster), *_unread_meters(cluster)]
+        notes = (
+            [] if cancel.cancelled else [*failed_comparison(cluster), *unread_meters(current_model(cluster))]
+        )
         unlisted = inventory_findings(cluster.inventory()) if cluster.live else []
         later = [] if cancel.cancelled else rules_for_later_packets(current_model(cluster), self._protocol)
         unchecked = [*unlisted, *later]
-        for note in (*nodes.notes, *(finding.title for finding in (*notes, *unchecked))):
+        for note in (*nodes.notes, *dict.fromkeys(finding.title for finding in (*notes, *unchecked))):
             frontend.note(note)
         findings = [*result.findings, *nodes.findings, *notes, *unchecked]
         return replace(result, ok=None if result.ok and unchecked else result.ok, findings=findings)
@@ -274,17 +273,6 @@ class ReachQuery(Query[ReachResult], frozen=True):
     @property
     def _grouping(self) -> Grouping:
         return self.by or ("pod" if self.sources else "namespace")
-
-
-def _unread_meters(cluster: Cluster) -> list[Finding]:
-    """Return a note if a QoS rule limits a rate. The sets of connections do not show which of them pass it."""
-    rules = read_or((), northbound_rows, current_model(cluster), "QoS", "match", "bandwidth")
-    matches = sorted({rule["match"] for rule in rules if rule["bandwidth"]})
-    title = tr(
-        "Not checked: drops by the QoS meters for {matches}. Trace these connections.",
-        matches=abbreviate(matches, 3),
-    )
-    return [warning_note("meters_unread", title, matches=matches)] if matches else []
 
 
 def _verdicts(results: Iterable[Reach]) -> list[bool | None]:

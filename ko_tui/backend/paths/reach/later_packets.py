@@ -6,8 +6,9 @@ from collections.abc import Iterable
 
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.packet_findings import warning_note
 from ko_tui.backend.model.rows import northbound_rows
-from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.unread import UnreadError, read_if_available
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.packet import Protocol
@@ -21,14 +22,43 @@ _MAX_NAMED = 3
 
 
 def rules_for_later_packets(model: Model, protocol: Protocol | None) -> list[Finding]:
-    """Return a finding if a rule may stop the later packets of a protocol, or with None of any."""
-    rules = (rule for table in _TABLES for rule in read_or((), northbound_rows, model, table, *_COLUMNS))
+    """Return a finding if a rule may stop the later packets of a protocol, or with None of any.
+
+    A failed read of the rules is such a finding too.
+    """
+    try:
+        rules = [
+            rule
+            for table in _TABLES
+            for rule in read_if_available((), northbound_rows, model, table, *_COLUMNS)
+        ]
+    except UnreadError as error:
+        return [_unread_rules(error)]
     return _findings(rule["match"] for rule in rules if _may_stop_later(rule, protocol))
+
+
+def unread_meters(model: Model) -> list[Finding]:
+    """Return a note if a QoS rule limits a rate. The sets of connections do not show which of them pass it."""
+    try:
+        rules = read_if_available((), northbound_rows, model, "QoS", "match", "bandwidth")
+    except UnreadError as error:
+        return [_unread_rules(error)]
+    matches = sorted({rule["match"] for rule in rules if rule["bandwidth"]})
+    title = tr(
+        "Not checked: drops by the QoS meters for {matches}. Trace these connections.",
+        matches=abbreviate(matches, _MAX_NAMED),
+    )
+    return [warning_note("meters_unread", title, matches=matches)] if matches else []
 
 
 def changes_for_later_packets(before: Database, after: Database) -> list[Finding]:
     """Return a finding if such a rule, or a rate limit, differs between two northbound databases."""
     return _findings(match for match, _ in _rules_in(before) ^ _rules_in(after))
+
+
+def _unread_rules(error: UnreadError) -> Finding:
+    title = tr("Not checked: the later packets of a connection. {why}", why=error.reason)
+    return Finding(Severity.UNKNOWN, "later_packets", title)
 
 
 def _rules_in(northbound: Database) -> set[tuple[str, str]]:
