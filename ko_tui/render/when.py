@@ -68,7 +68,11 @@ def _present_problem_lines(history: ConnectionHistory) -> list[Line]:
     if fault is None:
         return []
     is_broken = history.works is False
-    headline = history.outcome.headline(tr("A pod or node has a problem. Its start time is unknown."))
+    headline = history.outcome.headline(
+        tr("A pod or node has a problem. Its start time is unknown.")
+        if is_broken
+        else tr("The result depends on more than OVN's databases.")
+    )
     return [
         [outcome_piece(history.outcome, headline)],
         *text_lines(fault.title, tone="bad" if is_broken else "warn", indent="  "),

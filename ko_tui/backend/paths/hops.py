@@ -115,7 +115,14 @@ def swapped(hops: Iterable[Hop], old: Hop, new: Hop) -> tuple[Hop, ...]:
     return tuple(new if hop is old else hop for hop in hops)
 
 
-def physical_route(address: str) -> Hop:
-    """Return the hop at which a packet for an address of the cluster is left to the physical network."""
+def physical_route(address: str, exit_hop: Hop | None = None) -> Hop:
+    """Return the hop at which a packet for an address of the cluster is left to the physical network.
+
+    It keeps the explanation and the advice of the ``exit_hop`` that sends the packet there.
+    """
     hop = Hop("wire", address, tr("its route on the physical network is unknown"), Effect.NOT_READ)
-    return replace(hop, finding=replace(hop.statement, key=PHYSICAL_ROUTE))
+    title = tr("The route to {address} on the physical network is unknown.", address=address)
+    if exit_hop is None:
+        return replace(hop, finding=replace(hop.statement, key=PHYSICAL_ROUTE, title=title))
+    finding = replace(hop.statement, key=PHYSICAL_ROUTE, title=exit_hop.statement.title)
+    return replace(hop, finding=finding, causes=exit_hop.causes, next_steps=exit_hop.next_steps)

@@ -102,9 +102,19 @@ def test_ovn_alone_does_not_decide_a_local_service_with_ipvs(command: str) -> No
     assert main([f"--snapshot={path}", *command.split(), *live.line.split()]) == 3
 
 
-def test_an_underlay_pod_gets_no_verdict_for_an_external_ip(saved: Callable[[Path], Cluster]) -> None:
-    cluster = saved(FIXTURES / "clusters" / "ipv4-underlay.kosnap")
-    outcomes = [
-        trace(cluster, f"test/client {address} tcp 80")[0] for address in ("198.51.100.2", "192.0.2.10")
-    ]
-    assert outcomes == ["not_checked", "allowed"]
+@pytest.mark.parametrize(
+    "command", ["trace", "trace --ovn-only", pytest.param("when", marks=pytest.mark.slow)]
+)
+@pytest.mark.parametrize(
+    ("line", "status"),
+    [
+        pytest.param("test/client 198.51.100.2 tcp 80", 3, id="external IP"),
+        pytest.param("test/client 172.21.0.31 tcp 8089", 3, id="floating IP"),
+        pytest.param("test/client 172.18.0.12 tcp 32100", 3, id="NodePort that timed out"),
+        pytest.param("node/node1 test/guarded tcp 8080", 3, id="pod that timed out"),
+        pytest.param("test/client 192.0.2.10 tcp 8080", 0, id="outside"),
+    ],
+)
+def test_a_path_back_over_the_physical_network_is_not_checked(command: str, line: str, status: int) -> None:
+    path = FIXTURES / "clusters" / "ipv4-underlay.kosnap"
+    assert main([f"--snapshot={path}", *command.split(), *line.split()]) == status

@@ -30,6 +30,7 @@ from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.network.ports.binding import Reserved
 from ko_tui.backend.network.services.proxy import service_proxy
 from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.connection.reentry import reentry_hop
 from ko_tui.backend.paths.connection.round_trip import recorded_failure
 from ko_tui.backend.paths.connection.tracing import trace_reply, trace_whole_path
 from ko_tui.backend.paths.hops import PATH_UNREAD
@@ -144,7 +145,7 @@ def _present_problems(cluster: Cluster, plan: TracePlan, last: StateChange) -> l
     for finding in (leg.end.statement for leg in (*present.legs, present.reply_leg) if leg):
         if is_of_problem(finding) or finding.key == PATH_UNREAD:
             return [finding] if last.works or finding.verdict is Verdict.DROPPED else []
-    return []
+    return [hop.statement] if last.works and (hop := reentry_hop(present)) else []
 
 
 def _plan_to_replay(cluster: Cluster, request: TraceRequest) -> TracePlan:

@@ -99,12 +99,8 @@ def _reply_obstacle(reply: Leg, request: Leg) -> Hop | None:
     if not reply.difference and (route := diverting_route(reply.traced, reply.model, sender)):
         return replace(lost_reply(reply, route.title), next_steps=(NextStep(route.key, route.next_step),))
     if sender.kind == "node" and _returns_by_physical_network(reply, request):
-        hop = physical_route(reply.traced.last_address())
-        if end.statement.key in _SENT_OUT:
-            hop = replace(
-                hop, finding=replace(hop.statement, title=end.statement.title), next_steps=end.next_steps
-            )
-        return hop.in_reply()
+        exit_hop = end if end.statement.key in _SENT_OUT else None
+        return physical_route(reply.traced.last_address(), exit_hop).in_reply()
     return lost_reply(reply, _why_lost(reply, sender))
 
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from functools import partial
 
+from msgspec.structs import replace
+
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.context_pool import ContextPool
 from ko_tui.backend.access.cluster.endpoints import Endpoint
@@ -15,6 +17,7 @@ from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.connection.external_arp import check_external_arp
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.recording import checked_replay
+from ko_tui.backend.paths.connection.reentry import walk_reentry
 from ko_tui.backend.paths.connection.tracing import trace_reply, trace_whole_path
 from ko_tui.backend.paths.trace.local import stage_texts
 from ko_tui.backend.paths.trace.model import TracePlan
@@ -45,7 +48,7 @@ def complete_connection(
 ) -> Connection:
     """Return the trace of a request with its reply, and with the kernels and the OpenFlow on its path."""
     if ovn_only or not has_whole_path(cluster, trace.plan):
-        return check_external_arp(cluster, trace_reply(cluster, trace, cancel=cancel))
+        return check_external_arp(cluster, _with_reentry(trace_reply(cluster, trace, cancel=cancel)))
     recording = recorded_connection(cluster, trace.plan)
     trace = read_whole_path(cluster, trace, cancel)
     return check_external_arp(cluster, checked_replay(trace, recording) if recording else trace)
@@ -57,7 +60,11 @@ def read_whole_path(cluster: Cluster, trace: Connection, cancel: Cancel | None) 
 
     reads_kernels = can_read_path(cluster, trace.plan)
     trace = trace_reply(cluster, trace, cancel=cancel, reads_kernels=reads_kernels)
-    return walk_hosts(cluster, trace) if reads_kernels else trace
+    return walk_hosts(cluster, trace) if reads_kernels else _with_reentry(trace)
+
+
+def _with_reentry(trace: Connection) -> Connection:
+    return replace(trace, paths=tuple(map(walk_reentry, trace.paths)))
 
 
 def recorded_failure(cluster: Cluster, request: TraceRequest) -> Connection | None:

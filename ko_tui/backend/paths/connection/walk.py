@@ -5,12 +5,9 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.access.kinds.pods import Pod
-from ko_tui.backend.access.source import PODS
 from ko_tui.backend.model.facts.ports import nic_of_port
 from ko_tui.backend.model.finding import Severity
-from ko_tui.backend.model.flows.services import services_by_address
-from ko_tui.backend.model.names.lookup import node_with_address, owner_of_address
+from ko_tui.backend.model.names.lookup import node_with_address
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.services.proxy import ServiceProxy, installed_proxy
 from ko_tui.backend.paths.connection import faults
@@ -19,6 +16,7 @@ from ko_tui.backend.paths.connection.hosts import Host, Hosts
 from ko_tui.backend.paths.connection.kernel import Routed
 from ko_tui.backend.paths.connection.legs import Legs, delivered_packet
 from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, noting, reading
+from ko_tui.backend.paths.connection.reentry import is_for_cluster
 from ko_tui.backend.paths.connection.sockets import accept
 from ko_tui.backend.paths.connection.tunnels import check_neighbour
 from ko_tui.backend.paths.diagnosis.internal_addresses import UNTRANSLATED
@@ -106,7 +104,7 @@ class Walk:
 
     def _outside(self, packet: KernelPacket, localnet: str = "", mac: str = "") -> tuple[Host, Routed]:
         """Take a machine outside of the cluster to get a request, so that the way of its reply is read too."""
-        if self._is_in_cluster(packet) or (localnet and self._is_for_service(packet)):
+        if self._is_in_cluster(packet, localnet):
             raise PathEnds(physical_route(packet.destination))
         if packet.is_reply:
             raise PathEnds
@@ -114,29 +112,11 @@ class Walk:
         host = self._hosts.of(nic)
         return host, host.receive(packet, nic, mac)
 
-    def _is_in_cluster(self, packet: KernelPacket) -> bool:
-        """Return whether a packet on the physical network is for a pod, a node or a Service."""
-        end = self._plan.client if packet.is_reply else self._plan.destination
-        if packet.is_reply or (end.kind != "address" and packet.destination in (*end.ips, *end.outside)):
-            return end.kind != "address"
-        if node_with_address(self._model.cluster, packet.destination):
-            return True
-        is_translated = packet.destination != self._request.destination
-        return end.kind not in ("address", "service") or (
-            is_translated and self._is_of_pod(packet.destination)
-        )
-
-    def _is_for_service(self, packet: KernelPacket) -> bool:
-        """Return whether a request is for an external address of a Service. It lists all Services."""
-        return not packet.is_reply and packet.destination in services_by_address(self._model.cluster)
-
-    def _is_of_pod(self, address: str) -> bool:
-        """Return whether a pod has an address. Raises ClusterError, where ``owner_of_address`` only finds none."""
-        cluster = self._model.cluster
-        if owner_of_address(cluster, address):
-            return True
-        pods = map(Pod, cluster.all_objects(PODS, field_selector=f"status.podIP={address}"))
-        return any(pod.is_running and not pod.host_network for pod in pods)
+    def _is_in_cluster(self, packet: KernelPacket, localnet: str) -> bool:
+        """Return whether a packet on the physical network returns to the cluster."""
+        if packet.is_reply:
+            return self._plan.client.kind != "address"
+        return is_for_cluster(self._model, self._plan, packet.destination, passed_proxy=not localnet)
 
     def _carry(self, host: Host, routed: Routed) -> tuple[Host, KernelPacket]:
         """Return the host that keeps a packet, and the packet there."""
