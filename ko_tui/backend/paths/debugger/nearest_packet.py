@@ -128,7 +128,7 @@ class _Search:
             tried.add(request := min(waiting, key=lambda each: bool(each.src_ip or each.src_mac)))
             arrival = read_or(None, self._arrival, request)
             if arrival and arrival.standing == "wins":
-                return request
+                return self._with_endpoint(request, arrival)
             if arrival:
                 self._nearest = min(self._nearest, arrival, key=lambda each: len(each.failed))
                 waiting += (_edited(request, edit) for edit in self._edits(arrival))
@@ -148,6 +148,13 @@ class _Search:
         if self._ends_before:
             return tr("it {needs}, and the tested packets do not reach this table", needs=why)
         return tr("it {needs}, and none of the tested packets matches", needs=why)
+
+    def _with_endpoint(self, request: TraceRequest, arrival: Rival) -> TraceRequest:
+        """Return a request with the endpoint that a load balancer has picked, since another may miss the flow."""
+        plan = preview_plan(self._cluster, request)
+        address = fields_of(arrival.step.state).get(f"ip{plan.packet.family}.dst", plan.packet.ip_dst)
+        is_picked = plan.destination.kind == "service" and address != plan.packet.ip_dst
+        return replace(request, backend=request.backend or address) if is_picked else request
 
     def _edits(self, rival: Rival) -> list[Edit]:
         """Return the edits for the failed clauses. A flow that matches needs a packet that avoids the winner."""
