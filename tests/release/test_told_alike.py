@@ -145,7 +145,8 @@ STATES = {
         "Port web-1.default of default/web-1 is disabled",
     ),
     "a Service of which one endpoint's replies are lost": State(
-        [], [], "default/dhcp-pod svc/default/web tcp 80", False, "", "Packets to default/web-1 arrive"
+        [], [], "default/dhcp-pod svc/default/web tcp 80", False, "reply_lost",
+        "Packets to default/web-1 arrive",
     ),
 }  # fmt: skip
 

@@ -18,7 +18,7 @@ from tests.integration.e2e.pseudoterminal import Pseudoterminal, load_program, s
 # Each goes on where the one before it ended: keys, and what the screen shows once they are obeyed.
 JOURNEYS = (
     (("4", "TUNNEL KEY"), ("\r", "› attach-net")),
-    (("\x1b", "TUNNEL KEY"), ("jjjj\r", "› ovn-default"), ("\r", "> register")),
+    (("\x1b", "TUNNEL KEY"), ("jjjj\r", "› ovn-default"), ("\r", "o object")),
     ((":lflow ovn-default ls_in_lb\r", "ls_in_lb ·"), ("/np1\r", "› /np1")),
     (("\x1b", "Flows › ovn-default"), ("\x1b", "TUNNEL KEY"), ("1", "northd active")),
     (("2", "NAMESPACE"), ("/web-1\r", "1 of 49"), ("t", "default/web-1")),
@@ -27,7 +27,7 @@ JOURNEYS = (
         ("j", "lr_in_ip_routing"),
     ),
     (("R", "ingress(dp="), ("\x1b", "Delivered"), ("\x1b", "/web-1")),
-    (("\x1b", "49 items"), ("\r", "logical port"), ("\tj", "back to the list"), ("\t", " cell ")),
+    (("\x1b", "49 items"), ("\r", "Set and found"), ("z", "Logical switch port"), ("\x1b", " cell ")),
     (
         ("?", "help"),
         ("\x1b", "49 items"),

@@ -132,7 +132,11 @@ async def test_an_acl_that_drops_all_dns_is_critical_within_a_refresh(
     async with screen_on_lab("status") as driven:
 
         def is_critical() -> bool:
-            return bool(driven.app.screen.board.model.headline().state == "critical")
+            screen = driven.app.screen
+            checks = screen.health.connections.checks if screen.health.connections else ()
+            lost = {failure.pod for check in checks if check.target == "dns" for failure in check.failures}
+            # The lab's web-0 has no DNS from the start.
+            return "default/client" in lost and screen.board.model.headline().state == "critical"
 
         assert not await clock.pass_time(driven, 45, is_critical)
         writes = driven.app.screen.session.writes["sb"]
