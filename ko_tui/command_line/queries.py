@@ -30,7 +30,7 @@ class Group(StrEnum):
     """The headings of ``ko-tui --help``."""
 
     CAUSE = N_("Find the cause")
-    LOOK = N_("Inspect the network")
+    LOOK = N_("Inspect")
     CHANGE = N_("Test a change")
     KUBECTL_KO = N_("From kubectl ko")
     ADMINISTRATION = N_("Administration")

@@ -58,7 +58,7 @@ ASCII_SIGNS = str.maketrans(
             zip(signs, plain_signs, strict=True) if len(signs) > 1 else [(signs, plain_signs)]
         )
     }
-    | {"↑": "Up", "↓": "Down"}
+    | {"↑": "Up", "↓": "Down", "‹": "<"}
 )
 _in_use = UNICODE
 

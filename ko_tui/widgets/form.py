@@ -15,6 +15,7 @@ from textual.message import Message
 from textual.reactive import Reactive
 from textual.widgets import Input, Static
 
+from ko_tui.render.glyphs import adapt_glyphs
 from ko_tui.render.lines import padded
 from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import one_line
@@ -149,7 +150,7 @@ class Field(Horizontal):
 
     def compose(self) -> ComposeResult:
         yield Static(f"{padded(tr(self.label), LABEL)}[", markup=False, classes="frame label")
-        yield FieldInput(self._value, placeholder=tr(self._hint), compact=True)
+        yield FieldInput(self._value, placeholder=adapt_glyphs(tr(self._hint)), compact=True)
         yield Static("]", markup=False, classes="frame")
 
     @property

@@ -140,11 +140,15 @@ def _grid_summary(result: ReachResult) -> Line:
 
 
 def _trace_advice(result: ReachResult, query: ReachQuery, page: Page) -> list[Line]:
-    """Return the command that traces the worst source that cannot connect, if there is one."""
-    failed = [reach for reach in result.sources if reach.reached is False]
+    """Return the command that traces the worst source that cannot connect or was not checked."""
+    failed = [
+        reach
+        for reach in result.sources
+        if not reach.reached and reach.state is not ReachState.NOT_APPLICABLE
+    ]
     if result.ok or not failed:
         return []
-    blocked = min(failed, key=lambda reach: reach.state).source
+    blocked = min(failed, key=lambda reach: (reach.reached is None, reach.state)).source
     command = page.options.command_line("trace", blocked.display_key, *query.words)
     return [BLANK, [(visible(tr("See the path and the next steps: {command}", command=command)), "dim")]]
 

@@ -12,7 +12,7 @@ from rich.cells import cell_len
 from docs import reference
 from ko_tui.cli.command_parser import CommandParser, parse_command
 from ko_tui.cli.help import overview
-from ko_tui.command_line.queries import QUERIES
+from ko_tui.command_line.queries import QUERIES, Group
 from ko_tui.texts.i18n import set_language, tr
 from tests.support.folders import ROOT
 
@@ -28,6 +28,7 @@ def test_the_list_of_commands_fits_on_a_small_screen(code: str) -> None:
     set_language(code)
     lines = overview().splitlines()
     assert len(lines) < 24
+    assert all(f"{tr(group.value)}  " in overview() for group in Group)
     assert max(map(cell_len, lines)) <= 80
 
 

@@ -33,7 +33,7 @@ def is_only_allowed(steps: Iterable[Finding]) -> bool:
 def coverage_notes(needed: NeededConnection, result: Connection, *, probe: bool) -> Iterator[str]:
     """Yield phrases on how far a connection was checked."""
     if needed.is_assumed:
-        yield tr("assumed")
+        yield tr("resolv.conf not read")
     elif needed.purpose == "dns" and not needed.nic.vm:
         yield tr("from its dnsPolicy")
     if needed.request.backend:
