@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import takewhile
+
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
@@ -75,10 +77,8 @@ class Legs:
             self._lose_reply(leg, hops)
             raise PathEnds
         continues = end is None or (leg.flows.arrives and end.effect is Effect.MAY_STOP)
-        hops += meter_hops(leg) if continues else ()
-        record.current.extend(
-            hop.in_reply() if record.is_reply else hop for hop in hops if continues or hop is not end
-        )
+        hops = [*hops, *meter_hops(leg)] if continues else list(takewhile(lambda hop: hop is not end, hops))
+        record.current.extend(hop.in_reply() if record.is_reply else hop for hop in hops)
         self.exit = self.exit if record.is_reply else len(record.request)
         if not continues:
             raise PathEnds(end)
