@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from ko_tui.cli.entry import main
@@ -17,8 +19,8 @@ from tests.support.saved import MODEL_COMMAND, ON_MODEL
             0,
             "default/client is set up, and OVN passes its connections.",
         ),
-        ("default/multi@net1", 0, "Address allocated    net1.default.ovn.kubernetes.io/allocated"),
-        ("default/vm1", 3, "Logical switch port  vm1.default"),
+        ("default/multi@net1", 0, "Address allocated net1.default.ovn.kubernetes.io/allocated"),
+        ("default/vm1", 3, "Logical switch port vm1.default"),
         ("default/host-agent", 0, "it uses the network of its node (hostNetwork)"),
         ("default/completed", 0, "The pod has ended (Succeeded)"),
         ("default/pending", 1, "0/3 nodes are available: 3 Insufficient memory."),
@@ -33,5 +35,5 @@ from tests.support.saved import MODEL_COMMAND, ON_MODEL
 def test_the_command_shows_the_steps(
     pod: str, status: int, text: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert main([ON_MODEL, "why", pod]) == status
-    assert text in capsys.readouterr().out
+    assert main([ON_MODEL, "why", pod, "--all"]) == status
+    assert text in re.sub(" +", " ", capsys.readouterr().out)

@@ -82,17 +82,17 @@ def test_reach_queries_the_receiving_node_and_marks_the_other_nodes(session: Cou
     for word in ("ovs/route/show", "connection-status", "dump-aggregate"):
         assert session.nodes_that_ran(word) == [home]
     assert session.execs() + (node_limit.MAX_NODES - 1) * 3 <= 25
-    others = sorted({result.node for result in limited.values()} - {home})
+    others = sorted({result.source.node for result in limited.values()} - {home})
     assert len(others) == len(NODES) - 1 and limit.findings[0].facts["nodes"] == others
 
     for full in reach(session, request):
         result = limited[full.source.key]
-        if full.source.kind == "node" and full.node != home:
+        if full.source.kind == "node" and full.source.node != home:
             assert (result.reached, result.key) == (None, "node_not_checked")
         else:
             assert (result.reached, result.key) == (full.reached, full.key)
             assert not full.only_ovn
-            assert result.only_ovn is bool(result.reached and result.node != home)
+            assert result.only_ovn is bool(result.reached and result.source.node != home)
 
 
 @pytest.mark.slow

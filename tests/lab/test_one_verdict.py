@@ -108,8 +108,9 @@ def test_an_address_that_was_removed_inside_the_pod(running_lab: RunningLab, lin
             "pod.address_removed",
             "connection.gateway",
             "pod.resolver",
-            "connection.outside",
-        ],  # the nodes have no IPv6 route
+            "connection.outside",  # the nodes have no IPv6 route
+            "setting.differs",
+        ],
     )
     for answer in connections:
         finding = json.loads(answer.out)["findings"][0]

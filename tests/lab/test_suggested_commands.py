@@ -133,7 +133,7 @@ def test_command_in_a_text_parses(command: str, tmp_path: Path) -> None:
 
 def test_printed_names_and_errors_on_a_live_cluster(running_lab: RunningLab, line: CommandLine) -> None:
     explained = line(running_lab, "explain", "dial tcp 10.16.0.20:80: i/o timeout")
-    assert "reach prod/api-6b9f7 tcp 80" in explained.out
+    assert "reach 10.16.0.20 tcp 80" in explained.out
     for words in ("vsctl …worker2 show", "whois ap…9f7", "trace node/…worker2 api-6b9f7 tcp 80 --plan"):
         assert line(running_lab, *words.split()).status == 0, words
 

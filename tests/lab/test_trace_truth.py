@@ -105,10 +105,10 @@ def test_another_pod_with_the_address_that_was_meant_is_told(session: Cluster) -
     [
         ("prod/api-6b9f7", "10.17.0.1", True, ""),  # the answer passes the policy that lets nothing in
         ("prod/api-6b9f7", "100.64.0.1", True, ""),
-        ("node//kube-ovn-worker", "10.17.0.5", True, ""),
-        ("node//kube-ovn-worker", "10.17.0.1", True, ""),
-        ("node//kube-ovn-worker", "100.64.0.3", True, "stays in its kernel"),
-        ("node//kube-ovn-worker", "203.0.113.254", False, "nodes have no OVN route"),
+        ("node/kube-ovn-worker", "10.17.0.5", True, ""),
+        ("node/kube-ovn-worker", "10.17.0.1", True, ""),
+        ("node/kube-ovn-worker", "100.64.0.3", True, "stays in its kernel"),
+        ("node/kube-ovn-worker", "203.0.113.254", False, "nodes have no OVN route"),
         ("default/client", "10.20.0.5", False, "replies through its primary interface"),
     ],
 )
@@ -117,7 +117,7 @@ def test_a_ping_does_what_the_trace_says_or_the_trace_says_why_not(
 ) -> None:
     explained = trace_request(session, parse_line(f"{source} {address} icmp")).explained
     cluster = running_lab.cluster
-    assert (cluster.ping if arrives else cluster.unanswered)(source.removeprefix("node//"), address)
+    assert (cluster.ping if arrives else cluster.unanswered)(source.removeprefix("node/"), address)
     told = " ".join([explained.headline, *explained.notes[:1]])
     assert why in told if why else explained.verdict in (Verdict.DELIVERED, Verdict.REPLIED)
 
@@ -127,12 +127,12 @@ def test_a_ping_does_what_the_trace_says_or_the_trace_says_why_not(
     "line",
     [
         "default/underlay svc/default/web tcp 80",  # to the gateway of a physical network
-        "default/underlay node//kube-ovn-worker icmp",
+        "default/underlay node/kube-ovn-worker icmp",
         "default/client 203.0.113.10 tcp 8080",  # a floating address, by way of the node
         "default/dhcp-pod 203.0.113.10 tcp 8080",
         "default/client 10.96.0.100 tcp 81",  # the Service does not have this port
         "default/client svc/default/empty tcp 80",  # no load balancer has it
-        "node//kube-ovn-worker default/multi@net1 icmp",
+        "node/kube-ovn-worker default/multi@net1 icmp",
     ],
 )
 def test_what_fails_is_not_called_connected(running_lab: RunningLab, session: Cluster, line: str) -> None:
@@ -142,7 +142,7 @@ def test_what_fails_is_not_called_connected(running_lab: RunningLab, session: Cl
         ends = {end.key: end for end in session.inventory().endpoints}
         address = next(end for key, end in ends.items() if key.startswith(name)).ips[0]
     if what == ["icmp"]:
-        assert running_lab.cluster.unanswered(source.removeprefix("node//"), address)
+        assert running_lab.cluster.unanswered(source.removeprefix("node/"), address)
     else:
         assert not running_lab.cluster.ask(source, address, int(what[1]), seconds=0.5)
     assert (

@@ -184,7 +184,8 @@ async def test_shifting_to_the_right_stops_at_the_widest_line(running: Running) 
             if line == "status":  # its headline is too wide, and must not end under the scroll bar
                 assert driven.text().splitlines()[2].endswith("kube-ovn-worker2▐")
             else:
-                assert driven.text().splitlines()[5:9] == before.splitlines()[5:9], line
+                after = driven.text().replace("[…]", " … ")  # in Pods, the keys select a cell
+                assert after.splitlines()[5:9] == before.splitlines()[5:9], line
         driven.app.screen.run_line("trace default/client svc/kube-system/kube-dns udp 53")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
         await driven.press("R")

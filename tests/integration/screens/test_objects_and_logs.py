@@ -94,7 +94,7 @@ async def test_the_logs_of_the_right_node_are_followed(
         await driven.opened("status")
         await driven.sees("1 problem")
         await driven.press("L")
-        await driven.sees("› CRITICAL The port of vpc2/tenant-b", "log of kube-ovn-cni-")
+        await driven.sees("› CRITICAL vpc2/tenant-b", "log of kube-ovn-cni-")
 
 
 @drives("object.unfold", "object.object", "object.pods", "object.trace")

@@ -467,8 +467,10 @@ async def test_filters_by_namespace_labels_and_kind_as_kubectl_has_them(running:
             await driven.command(line)
             await driven.until(lambda: [e.key for e in table.shown()] == [*keys], f"{line}: {keys}")
 
+        await driven.sees("1 problem")
+        unfiltered = [e.key for e in table.shown()]
         await shows("ns prod", "prod/api-6b9f7", "prod/db-0")
-        await shows("ns all", *(e.key for e in table.rows))
+        await shows("ns all", *unfiltered)
         await shows("pods -l role=client", "default/client")
         await driven.sees("/-l role=client", "1 of 52")
         await shows("pods -n default -l 'app in (web)' web", "default/web-0", "default/web-1")
@@ -476,7 +478,7 @@ async def test_filters_by_namespace_labels_and_kind_as_kubectl_has_them(running:
         await shows("no worker2", "node/kube-ovn-worker2")
         await shows("clients", "default/client")
         await driven.press("escape")
-        assert len(table.shown()) == 52
+        assert [e.key for e in table.shown()] == unfiltered
 
 
 async def test_a_pod_of_another_cni_is_traced_when_it_has_a_nic_of_kube_ovn(running: Running) -> None:

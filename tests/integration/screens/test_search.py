@@ -124,7 +124,7 @@ async def test_the_palette_finds_objects(running: Running) -> None:
             ("10.20.0.5", "attachment NIC default/multi@net1.default.ovn", "1 of 52 items"),
             ("10.16.0.250", "10.16.0.250 is not allocated", "in subnet vpc2-net"),
             ("np1", "NetworkPolicy prod/np1", "/np1"),
-            ("eip1", "EIP eip1", "kind: OvnEip"),
+            ("eip1", "EIP eip1", ":why OvnEip/eip1"),
         ):
             await driven.press("ctrl+p")
             await driven.sees("Search for commands, objects")

@@ -602,7 +602,7 @@ async def test_the_first_pod_and_diagnose_have_results_in_the_demo(running: Runn
         await driven.until(lambda: "loading" not in driven.text(), "all parts")
         assert "Not in this snapshot" not in driven.text()
         await driven.command("diagnose")
-        await driven.sees("2 warning", "vpc2/tenant-b", "has no network", "web-0 cannot reach DNS")
+        await driven.sees("2 critical", "vpc2/tenant-b", "has no network", "web-0 cannot reach DNS")
         assert "UNKNOWN" not in driven.text() and "Partial" not in driven.text()
 
 

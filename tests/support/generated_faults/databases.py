@@ -155,7 +155,9 @@ def _southbound(operation: dict[str, Any], *names: str) -> Change:
     def apply(lab: RunningLab, stack: ExitStack) -> None:
         cluster = lab.cluster
         if cluster.northd(0) != "paused":
+            stack.callback(lab.labels.check)
             _pause_northd(cluster, stack)
+            lab.labels.check()  # so that all commands see the same leader labels
         if central.transact(cluster, cluster.leader("sb"), "sb", [operation])[0].get("count") == 0:
             raise LabFailed("no row matches")
         _wait_for_nodes(cluster)

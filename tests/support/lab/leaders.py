@@ -30,6 +30,7 @@ class LeaderLabels:
     def __init__(self, server: ApiServer, ask: Ask) -> None:
         self._server, self._ask = server, ask
         self._lock = threading.Lock()
+        self._asking = threading.Lock()
         self._frozen: set[Role] = set()
         self.controller_is_blind = False
         self.controller_clock = datetime.timedelta()  # how far it is off
@@ -44,10 +45,11 @@ class LeaderLabels:
     def check(self) -> None:
         """Ask once and write what has changed."""
         for entry in self._central():
-            leads = self._ask(entry.fields.get("spec.nodeName", ""))
-            with self._lock:
-                for role in set(ROLES) - self._frozen:
-                    self._label(entry, role, "true" if leads.get(role) else "false")
+            with self._asking:  # an older answer must not overwrite a newer one
+                leads = self._ask(entry.fields.get("spec.nodeName", ""))
+                with self._lock:
+                    for role in set(ROLES) - self._frozen:
+                        self._label(entry, role, "true" if leads.get(role) else "false")
         for role in ROLES:
             self._endpoints(role)
         self._renew()

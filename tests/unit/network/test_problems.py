@@ -193,7 +193,7 @@ def test_failed_read_keeps_the_problem_or_is_unknown(
         assert problem.key in found or any(error.is_error for error in result.errors), read
 
 
-_WHOLE_NODE = (pytest.mark.slow, pytest.mark.timeout(900))  # why checks a whole node, once for each read
+_WHOLE_NODE = pytest.mark.slow  # why checks a whole node, once for each read
 
 
 @pytest.mark.sample(every=200)

@@ -110,7 +110,7 @@ class _Walk:
     def difference(self, key: str, evidence: str, node: str, table: int) -> Finding:
         """Return the finding that a node's flows differ from the southbound database at the current stage."""
         next_step = tr(
-            "Check with ko-tui status whether ovn-controller is connected and up to date there, and "
+            "Run ko-tui status to see whether ovn-controller is connected and up to date there, and "
             "read its log. The exact flows: ko-tui ofctl {node} dump-flows br-int table={table}",
             node=node,
             table=table,
