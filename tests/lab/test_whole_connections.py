@@ -330,7 +330,7 @@ def test_a_repeated_status_keeps_a_loss_until_it_ends(
             assert [has_loss(), has_loss(), has_loss()] == [True] * 3
             with lab.faults.active("http_status", command="ofproto/trace", code=403):
                 assert has_loss()
-        assert not has_loss()
+        until(lambda: not has_loss(), "the cached outputs of the node to expire", 120)
 
 
 @pytest.mark.parametrize(
