@@ -85,7 +85,7 @@ def test_health_and_diagnosis(single: RunningLab, line: CommandLine) -> None:
     assert not [f for f in said["findings"] if f["key"].startswith("raft.")], said["findings"]
     done = line(single, "diagnose", "all", "--no-probes", "--json")
     found = {name: c for c in json.loads(done.out)["checks"] for name in (c["key"], c["title"])}
-    assert found["Router ovn-cluster"]["severity"] == "ok"
+    assert found["endpoint.count"]["severity"] == "ok"
     assert found["ovn-central"]["evidence"] == "1 of 1 ready"
 
 

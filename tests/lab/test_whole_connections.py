@@ -146,6 +146,18 @@ def test_a_flow_that_has_gone_with_its_row_is_not_foreign(lab: RunningLab) -> No
             assert not problems()
 
 
+def test_a_flow_whose_row_is_newer_than_the_copy_is_not_foreign(lab: RunningLab) -> None:
+    with closing(open_session(SessionOptions(kubeconfig=str(lab.kubeconfig)))) as session, session.question():
+        session.database("sb")
+        with changed(lab, "nb: lsp-add ovn-default new", "nb: lsp-del new"):
+            cookie = lab.cluster.sbctl("get", "Port_Binding", "new", "_uuid")[:8]
+            with changed(lab, f"{NODE}: ovs-ofctl add-flow {FLOW},cookie=0x{cookie},actions=drop", REDIRECT):
+                assert not connects(lab, DNS)
+                dump = f"{NODE}: ovs-ofctl dump-flows br-int table=0,cookie=0x{cookie}/-1"
+                until(lambda: "n_packets=0," not in at(lab, dump), "the counter of the flow")
+                assert not [*foreign_flows.check_cookies(Model(session), foreign_flows.NodeDrops(NODE, NODE))]
+
+
 def test_a_loss_between_the_nodes(lab: RunningLab, pingers: Pingers) -> None:
     table = "table bridge loss { chain main { type filter hook forward priority 0; udp dport 6081 drop; }; }"
     with changed(lab, f"wire: echo '{table}' | nft -f -", "wire: nft delete table bridge loss"):

@@ -86,14 +86,14 @@ class Dashboard:
         return int(re.findall(r"VmRSS:\s*(\d+)", Path(f"/proc/{pid}/status").read_text())[0]) // 1024
 
     def watch(self, stop: threading.Event) -> None:
-        was_healthy = True
+        last_banner: list[str] = []
         while not stop.wait(1):
             screen = self.screen()
-            is_healthy = "No problems found" in screen
-            if was_healthy and not is_healthy:
+            banner = screen.splitlines()[2:5]
+            if banner != last_banner and "No problems found" not in screen:
                 self.alarms.append(screen)
                 print(screen, flush=True)
-            was_healthy = is_healthy
+            last_banner = banner
 
 
 @contextmanager

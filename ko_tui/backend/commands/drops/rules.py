@@ -252,7 +252,8 @@ class RuleResolver:
         )
         where = f"{datapath.name if datapath else ''} {port}".strip()
         is_without_row = flow.actions == "drop" and flow.cookie in self._cookies_without_row
-        reason = "no_row" if is_without_row else _physical_reason(flow)
+        reason = _physical_reason(flow)
+        reason = "no_row" if is_without_row and reason not in ROUTINE_REASONS else reason
         return DropRule(
             where or BRIDGE,
             tr("table {table}", table=flow.table),

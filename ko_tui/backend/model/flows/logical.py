@@ -13,12 +13,12 @@ from typing import Literal
 from msgspec import Struct
 
 from ko_tui.backend.access.cluster.cache import Cached
-from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.question import THIS_QUESTION
+from ko_tui.backend.access.cluster.connection import ROWS_AGE, Cluster
 from ko_tui.backend.access.progress import step
 from ko_tui.backend.access.snapshot.saved_lflows import lflow_list
 from ko_tui.backend.access.source import Cancel
 from ko_tui.ovn.output.lflow_list import FlowStore
+from ko_tui.ovn.ovsdb.database import Table
 from ko_tui.ovn.ovsdb.query import find_rows
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.simulate.flow_locations import flows_by_datapath
@@ -117,12 +117,20 @@ def flow_rows(
     if not cookies:
         return []
     contents = cluster.database("sb", cancel=cancel).table(table)
-    uuids = cluster.cache.get(("sorted UUIDs", table), partial(sorted, contents), max_age=THIS_QUESTION).value
+    uuids = _sorted_uuids(cluster, table, contents)
     ranges = (
         uuids[bisect(uuids, f"{cookie}-") : bisect(uuids, f"{cookie}.")] for cookie in dict.fromkeys(cookies)
     )
     rows = filter(None, map(contents.get, chain.from_iterable(ranges)))
     return find_rows(rows, contents.columns, table, columns, (), "")
+
+
+def _sorted_uuids(cluster: Cluster, name: str, table: Table) -> list[str]:
+    """Return the UUIDs of a table, from the cache unless the table has changed."""
+    key = "sorted UUIDs", name
+    last = cluster.cache.peek(key)
+    max_age = ROWS_AGE if last and last.value[0] is table else 0.0
+    return cluster.cache.get(key, lambda: (table, sorted(table)), max_age=max_age).value[1]
 
 
 def _datapath(row: Row) -> DatapathInfo:

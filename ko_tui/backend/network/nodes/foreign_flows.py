@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 from functools import partial
 from typing import Self
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.question import fresh_facts, question
+from ko_tui.backend.access.cluster.question import THIS_QUESTION, fresh_facts, question
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.facts.drop_counters import NO_COOKIE, drop_counters, is_foreign_drop, read_node
 from ko_tui.backend.model.facts.nodes import (
@@ -67,6 +67,11 @@ class DropWithoutRow(ForeignDrop, frozen=True):
     effect = N_("Another program added it, or ovn-controller has not removed it.")
     advice = N_("To list its table: ko-tui ofctl {node} dump-flows br-int table={table}")
 
+    @property
+    def identity(self) -> Hashable:
+        """Each flow must last by itself: while pods come and go, a node may always have some such flow."""
+        return self.key, self.subject.identity, self.flow
+
 
 @NodeDrops.check
 def check_foreign_drops(model: Model, subject: NodeDrops) -> Iterator[Problem]:
@@ -96,12 +101,20 @@ def _dropping_flows(model: Model, node: str) -> list[OpenFlow]:
 @node_fact
 def _cookies_without_row(cluster: Cluster, node: str, cookies: Sequence[str]) -> set[str]:
     """Return the cookies that have no southbound row. It is a fact of the node, to be as old as its flows."""
+    missing = _unknown_cookies(cluster, cookies)
+    if not (missing and cluster.live):
+        return missing
+    with fresh_facts(), question():  # a row may be newer than the copy, and a flow may have gone with its row
+        cluster.database("sb", max_age=THIS_QUESTION)
+        missing = _unknown_cookies(cluster, missing)
+        flows = read_node(cluster, node, None, Cancel()).flows if missing else {}
+    return missing & {flow.cookie for flow in flows.values()}
+
+
+def _unknown_cookies(cluster: Cluster, cookies: Iterable[str]) -> set[str]:
     missing = set(cookies)
     for table in ("Logical_Flow", "Port_Binding", "Multicast_Group"):
         missing -= set(map(cookie_of, flow_rows(cluster, list(missing), ("_uuid",), table)))
-    if missing and cluster.live:  # a flow may have gone with its row since the first dump
-        with fresh_facts(), question():
-            missing &= {flow.cookie for flow in read_node(cluster, node, None, Cancel()).flows.values()}
     return missing
 
 
