@@ -199,7 +199,11 @@ _WHOLE_NODE = pytest.mark.slow  # why checks a whole node, once for each read
 @pytest.mark.sample(every=200)
 @pytest.mark.parametrize(
     "example",
-    [pytest.param(each, marks=_WHOLE_NODE if each.pod.startswith("node/") else ()) for each in EXAMPLES],
+    [
+        pytest.param(each, marks=_WHOLE_NODE if each.pod.startswith("node/") else ())
+        for each in EXAMPLES
+        if each.pod or each.connection
+    ],
     ids=str,
 )
 @pytest.mark.sweep

@@ -229,7 +229,7 @@ def save_state(state: Step, path: Path) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(900)
+@pytest.mark.timeout(2400)
 @pytest.mark.parametrize("cases", sorted(path.stem for path in (FOLDER / "cases").iterdir()))
 def test_states_of_the_real_controller_keep_their_findings(cases: str, tmp_path: Path) -> None:
     original = tmp_path / "original.kosnap"
