@@ -195,3 +195,12 @@ def test_an_unbound_port_counts_once_the_checks_have_found_it(
         assert SERVER in {failure.pod for failure in failures}
     finally:
         nbctl("--wait=hv", "set", "Logical_Switch_Port", "server.default", f"options={options}")
+
+
+def test_traces_are_not_shown_while_they_are_being_confirmed(
+    session: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(connection_cache, "MAX_FEW", -1)  # the second look traces all pods again
+    unconfirmed = current_traces(session, None, is_source=lambda _: True)
+    connection_cache._current(session, None, unconfirmed, connection_cache.any_endpoint, None)
+    assert connection_cache.last_connections(session) is None
