@@ -81,6 +81,11 @@ def update_southbound(cluster: Cluster, cancel: Cancel | None) -> None:
     cluster.database("sb", cancel=cancel, max_age=TRACE_AGE)
 
 
+def reload_southbound(cluster: Cluster) -> None:
+    """Load all changes into the southbound copy, however recently it was read. Raises ClusterError."""
+    cluster.database("sb", max_age=0.0)
+
+
 def simulator_age(cluster: Cluster) -> float | None:
     """Return the seconds since the simulator was updated; None if none is loaded."""
     cached = cluster.cache.peek(_KEY)

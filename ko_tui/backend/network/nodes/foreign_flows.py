@@ -7,7 +7,7 @@ from functools import partial
 from typing import Self
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.question import THIS_QUESTION, fresh_facts, question
+from ko_tui.backend.access.cluster.question import fresh_facts, question
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.facts.drop_counters import NO_COOKIE, drop_counters, is_foreign_drop, read_node
 from ko_tui.backend.model.facts.nodes import (
@@ -20,6 +20,7 @@ from ko_tui.backend.model.facts.nodes import (
 from ko_tui.backend.model.flows.logical import cookie_of, flow_rows
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.simulator import reload_southbound
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.ovn.output.dump_flows import OpenFlow
@@ -105,7 +106,7 @@ def _cookies_without_row(cluster: Cluster, node: str, cookies: Sequence[str]) ->
     if not (missing and cluster.live):
         return missing
     with fresh_facts(), question():  # a row may be newer than the copy, and a flow may have gone with its row
-        cluster.database("sb", max_age=THIS_QUESTION)
+        reload_southbound(cluster)
         missing = _unknown_cookies(cluster, missing)
         flows = read_node(cluster, node, None, Cancel()).flows if missing else {}
     return missing & {flow.cookie for flow in flows.values()}
