@@ -13,7 +13,7 @@ from ko_tui.errors import ClusterError
 from tests.support.changed_rows import ChangedCluster
 
 
-@pytest.mark.parametrize("failing", ["ACL", "Logical_Router_Policy"])
+@pytest.mark.parametrize("failing", ["ACL", "Logical_Router_Policy", "QoS"])
 def test_reach_does_not_pass_if_the_rules_were_not_read(
     monkeypatch: pytest.MonkeyPatch, failing: str
 ) -> None:
@@ -21,7 +21,7 @@ def test_reach_does_not_pass_if_the_rules_were_not_read(
     read = cluster.rows
 
     def rows(database: Any, table: str, columns: Sequence[str] = (), **options: Any) -> Any:
-        if (table, *columns) == (failing, "match", "action"):
+        if table == failing and columns in (("match", "action"), ("match", "bandwidth")):
             raise ClusterError("The read timed out.")
         return read(database, table, columns, **options)
 

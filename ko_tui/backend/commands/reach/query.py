@@ -137,7 +137,7 @@ class ReachQuery(Query[ReachResult], frozen=True):
         unlisted = inventory_findings(cluster.inventory()) if cluster.live else []
         later = [] if cancel.cancelled else rules_for_later_packets(current_model(cluster), self._protocol)
         unchecked = [*unlisted, *later]
-        for note in (*nodes.notes, *dict.fromkeys(finding.title for finding in (*notes, *unchecked))):
+        for note in (*nodes.notes, *(finding.title for finding in (*notes, *unchecked))):
             frontend.note(note)
         findings = [*result.findings, *nodes.findings, *notes, *unchecked]
         return replace(result, ok=None if result.ok and unchecked else result.ok, findings=findings)

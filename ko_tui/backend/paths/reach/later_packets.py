@@ -8,7 +8,7 @@ from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import warning_note
 from ko_tui.backend.model.rows import northbound_rows
-from ko_tui.backend.model.unread import UnreadError, read_if_available
+from ko_tui.backend.model.unread import UnreadError, read_if_available, read_or
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.packet import Protocol
@@ -24,9 +24,10 @@ _MAX_NAMED = 3
 def rules_for_later_packets(model: Model, protocol: Protocol | None) -> list[Finding]:
     """Return a finding if a rule may stop the later packets of a protocol, or with None of any.
 
-    A failed read of the rules is such a finding too.
+    A failed read of these or of the QoS rules is such a finding too.
     """
     try:
+        _qos_rules(model)
         rules = [
             rule
             for table in _TABLES
@@ -39,10 +40,7 @@ def rules_for_later_packets(model: Model, protocol: Protocol | None) -> list[Fin
 
 def unread_meters(model: Model) -> list[Finding]:
     """Return a note if a QoS rule limits a rate. The sets of connections do not show which of them pass it."""
-    try:
-        rules = read_if_available((), northbound_rows, model, "QoS", "match", "bandwidth")
-    except UnreadError as error:
-        return [_unread_rules(error)]
+    rules = read_or((), _qos_rules, model)  # rules_for_later_packets reports a failure
     matches = sorted({rule["match"] for rule in rules if rule["bandwidth"]})
     title = tr(
         "Not checked: drops by the QoS meters for {matches}. Trace these connections.",
@@ -54,6 +52,10 @@ def unread_meters(model: Model) -> list[Finding]:
 def changes_for_later_packets(before: Database, after: Database) -> list[Finding]:
     """Return a finding if such a rule, or a rate limit, differs between two northbound databases."""
     return _findings(match for match, _ in _rules_in(before) ^ _rules_in(after))
+
+
+def _qos_rules(model: Model) -> Iterable[Row]:
+    return read_if_available((), northbound_rows, model, "QoS", "match", "bandwidth")
 
 
 def _unread_rules(error: UnreadError) -> Finding:
