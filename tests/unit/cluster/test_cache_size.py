@@ -13,7 +13,12 @@ from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.facts.nodes import node_fact, release_old_facts
 from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.paths.reach.roster import Roster
+from ko_tui.backend.paths.reach.tracer import DestinationTracer
+from ko_tui.backend.paths.trace.next_hop import ProbeNotAllowedError
+from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.ovn.linux.netfilter import Table
+from ko_tui.util.garbage import gc_paused
 from tests.support.moved_clock import MovedClock
 from tests.support.saved import open_model
 
@@ -63,3 +68,20 @@ def test_only_the_last_iptables_rules_of_a_node_are_held(
     assert old() is None
     assert other() is not None
     assert new() is read_table("a", 3)() is not None
+
+
+def test_a_tracer_that_lacks_a_gateway_mac_is_freed_without_the_garbage_collector(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    def refuse(*_arguments: object) -> None:
+        raise ProbeNotAllowedError("as in background work on a live cluster")
+
+    monkeypatch.setattr("ko_tui.backend.paths.reach.tracer.plan_between", refuse)
+    request = TraceRequest("default/underlay", "default/client")
+    with closing(open_model()) as cluster, gc_paused():
+        roster = Roster(cluster.inventory().endpoints)
+        tracer = DestinationTracer(cluster, request, roster.endpoints[request.destination], roster)
+        assert tracer.trace(roster.endpoints[request.source])[0].reach.key == "no_mac"
+        reference = weakref.ref(tracer)
+        del tracer
+        assert reference() is None

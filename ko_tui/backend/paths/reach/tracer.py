@@ -76,8 +76,9 @@ class DestinationTracer:
         self._roster = roster
         self._names_rules = names_rules
         self._new_check = partial(QuickTracer, cluster, cancel, names_rules=names_rules)
-        # The destination MAC address, or why there is none, by switch and gateway.
-        self._macs: dict[tuple[str, str], str | NoDestinationMacError] = {}
+        # The destination MAC address, or the result without one, by switch and gateway. A stored error would keep
+        # the frames of all callers alive, with diagrams whose memory the garbage collector does not count.
+        self._macs: dict[tuple[str, str], str | Reach] = {}
         # Why the MAC address could not be looked up, by node and switch. Another node may still find it.
         self._lookup_failures: dict[tuple[str, str], str] = {}
 
@@ -156,21 +157,21 @@ class DestinationTracer:
             self._lookup_failures[location] = error.what
             return Reach.undecided(source, "", error.what)
         except (NoDestinationMacError, NotTraceableError, UsageError) as error:
-            result = Reach.undecided if error.may_arrive else Reach.blocked
-            return result(source, error.reason, error.what)
+            result = (Reach.undecided if error.may_arrive else Reach.blocked)(
+                source, error.reason, error.what
+            )
+            names_source = isinstance(error, WrongGatewayError)
+            if isinstance(error, NoDestinationMacError) and not names_source:
+                self._macs[source.switch, source.gateway] = result
+            return result
 
-    def _plan(self, source: Endpoint) -> TracePlan:
+    def _plan(self, source: Endpoint) -> TracePlan | Reach:
         key = (source.switch, source.gateway)
         mac = self.request.dst_mac or self._macs.get(key, "")
-        if isinstance(mac, NoDestinationMacError):
-            raise mac
+        if isinstance(mac, Reach):
+            return replace(mac, source=source)
         request = replace(self.request, source=source.key, dst_mac=mac)
-        try:
-            plan = plan_between(self.cluster, request, source, self.target.destination)
-        except NoDestinationMacError as error:
-            if not isinstance(error, WrongGatewayError):  # that names the source
-                self._macs[key] = error
-            raise
+        plan = plan_between(self.cluster, request, source, self.target.destination)
         if plan.proxied is None:  # otherwise each source may get another endpoint
             self._macs[key] = plan.packet.eth_dst
         return plan
