@@ -196,3 +196,9 @@ def test_why_takes_a_node(demo: Cluster) -> None:
 def test_pods_prints_names_for_other_commands(capsys: pytest.CaptureFixture[str]) -> None:
     main(["--demo", "pods", "-n", "vpc2", "--problems", "-o", "name"])
     assert capsys.readouterr().out == "vpc2/tenant-b\n"
+
+
+@pytest.mark.parametrize("destination", ["nowhere/pod", "default/servr"])
+def test_no_advice_follows_a_command(destination: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["--demo", "trace", "node/nox", destination]) == 2
+    assert capsys.readouterr().err.endswith("kubectl get nodes\n")

@@ -12,6 +12,8 @@ from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest
 from ko_tui.errors import KoError
 from ko_tui.texts.i18n import join
 
+_SENTENCE_ENDS = (".", "?", "\N{IDEOGRAPHIC FULL STOP}", "\N{FULLWIDTH QUESTION MARK}")
+
 
 @contextmanager
 def reporting_both_names(cluster: Cluster, request: TraceRequest) -> Iterator[None]:
@@ -25,7 +27,9 @@ def reporting_both_names(cluster: Cluster, request: TraceRequest) -> Iterator[No
             raise
         problems = join(" ", (source.what, destination.what))
         advice = dict.fromkeys(filter(None, (source.next_step, destination.next_step)))
-        raise UnknownNameError(problems, join(" ", list(advice))) from error
+        sentences = [text for text in advice if text.endswith(_SENTENCE_ENDS)]
+        commands = [text for text in advice if text not in sentences]  # nothing may follow a command
+        raise UnknownNameError(problems, join(" ", sentences + commands[:1])) from error
 
 
 def _name_error(cluster: Cluster, name: str, namespace: str) -> UnknownNameError | None:
