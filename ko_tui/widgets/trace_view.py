@@ -124,6 +124,8 @@ class TraceView(Group):
         stages = tr("{count} stages", count=count)
         if folded:
             stages = tr("{count} stages, {folded} folded", count=count, folded=folded)
+        if self.rail_view.rail.result.explained.skips_stages:
+            stages = tr("{count} stages if it entered OVN", count=count)
         hint = (
             tr("packets: requests, replies") if self.rail_view.rail.result.counts else tr("[enter] explain")
         )

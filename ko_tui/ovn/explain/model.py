@@ -206,6 +206,7 @@ class ExplainedTrace(Struct, frozen=True):
     steps_before: Sequence[PathStep] = ()  # the stages
     steps_after: Sequence[PathStep] = ()
     client: str = ""  # where the steps begin, if the stages begin elsewhere
+    skips_stages: bool = False  # the packet does not enter OVN
 
     @property
     def steps(self) -> list[PathStep]:

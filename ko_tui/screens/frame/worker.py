@@ -187,15 +187,16 @@ class WorkerScreen(CompatScreen):
 
     def action_stop(self) -> None:
         """Cancel all tasks of this screen (ctrl+c)."""
-        stopped = [tr(task.label) or topic for topic, task in self.tasks.items()]
-        for topic in list(self.tasks):
+        topics = list(self.tasks)
+        stopped = [tr(task.label) for task in self.tasks.values() if task.label]
+        for topic in topics:
             self.cancel_task(topic)
         if ending := [tr(task.label) for task in self.tasks.values() if task.stopping]:
             self.notices.warn(tr("Stopping {ending} and cleaning up…", ending=", ".join(ending)))
         elif stopped:
             self.notices.warn(tr("Stopped: {stopped}.", stopped=", ".join(stopped)))
         else:
-            self.notices.warn(tr("No running task. Press q to quit."))
+            self.notices.warn(tr("Stopped.") if topics else tr("No running task. Press q to quit."))
 
     def stop_long_tasks(self) -> bool:
         """Cancel the labelled tasks that show their progress, and return whether there was one."""

@@ -12,6 +12,8 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.access import progress
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import ApiUnavailableError, Cancel
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.plan import prepare_trace
@@ -27,6 +29,7 @@ from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.widgets.prompt import PromptLine
 from tests.integration.screens.conftest import TIMING, Driven, Running, open_demo
 from tests.integration.screens.recorded import CLIENT, Recorded, open_recorded
+from tests.support.folders import FIXTURES
 from tests.support.saved import open_model
 
 DNS = f"{CLIENT} svc/kube-system/kube-dns udp 53"
@@ -330,20 +333,21 @@ async def test_esc_stops_work_that_shows_its_progress(running: Running) -> None:
         driven.app.screen.run_task("x", count, lambda _answer: None, label="counting")
         await driven.sees("sheep number 7")
         await driven.press("escape")
-        assert not driven.app.screen.tasks
+        assert "x" not in driven.app.screen.tasks
 
 
 async def test_what_is_running_is_shown_and_can_be_stopped(running: Running) -> None:
     async with running() as driven:
-        await driven.settled()  # the state of the networks is known
+        await driven.settled()
         screen = driven.app.screen
+        screen.run_task("unlabelled", lambda _session, cancel: cancel.wait(20), lambda _answer: None)
         screen.run_task(
             "x", lambda _session, cancel: cancel.wait(20), lambda _answer: None, label="counting sheep"
         )
         await driven.until(lambda: "counting sheep" in driven.text())
         await driven.press("ctrl+c")
-        await driven.until(lambda: "Stopped: counting sheep" in driven.text())
-        assert not screen.tasks
+        await driven.until(lambda: "Stopped: counting sheep." in driven.text())
+        assert not {"x", "unlabelled"} & {*screen.tasks}  # the timers of the screen start others
 
 
 @pytest.mark.slow
@@ -653,3 +657,12 @@ async def test_the_command_line_has_the_names_and_defaults_of_the_shell(running:
             "tcp",
             80,
         )
+
+
+async def test_the_stages_of_a_packet_that_bypasses_ovn_are_hypothetical(running: Running) -> None:
+    options = SessionOptions(snapshot=str(FIXTURES / "clusters" / "ipv4-underlay.kosnap"))
+    async with running(
+        open_session=lambda: open_session(options), settings=Settings(start="trace")
+    ) as driven:
+        driven.app.screen.run_line("trace node/node1 test/guarded tcp 8080")
+        await driven.sees("Bypasses OVN", "stages if it entered OVN")

@@ -24,7 +24,7 @@ def shown_trace(connection: ConnectionData, diagnosis: Diagnosis) -> ExplainedTr
         end = path.legs[-1].end
     flows = worded(reduce(_joined, (leg.flows for leg in path.legs)), diagnosis, end)
     if path.skips_ovn or path.end.part == "bypass":
-        flows = replace(flows, hops=flows.hops[:1], nodes=flows.nodes[:1])
+        flows = replace(flows, hops=flows.hops[:1], nodes=flows.nodes[:1], skips_stages=True)
     unusual = (hop for hop in path.reply if not (hop.is_routine or hop.effect is Effect.REWRITES))
     wires = (hop for other in connection.paths for hop in other.hops if hop.part == "wire" and hop.passes)
     before = _rows(connection, (*connection.shared, *path.request[: path.entry]))

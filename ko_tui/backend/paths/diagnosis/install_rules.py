@@ -118,7 +118,7 @@ def policy_not_checked(trace: TracedPacket, model: Model) -> Finding | None:
         "policy_not_checked",
         Verdict.UNKNOWN,
         tr(
-            "OVN allows it, but NetworkPolicy {policies} is not checked: Kube-OVN does not enforce policies "
+            "OVN allows it without checking NetworkPolicy {policies}: Kube-OVN does not enforce policies "
             "here (--enable-np=false).",
             policies=names,
         ),
