@@ -3,7 +3,7 @@
 May import ``cli`` and the layers below it. docs/architecture.md shows their order.
 """
 
-__version__ = "0.3.0"
+__version__ = "0.4.0"
 
 JSON_SCHEMA = 6
 """The value of ``schema`` in JSON. It grows when a key is removed or changes its meaning."""
