@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import sys
 import time
 from collections import Counter
 from contextlib import closing
@@ -81,8 +82,9 @@ def score_faults(folder: Path, word: str = "") -> list[str]:
 
 def record_mutations(folder: Path) -> None:
     """Judge the mutations that the folder lacks."""
-    if prefix := os.environ.get("OVN_PREFIX"):
-        os.environ["PATH"] = f"{prefix}/bin:{prefix}/sbin:{os.environ['PATH']}"
+    if prefix := os.environ.pop("OVN_PREFIX", ""):  # its programs may need its C library
+        overlay = 'mount -t overlay overlay -o "lowerdir=$0:/usr" /usr && exec "$@"'
+        os.execvp("unshare", ["unshare", "--mount", "sh", "-c", overlay, prefix, *sys.orig_argv])
     with (folder / MUTATIONS).open("ab", buffering=0) as stream:
         for mutation in judge_mutations(folder / HEALTHY, len(_judged(folder))):
             stream.write(msgspec.json.encode(mutation) + b"\n")
@@ -107,7 +109,7 @@ def score_mutations(folder: Path, word: str = "") -> bool:
         print(f"missed {count} of {changing[kind]}: {kind}")
     named_count = changing.total() - missed.total()
     print(f"{len(mutations)} mutations, {changing.total()} change a connection, status names {named_count}")
-    return named_count < GOAL * changing.total()
+    return not changing or named_count < GOAL * changing.total()
 
 
 def write_sample(folder: Path) -> None:
