@@ -15,10 +15,18 @@ def limit_heap() -> None:
 
     By default it has up to eight heaps for each core, and each keeps the most that its threads have ever used.
     """
+    _call_libc("mallopt", _M_ARENA_MAX, 1)
+    _call_libc("mallopt", _M_MMAP_THRESHOLD, _LARGE_BYTES)
+
+
+def trim_heap() -> None:
+    """Have glibc return the free pages within its heap (malloc_trim(3)). Elsewhere do nothing."""
+    _call_libc("malloc_trim", 0)
+
+
+def _call_libc(function: str, *arguments: int) -> None:
     if sys.platform == "linux":
         with suppress(ImportError, OSError, AttributeError):
             import ctypes  # not every build of Python has it
 
-            libc = ctypes.CDLL(None)
-            libc.mallopt(_M_ARENA_MAX, 1)
-            libc.mallopt(_M_MMAP_THRESHOLD, _LARGE_BYTES)
+            ctypes.CDLL(None)[function](*arguments)

@@ -17,6 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from itertools import count
 from pathlib import Path
+from statistics import median
 from typing import Any
 
 import pytest
@@ -144,4 +145,6 @@ def test_only_an_injected_fault_is_reported(tmp_path: Path) -> None:
         assert "shop/legacy" in status(lab)["headline"]
         until(lambda: "shop/legacy" in dashboard.screen(), "the fault on the dashboard", 90)
     assert not alarms
-    assert memory[-1] < 1.1 * memory[len(memory) // 2]
+    # A single reading is a tenth higher while the dashboard traces or reads a log.
+    middle = len(memory) // 2
+    assert median(memory[-10:]) < 1.1 * median(memory[max(middle - 5, 0) : middle + 5])

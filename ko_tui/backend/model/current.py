@@ -14,6 +14,7 @@ from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.facts.nodes import release_old_facts
 from ko_tui.backend.model.model import Model
 from ko_tui.util.garbage import collect_if_grown
+from ko_tui.util.memory import trim_heap
 
 _selected: ContextVar[Model | None] = ContextVar("model", default=None)
 
@@ -59,3 +60,4 @@ def whole_model(
         release_old_facts(model)
     cluster.cache.drop_unused()
     collect_if_grown()  # replaced simulators and models have reference cycles
+    trim_heap()
