@@ -122,7 +122,8 @@ def _read_lines(text: str) -> tuple[dict[str, str], list[RaftServer]]:
     servers: list[RaftServer] = []
     in_servers = False
     for line in text.splitlines():
-        key, colon, value = line.partition(":")
+        # ovsdb-server prints this one name without a colon.
+        key, colon, value = line.replace("Election started ", "Election started: ").partition(":")
         if in_servers and (row := _SERVER.match(line)):
             servers.append(_server(row))
         elif key == "Servers":

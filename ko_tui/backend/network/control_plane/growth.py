@@ -8,6 +8,8 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterable, Sequence
 from typing import Self
 
+from msgspec.structs import replace
+
 from ko_tui.backend.access.cluster.trends import Trend
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.central import logical_flow_count, mac_binding_count
@@ -27,6 +29,8 @@ GROWTH_FACTOR = 1.5
 MORE_MAC_BINDINGS = 1_000
 MORE_LOGICAL_FLOWS = 10_000
 MANY_ELECTIONS = 3
+COMPACTION_SECONDS = 600
+"""The least time between automatic compactions of a member (ovsdb-server(1)). A leader first transfers leadership."""
 
 
 class ManyMacBindings(Problem, frozen=True):
@@ -108,6 +112,13 @@ def leader_term(members: Iterable[RaftMember]) -> int | None:
     return max((member.status.term for member in filter(leads, members)), default=None)
 
 
+def transferred_term(members: Iterable[RaftMember]) -> int | None:
+    """Return the term of the leader if the previous one transferred leadership to it, else 0; None without a leader."""
+    leaders = [(member.status.term, member.status.election_reason) for member in filter(leads, members)]
+    term, reason = max(leaders, default=(None, ""))
+    return term if term is None or reason == "leadership_transfer" else 0
+
+
 @Tables.check
 @fact("MAC bindings")
 def check_mac_bindings(model: Model, tables: Tables) -> Sequence[Problem]:
@@ -140,10 +151,14 @@ def _is_fast(trend: Trend, min_rows: int) -> bool:
 @Central.check
 @fact("components")
 def check_elections(model: Model, central: Central) -> Sequence[Problem]:
-    """Check that the databases have had few elections since the first status of the session."""
+    """Check that the databases have had few elections since the first status of the session, besides compactions."""
     problems = []
     for database, members in known_members(model).items():
         terms = model.cluster.trends.trend(f"{database}_term", leader_term(members))
-        if terms is not None and terms.rises >= MANY_ELECTIONS:
+        transfers = model.cluster.trends.trend(f"{database}_transfer", transferred_term(members))
+        if terms and transfers:
+            compactions = len(members) * int(1 + transfers.seconds / COMPACTION_SECONDS)
+            terms = replace(terms, rises=terms.rises - min(transfers.rises, compactions))
+        if terms and terms.rises >= MANY_ELECTIONS:
             problems.append(Elections.of(central, terms, database.upper()))
     return problems

@@ -38,7 +38,7 @@ from ko_tui.backend.network.control_plane.controller import (
     controller_leases,
     waiting_pods,
 )
-from ko_tui.backend.network.control_plane.growth import leader_term
+from ko_tui.backend.network.control_plane.growth import leader_term, transferred_term
 from ko_tui.backend.network.control_plane.leaders import LeaderEndpoint, leader_endpoints, leader_labels
 from ko_tui.backend.network.control_plane.raft_state import accepts_writes
 from ko_tui.backend.network.control_plane.restore import RestoreHealth, unfinished_restore
@@ -100,6 +100,10 @@ class ControlPlane(Struct, frozen=True):
             "mac_bindings": self.mac_bindings,
             "logical_flows": self.logical_flows,
             **{f"{database}_term": leader_term(members) for database, members in self.members.items()},
+            **{
+                f"{database}_transfer": transferred_term(members)
+                for database, members in self.members.items()
+            },
         }
 
 

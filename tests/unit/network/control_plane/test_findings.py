@@ -575,3 +575,37 @@ def test_what_a_stopped_controller_leaves_undone_is_below_it(available: int, cau
     assert findings[NoJoinPort.key].facts.get("caused_by") == cause
     assert bool(findings[NoJoinPort.key].next_step) == bool(available)
     assert not is_consequence(findings[NoFlows.key])
+
+
+@pytest.mark.parametrize(
+    ("reasons", "seconds", "warns"),
+    [
+        pytest.param(["leadership_transfer"] * 6, 450, False, id="compactions"),
+        pytest.param(["leadership_transfer", "timeout"] * 2, 450, False, id="two timeouts"),
+        pytest.param(["timeout", "leadership_transfer"] * 3, 450, True, id="three timeouts"),
+        pytest.param(["leadership_transfer"] * 6, 30, True, id="too often for compactions"),
+    ],
+)
+def test_routine_transfers_of_leadership_are_no_problem(
+    reasons: list[str], seconds: int, warns: bool
+) -> None:
+    given = healthy()
+    given.trends = Trends()
+    for age, reason in zip(range(len(reasons), 0, -1), reasons, strict=True):
+        given.trends.add(ControlPlane(members=given.members).counts(), now() - age * seconds)
+        given.members["nb"] = [
+            replace(
+                member, status=replace(member.status, term=member.status.term + 1, election_reason=reason)
+            )
+            for member in given.members["nb"]
+        ]
+    assert keys(given) == ["raft.elections"] * warns
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_the_reason_of_a_recorded_election_is_read(release: int) -> None:
+    statuses = {
+        member.status.role: member.status for member in recorded_members(release, "-no-quorum-25s", "nb")
+    }
+    assert statuses["candidate"].election_reason == "timeout"
+    assert statuses["candidate"].election_started_ms is not None
