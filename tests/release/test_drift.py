@@ -1,4 +1,4 @@
-"""Every mutation and every fault, in a cluster of the real controller. It takes about half an hour."""
+"""Every mutation and every fault, in a cluster of the real controller. It takes about an hour."""
 
 from __future__ import annotations
 
