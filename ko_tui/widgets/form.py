@@ -9,7 +9,7 @@ from typing import ClassVar, Self
 from textual.app import ComposeResult
 from textual.binding import Binding
 from textual.containers import Horizontal
-from textual.events import Hide, Key, Paste
+from textual.events import Key, Paste
 from textual.geometry import Size
 from textual.message import Message
 from textual.reactive import Reactive
@@ -39,11 +39,6 @@ class LineInput(Input):
     def on_paste(self, event: Paste) -> None:
         """Leave text of several lines to the screen, which explains it."""
         if len(event.text.strip().splitlines()) > 1:
-            event.prevent_default()
-
-    def on_hide(self, event: Hide) -> None:
-        """Keep the focus if the field is shown again already. Textual reports a hidden widget only after a layout."""
-        if all(node.display for node in self.ancestors_with_self):
             event.prevent_default()
 
     def put(self, text: str) -> None:

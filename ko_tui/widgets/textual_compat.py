@@ -1,6 +1,6 @@
 """Every private name of Textual that ko-tui uses. Check this module first when Textual is upgraded.
 
-``docs/development.md`` names the test for each behaviour that it mends.
+``docs/architecture.md`` names the test for each behaviour that it mends.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from textual.drivers.linux_driver import LinuxDriver
 from textual.events import Key, Mount
 from textual.message import Message
 from textual.screen import Screen
-from textual.widget import MountError
+from textual.widget import MountError, Widget
 from textual.worker import WorkerFailed
 
 MISSING_WIDGET_ERRORS = (NoMatches, NoScreen, ScreenStackError, MountError)
@@ -144,6 +144,11 @@ class CompatScreen(Screen[Any]):
         # for it, and styles it once more when it receives its size.
         self._css_update_count = app._css_update_count
         self._classes |= self._get_breakpoint_classes(app.size.width, self.HORIZONTAL_BREAKPOINTS or [])
+
+    def _reset_focus(self, widget: Widget, avoiding: list[Widget] | None = None) -> None:
+        # Textual blurs a hidden widget only after a layout. By then, the next key may have shown and focused it.
+        if avoiding or widget not in self.focus_chain:
+            super()._reset_focus(widget, avoiding)
 
     async def _dispatch_message(self, message: Message) -> None:
         with ignore_missing_widgets(self):

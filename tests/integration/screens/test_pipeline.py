@@ -7,6 +7,7 @@ from contextlib import asynccontextmanager
 from typing import Any
 
 import pytest
+from textual.events import Hide
 
 from ko_tui.config import Settings
 from ko_tui.screens.flows.datapaths import PipelineScreen
@@ -56,6 +57,15 @@ async def test_from_the_datapaths_to_the_tables_and_the_flows(running: Running) 
         await driven.press("escape")
         await driven.until(lambda: isinstance(driven.app.screen, PipelineScreen))
         assert driven.app.screen.table.cursor == 8, "the line is kept"
+
+
+async def test_the_tables_keep_the_focus_if_esc_follows_enter_at_once(running: Running) -> None:
+    async with pipeline(running, line="flows vpc2", screen=FlowsScreen) as driven:
+        tables = driven.app.screen.browser.tables
+        await driven.press("enter", "escape")
+        tables.post_message(Hide())  # as from a layout between the two keys
+        await driven.handled()
+        assert driven.app.focused is tables
 
 
 @drives("datapaths.filter")
