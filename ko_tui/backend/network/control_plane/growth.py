@@ -99,7 +99,7 @@ class FlowsGrow(Growth, frozen=True):
 
 class Elections(Growth, frozen=True):
     key = "raft.elections"
-    title = N_("{rises} elections of {database} within {seconds}")
+    title = N_("{rises} unexpected elections of {database} within {seconds}")
     evidence = N_("term rose from {first:.0f} to {last:.0f}")
     effect = N_("Clients are disconnected each time, and writes are delayed.")
     advice = N_(

@@ -122,7 +122,9 @@ def _delivered_headline(ports: list[str]) -> str:
 
 def _dropped_headline(outcome: Outcome, decided: Stage | None, port: str, reason: str) -> str:
     datapath = outcome.datapath
-    if outcome.reason in NOT_IN_TEXT or not (decided or outcome.port or datapath):
+    if outcome.reason in NOT_IN_TEXT:
+        return tr("Dropped because {reason}.", reason=reason)
+    if not (decided or outcome.port or datapath):
         return tr("Dropped: {reason}.", reason=reason)
     if decided is None and outcome.port:
         return tr(
