@@ -27,6 +27,8 @@ from ko_tui.ovn.packet import host_of
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import join, plural, tr
 
+VPC_INTERFACE = "eth0"  # of a VpcNatGateway's pod; the external network is attached as a second one
+
 
 def nat_problem(trace: TracedPacket, model: Model) -> Finding | None:
     """Report the problem of an EIP or a NAT rule that a gateway pod lacks for the packet."""
@@ -62,6 +64,8 @@ def lost_at_gateway(trace: TracedPacket, model: Model) -> Finding | None:
         return _no_route(gateway)
     if trace.is_reply:  # conntrack translates it, and no NAT rule
         return None
+    if gateway.kind == NAT_GATEWAY and gateway.interface == VPC_INTERFACE and gateway.dnat is None:
+        return _sent_back(gateway)
     if gateway.missing_address and gateway.dnat is None:
         return _no_address(gateway)
     return _reply_lost(gateway)
@@ -157,6 +161,15 @@ def _no_route(gateway: GatewayPass) -> Finding:
         gateway=gateway.name,
     )
     return verdict_finding("kernel.no_route", Verdict.DROPPED, title, advice)
+
+
+def _sent_back(gateway: GatewayPass) -> Finding:
+    title = tr(
+        "NAT gateway {gateway} routes {target} back into the VPC, so the packet may loop.",
+        gateway=gateway.name,
+        target=gateway.flow.destination,
+    )
+    return verdict_finding("gateway_sends_back", Verdict.UNKNOWN, title)
 
 
 def _no_address(gateway: GatewayPass) -> Finding:

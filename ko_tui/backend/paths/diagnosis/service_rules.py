@@ -204,7 +204,19 @@ def no_load_balancer(trace: TracedPacket, model: Model) -> Finding | None:
     has_no_route = trace.reason == "resolve" and router_with_own_next_hop(trace, model)
     if trace.goes_to_physical_network or trace.flows.verdict is Verdict.DROPPED or has_no_route:
         return _not_balanced(Verdict.DROPPED, trace)
-    return None
+    return _cluster_ip_at_next_hop(trace)
+
+
+def _cluster_ip_at_next_hop(trace: TracedPacket) -> Finding | None:
+    """Report a cluster IP that a route sends to a pod. It is lost in its sender, or a gateway without a rule."""
+    is_at_pod = trace.flows.verdict is Verdict.DELIVERED and not trace.goes_to_nodes
+    if not is_at_pod or trace.last_address() not in trace.destination.ips:
+        return None
+    gateway = trace.observed.gateway
+    if gateway is None and trace.source.lsp not in trace.outputs:
+        return replace(_not_balanced(Verdict.UNKNOWN, trace), key="cluster_ip_at_pod")
+    may_translate = gateway and (gateway.dnat or not gateway.is_known)
+    return None if may_translate else _not_balanced(Verdict.DROPPED, trace)
 
 
 def left_to_kube_proxy(trace: TracedPacket, model: Model) -> Finding | None:

@@ -116,12 +116,7 @@ class DestinationTracer:
     def _intended_state(self, reach: Reach) -> ReachState | None:
         if reach.reached is False and reach.is_by_policy:
             return ReachState.PARTLY_BLOCKED if reach.partly else ReachState.BLOCKED
-        has_no_path = reach.key in ("other_vpc", "not_balanced") or (
-            reach.key == "gateway_no_snat"
-            and self.target.destination.kind == "service"
-            and not self.target.destination.outside
-        )
-        is_separate = has_no_path and reach.source.vpc in self._separate_vpcs
+        is_separate = reach.key in ("other_vpc", "not_balanced") and reach.source.vpc in self._separate_vpcs
         return ReachState.NOT_APPLICABLE if is_separate or reach.key == "nic_sends" else None
 
     @cached_property
