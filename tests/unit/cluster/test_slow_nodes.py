@@ -71,6 +71,22 @@ def test_waiting_for_a_turn_does_not_use_up_the_time_of_a_node(monkeypatch: pyte
         on_node(PODS[0], ("status",))
 
 
+def test_the_last_command_of_a_slow_node_has_time_to_connect() -> None:
+    limits = []
+
+    def run(pod: PodRef, argv: Any, *, timeout: float, cancel: None) -> CommandRun:
+        limits.append(timeout)
+        return CommandRun(tuple(argv), pod, "", "", 0, 13_330.0)
+
+    cluster: Any = SimpleNamespace(run=run, options=SimpleNamespace(request_timeout=0))
+    on_node = all_nodes.node_runner(cluster, "worker")
+    for _ in range(4):
+        on_node(PODS[0], ("status",))
+    assert limits[-1] == all_nodes.LEAST_SECONDS
+    with pytest.raises(ExecTimeoutError):
+        on_node(PODS[0], ("status",))
+
+
 def test_a_leader_that_is_slower_than_the_followers_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     asked = threading.Barrier(3)  # each server answers once all have been asked
 

@@ -21,6 +21,7 @@ K = TypeVar("K")
 PARALLEL = 16
 SECONDS = 15.0  # for one command
 NODE_SECONDS = 40.0  # for all commands of one check on one node
+LEAST_SECONDS = 2.0  # for the last of them; with less, a slow node would look like a silent API server
 SLOW_SECONDS = 15.0  # how long to wait for a slow node after the others have responded
 NODES_READ = N_("{done:,} of {count:,} nodes read")
 
@@ -128,7 +129,8 @@ def node_runner(cluster: Cluster, node: str, cancel: Cancel | None = None) -> Ru
 
     def run(pod: PodRef, argv: Sequence[str]) -> CommandRun:
         nonlocal remaining
-        if (timeout := min(SECONDS, remaining)) > 0:
+        timeout = min(SECONDS, max(remaining, LEAST_SECONDS))
+        if remaining > 0:
             try:
                 result = cluster.run(pod, argv, timeout=timeout, cancel=cancel)
             except ExecTimeoutError:
