@@ -93,4 +93,5 @@ def _next_fault(seen: set[int]) -> int:
 
 
 def _is_guided(screen: GuidedScreen) -> bool:
-    return screen.session is not None and screen.session.options.demo and screen.ko.settings.demo_hints
+    has_hints = screen.ko.settings.demo_hints and not screen.ko.dashboard  # that refuses their keys
+    return has_hints and screen.session is not None and screen.session.options.demo

@@ -91,7 +91,7 @@ class HelpScreen(BaseScreen):
 def palette_rows(screen: Screen[Any]) -> Iterator[SystemCommand]:
     """Yield a row of the palette for each command, with its current key. Cursor movements are left out."""
     for node, command in commands_here(screen):
-        if command not in MOVES:
+        if command not in MOVES and screen.check_action(command.does.partition("(")[0], ()):
             names = [*_keys(screen, command)[:1], *(f":{name}" for name in command.colon[:1])]
             run = partial(screen.app.run_action, command.does, default_namespace=node)
             yield SystemCommand(tr(command.summary), "  ".join(names), run)
@@ -125,6 +125,6 @@ def _help_rows(screen: BaseScreen) -> Iterator[HelpRow]:
     yield from (HelpRow(keys, tr(word)) for keys, word in hints if words.keys() & keys.split())
     yield from sorted(own, key=lambda row: not row.word)
     yield HelpRow("")
-    yield HelpRow("", tr("All views"), _COMMANDS)
+    yield HelpRow("", tr("All views"), "" if screen.ko.dashboard else _COMMANDS)
     yield HelpRow("ctrl+p", summary=tr("Search all other actions, objects and OVN terms"))
     yield from general

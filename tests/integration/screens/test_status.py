@@ -31,12 +31,13 @@ from ko_tui.ovn.output.cluster_status import RaftStatus
 from ko_tui.render.lines import plain
 from ko_tui.render.sparkline import sparkline
 from ko_tui.render.status.health import health_lines
+from ko_tui.screens.frame.help import palette_rows
 from ko_tui.screens.frame.tasks import TaskResult
 from ko_tui.screens.status.screen import StatusScreen
 from ko_tui.terminal.shown_cells import ShownCells
 from ko_tui.util.clock import now
 from ko_tui.widgets.prompt import PromptLine
-from tests.integration.screens.conftest import Driven, Running
+from tests.integration.screens.conftest import Driven, Running, open_demo
 from tests.integration.screens.driving import drives
 from tests.integration.screens.recorded import open_recorded
 from tests.support.saved import open_model
@@ -305,11 +306,15 @@ async def test_a_dashboard_takes_no_keys_that_act(running: Running) -> None:
         assert "Something is wrong, number 0" in driven.text()
         assert "dashboard" in driven.text()
         assert "2 Pods" not in driven.text(), "no key is shown that goes nowhere"
-        await driven.press("ctrl+p")
-        await driven.type("Go to Pods")
-        await driven.press("enter")
-        await driven.until(lambda: isinstance(driven.app.screen, StatusScreen))
-        assert driven.app.current_mode == "status"
+        offered = [row.title for row in palette_rows(driven.app.screen)]
+        assert offered and not any(title.startswith(("Go to", "Copy")) for title in offered)
+
+
+async def test_the_dashboard_of_the_demo_suggests_no_key_that_it_refuses(running: Running) -> None:
+    async with running(open_session=open_demo, dashboard=True) as driven:
+        assert "Fault 1 of 5" not in driven.text()
+        await driven.press("question_mark")
+        assert ":why" not in await driven.sees("All views")
 
 
 async def test_another_look_sends_the_cells_that_changed_alone(running: Running) -> None:
