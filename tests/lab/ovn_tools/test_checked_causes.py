@@ -141,7 +141,7 @@ STATES = {
     ),
     "underlay without load balancers": State(
         "default/underlay svc/kube-system/kube-dns udp 53",
-        "leaves_untranslated",
+        "physical_route",
         "enableLb",
         "clear Logical_Switch vlan100 load_balancer",
         {"Subnet/vlan100": {"enableLb": False}},
