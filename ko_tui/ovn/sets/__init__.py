@@ -1,4 +1,4 @@
 """Send sets of connections through the logical flows together. ``connections.py`` is the entry point.
 
-May import ``ovn`` in the order that pyproject.toml sets, and ``util``.
+May import ``ovn`` in the order that pyproject.toml sets, ``errors``, ``texts`` and ``util``.
 """

@@ -1,4 +1,4 @@
 """Recognize, explain and summarize log messages.
 
-May import ``ovn`` in the order that pyproject.toml sets, and ``util``.
+May import ``ovn`` in the order that pyproject.toml sets, ``errors``, ``texts`` and ``util``.
 """

@@ -1,4 +1,4 @@
 """Explain a logical trace: its stages, the packet after each, and the verdict.
 
-May import ``ovn`` in the order that pyproject.toml sets, and ``util``.
+May import ``ovn`` in the order that pyproject.toml sets, ``errors``, ``texts`` and ``util``.
 """
