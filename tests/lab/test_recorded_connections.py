@@ -65,17 +65,18 @@ def test_the_rule_of_a_firewall_is_saved_and_redacted(
 
 @pytest.mark.slow
 async def test_the_trace_screen_saves_its_probe_and_counts(
-    running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    changed_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    """The history of the shared lab can have a match that redaction alters, which leaves no verdict."""
     monkeypatch.setenv("KO_TUI_STATE", str(tmp_path))
-    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin", is_long_lived=True)
+    options = SessionOptions(kubeconfig=str(changed_lab.kubeconfig), context="admin", is_long_lived=True)
     messages: list[Message] = []
     app = KoTuiApp(lambda: open_session(options))
     async with app.run_test(size=(80, 24), message_hook=messages.append) as pilot:
         driven = Driven(app, pilot, messages)
         await driven.settled()
         screen = await driven.traced("default/client default/web-0 tcp 8080")
-        with nft_rule(running_lab, "wire", "bridge", "forward", "udp dport 6081 drop"):
+        with nft_rule(changed_lab, "wire", "bridge", "forward", "udp dport 6081 drop"):
             await driven.press("p")
             await driven.until(lambda: screen.result.attempt is not None)
         await driven.sees("K snapshot")
