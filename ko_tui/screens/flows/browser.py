@@ -155,6 +155,7 @@ class BrowserScreen(BaseScreen, Generic[R]):
         if self.focused in (self.browser.rules, self.browser.tables):
             self.in_rules = self.focused is self.browser.rules
             self._entered_rules = self._entered_rules and self.in_rules
+            self.refresh_bindings()  # Textual has done so before this message, with the hints of the other pane
             self.show_details()
 
     def activate_line(self) -> None:

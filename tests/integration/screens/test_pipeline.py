@@ -10,9 +10,11 @@ import pytest
 from textual.events import Hide
 
 from ko_tui.config import Settings
+from ko_tui.render.lines import plain
 from ko_tui.screens.flows.datapaths import PipelineScreen
 from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.frame.tasks import TaskResult
+from ko_tui.widgets.bars import KeyBar
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.prompt import PromptLine
 from tests.integration.screens.conftest import Driven, Running, open_demo
@@ -66,6 +68,14 @@ async def test_the_tables_keep_the_focus_if_esc_follows_enter_at_once(running: R
         tables.post_message(Hide())  # as from a layout between the two keys
         await driven.handled()
         assert driven.app.focused is tables
+
+
+async def test_the_key_bar_follows_the_pane(running: Running) -> None:
+    async with pipeline(running, line="flows vpc2", screen=FlowsScreen) as driven:
+        bar = driven.app.screen.query_one(KeyBar)
+        for key, has_register_keys in (("enter", True), ("escape", False)):
+            await driven.press(key)
+            await driven.until(lambda wanted=has_register_keys: ("register" in plain(bar.shown)) is wanted)
 
 
 @drives("datapaths.filter")
