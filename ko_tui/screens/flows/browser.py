@@ -187,10 +187,11 @@ class BrowserScreen(BaseScreen, Generic[R]):
 
     def action_other_pane(self) -> None:
         self.set_focus(self.browser.tables if self.in_rules else self.browser.rules)
+        self.on_descendant_focus()  # show the pane now: while it is hidden, a late Hide event would blur it
 
     async def action_back(self) -> None:
         if self._entered_rules and not self.back_clears_filter():
-            self.set_focus(self.browser.tables)
+            self.action_other_pane()
         elif self.only_drops and not self.back_clears_filter():
             self.action_only_drops()
         elif self.is_jump and not self.back_clears_filter():
