@@ -151,11 +151,12 @@ class BrowserScreen(BaseScreen, Generic[R]):
             self.notices.explain_key(tr("Select a flow first."))
         return rule
 
-    def on_descendant_focus(self) -> None:
-        if self.focused in (self.browser.rules, self.browser.tables):
-            self.in_rules = self.focused is self.browser.rules
+    def watch_focused(self, old: Widget | None, new: Widget | None) -> None:
+        """Show the pane that gets the focus at once: while it is hidden, a late Hide event would blur it."""
+        super().watch_focused(old, new)
+        if new in (self.browser.rules, self.browser.tables):
+            self.in_rules = new is self.browser.rules
             self._entered_rules = self._entered_rules and self.in_rules
-            self.refresh_bindings()  # Textual has done so before this message, with the hints of the other pane
             self.show_details()
 
     def activate_line(self) -> None:
@@ -187,7 +188,6 @@ class BrowserScreen(BaseScreen, Generic[R]):
 
     def action_other_pane(self) -> None:
         self.set_focus(self.browser.tables if self.in_rules else self.browser.rules)
-        self.on_descendant_focus()  # show the pane now: while it is hidden, a late Hide event would blur it
 
     async def action_back(self) -> None:
         if self._entered_rules and not self.back_clears_filter():

@@ -70,6 +70,17 @@ async def test_the_tables_keep_the_focus_if_esc_follows_enter_at_once(running: R
         assert driven.app.focused is tables
 
 
+async def test_a_pane_keeps_the_focus_if_it_is_hidden_late(running: Running) -> None:
+    async with pipeline(running, line="flows vpc2", screen=FlowsScreen) as driven:
+        screen = driven.app.screen
+        await driven.press("enter")
+        await driven.until(lambda: screen.browser.tables not in screen.focus_chain)
+        screen.set_focus(screen.browser.tables)
+        screen.browser.tables.blur()  # as a Hide event does that overtakes the Focus event
+        await driven.handled()
+        assert (driven.app.focused, screen.in_rules) == (screen.browser.tables, False)
+
+
 async def test_the_key_bar_follows_the_pane(running: Running) -> None:
     async with pipeline(running, line="flows vpc2", screen=FlowsScreen) as driven:
         bar = driven.app.screen.query_one(KeyBar)
