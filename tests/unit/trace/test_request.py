@@ -85,3 +85,12 @@ def test_a_request_of_every_part_reads_back() -> None:
 @pytest.mark.parametrize("word", ["-6", "family=IPv6", "family=6"])
 def test_the_spellings_of_a_family(word: str) -> None:
     assert parse_line(f"client server tcp 80 {word}").family == 6
+
+
+@pytest.mark.parametrize(
+    ("word", "correction"), [("ip=6", "family=6"), ("tll=3", "ttl=3"), ("foo=bar", "src-port, ttl")]
+)
+def test_an_unknown_option_is_corrected_by_its_name_or_value(word: str, correction: str) -> None:
+    with pytest.raises(UsageError) as raised:
+        parse_line(f"client server {word}")
+    assert correction in raised.value.next_step

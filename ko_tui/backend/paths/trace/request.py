@@ -39,6 +39,7 @@ from ko_tui.ovn.packet import (
 from ko_tui.texts.catalog import find_text, text_for
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.regex import regex
+from ko_tui.util.suggestions import did_you_mean, most_similar
 
 Engine = Literal["ovn-trace", "local"]
 ENGINES: tuple[Engine, ...] = get_args(Engine)
@@ -354,7 +355,10 @@ def _parse_setting(word: str) -> tuple[str, str]:
     advice = tr("Options: {settings}.", settings=", ".join(options.values()))
     if field_name in options:
         raise UsageError(tr("{name}= needs a value.", name=name), advice)
-    raise UsageError(tr("Unknown option: {name}.", name=name), advice)
+    by_value = (each.option for each in SETTINGS if value in (*each.choices, *each.aliases))
+    option = most_similar(name, options.values()) or next(by_value, "")
+    suggestion = did_you_mean(option and f"{option}={value}")
+    raise UsageError(tr("Unknown option: {name}.", name=name), suggestion or advice)
 
 
 def _parse_protocol(words: list[str]) -> tuple[Protocol, list[str]]:
