@@ -62,6 +62,8 @@ def change_notes(changes: ChangeSet, log: DatabaseLog, now: float) -> list[str]:
         notes.append(tr("Counter and state updates: {count:,}.", count=changes.quiet))
     if changes.without_moves:
         notes.append(
-            tr("Port binding changes are not listed: the SB log was not read. If it is large, use --all.")
+            tr(
+                "Port binding changes are not listed: the SB log was not read. A large one is read on request (--all)."
+            )
         )
     return notes + origin_notes(log, now)

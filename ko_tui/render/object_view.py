@@ -20,7 +20,7 @@ from ko_tui.render.status.signs import sign, signed
 from ko_tui.texts.i18n import N_, abbreviate, join, plural, tr
 from ko_tui.util.escaping import one_line
 
-SETTINGS_TITLE = N_("Set and found")
+SETTINGS_TITLE = N_("Settings and actual state")
 MESSAGES_TITLE = N_("Events and logs")
 MAX_ERRORS = 6  # that are shown while the rest is folded
 MAX_OTHERS = 2

@@ -64,7 +64,7 @@ def report_lines(checks: Sequence[Finding], width: int, *, show_passed: bool) ->
         for location in _locations(check, objects, summarize=not show_passed):
             lines += _check_lines(check, width, location)
     if hidden := len(checks) - len(shown):
-        text = tr("{hidden} more passed (--all lists them)", hidden=hidden)
+        text = tr("{hidden} more passed (--all)", hidden=hidden)
         lines.append([(f" {glyphs().ok} {text}", "good")])
     return lines
 

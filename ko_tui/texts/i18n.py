@@ -58,7 +58,7 @@ class Phrase(str):
         if values:
             text = fill(text, {name: _in_language(value, language) for name, value in values.items()})
         text = edit(text) if edit else text
-        shown = restyle(text) if restyle and "ko-tui " in text else text
+        shown = restyle(text) if restyle and ("ko-tui " in text or "(--all)" in template) else text
         phrase = super().__new__(cls, shown)
         phrase.template = template
         phrase.values = values

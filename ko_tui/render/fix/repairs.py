@@ -30,7 +30,7 @@ def render_fix(result: FixResult, query: Fix, page: Page) -> Iterable[Block]:
         return _manifest_blocks(result.chosen)
     lines = repair_lines(result, page.options.add_cluster_flags, unfolded=query.all, first_only=not query.all)
     if not query.all and (result.repairs[1:] or any(repair.other_pairs for repair in result.repairs)):
-        lines += text_lines(tr("--all shows every diff, and every connection that changes."), tone="dim")
+        lines += text_lines(tr("Not all diffs and changed connections are listed (--all)."), tone="dim")
     return lines
 
 

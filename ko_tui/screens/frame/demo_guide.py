@@ -30,10 +30,10 @@ _SUBJECTS = {
 """A fault is found when a result is about all of these."""
 _HINTS = {
     1: N_("Fault 1 of 5: default/server cannot connect to prod/api:80. Press 2, then t."),
-    2: N_("Fault 2 of 5: default/web-0 cannot resolve names. To trace: press : Up Enter"),
+    2: N_("Fault 2 of 5: default/web-0 cannot resolve names. Press [:] [Up] [Enter]."),
     3: N_("Fault 3 of 5: vpc2/tenant-b has no network. Press 1, then Enter."),
     4: N_("Fault 4 of 5: svc/default/empty worked yesterday. Press 1, then C for changes."),
-    5: N_("Fault 5 of 5: client cannot reach host-agent:9100. To trace: press : Up Enter"),
+    5: N_("Fault 5 of 5: client cannot reach host-agent:9100. Press [:] [Up] [Enter]."),
 }
 _BUILDER_HINT = N_("Fault 1 of 5: trace default/server to prod/api, port 80, TCP.")
 _LAST_HINT = N_("All 5 faults found. Try next: :flows, :map. Your own cluster: ko-tui")

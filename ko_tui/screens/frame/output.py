@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, ClassVar
 
+from msgspec.structs import replace
+
 from ko_tui.backend.commands.whois.owners import Owner, read_index
 from ko_tui.backend.model.crashes import collecting_crashes
 from ko_tui.render.folding import FRAME, is_table
@@ -16,6 +18,7 @@ from ko_tui.screens.frame.text import FIND, TextScreen, line_count_text
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import one_line
 from ko_tui.widgets.commands import Command, object_command
+from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
@@ -33,6 +36,7 @@ class OutputScreen(TextScreen):
     activity = N_("running")
     commands: ClassVar[tuple[Command, ...]] = (
         object_command("output"),
+        Command("output.all", Shortcut.UNFOLD, N_("Show the complete output"), N_("all")),
         FIND,
     )
 
@@ -46,6 +50,14 @@ class OutputScreen(TextScreen):
     def set_up(self) -> None:
         if self.command.query.streams:
             self.set_interval(STREAM_SECONDS, self._show_stream)
+
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
+        is_complete = getattr(self.command.query, "all", True)
+        return not (action == "all" and is_complete) and super().check_action(action, parameters)
+
+    def action_all(self) -> None:
+        command = self.command._replace(query=replace(self.command.query, all=True))
+        self.app.push_screen(OutputScreen(self.mode, command))
 
     def hints(self) -> Sequence[tuple[str, str]]:
         return (("enter", tr("open")), ("esc", tr("back")))

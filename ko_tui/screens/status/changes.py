@@ -138,9 +138,7 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         rows = result.change_set.listed
         self.table.empty = tr("No changes.")
         if self.subject and not self._opened_from_pods:
-            self.table.empty = tr(
-                "No changes affect {name}. To specify a time, use --since.", name=self.subject
-            )
+            self.table.empty = tr("No changes affect {name}.", name=self.subject)
         self.table.show(rows, follow=True)
         if self.subject and rows:
             self.pane.display = True

@@ -27,7 +27,12 @@ JOURNEYS = (
         ("j", "lr_in_ip_routing"),
     ),
     (("R", "ingress(dp="), ("\x1b", "Delivered"), ("\x1b", "/web-1")),
-    (("\x1b", "49 items"), ("\r", "Set and found"), ("z", "Logical switch port"), ("\x1b", " cell ")),
+    (
+        ("\x1b", "49 items"),
+        ("\r", "Settings and actual state"),
+        ("z", "Logical switch port"),
+        ("\x1b", " cell "),
+    ),
     (
         ("?", "help"),
         ("\x1b", "49 items"),

@@ -64,9 +64,30 @@ async def test_enter_opens_what_a_line_names_and_escape_returns(running: Running
         await driven.press("escape", "down", "enter")
         await driven.sees("Choose an object")
         await driven.press("G", "enter")
-        await driven.sees("Diagnosis of node kube-ovn-worker2", "Set and found")
+        await driven.sees("Diagnosis of node kube-ovn-worker2", "Settings and actual state")
         await driven.press("escape", "escape")
         await driven.until(lambda: driven.app.screen is output)
+
+
+@drives("output.all")
+async def test_a_key_shows_what_the_option_all_would(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.command("diagnose")
+        await driven.sees("details are not listed (press z)", "z all")
+        short = driven.app.screen
+        await driven.press("z")
+        await driven.until(lambda: driven.app.screen is not short and driven.app.screen.taken_at)
+        assert len(driven.app.screen.view.lines) > len(short.view.lines)
+        await driven.press("z", "escape")
+        await driven.until(lambda: driven.app.screen is short)
+
+
+async def test_a_problem_names_the_key_that_runs_its_advice(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.command("status")
+        await driven.sees("Find the cause and its fix: press Enter")
+        await driven.press("enter")
+        await driven.sees(":why vpc2/tenant-b")
 
 
 async def test_an_error_leads_to_the_command_for_its_destination(running: Running) -> None:

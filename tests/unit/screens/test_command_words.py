@@ -144,3 +144,8 @@ def test_a_kind_leads_to_the_view_that_has_it() -> None:
 
 def test_advice_after_a_colon_says_to_type_the_command() -> None:
     assert screen_advice("See why: ko-tui why a", None) == "See why: type :why a"
+
+
+def test_the_hint_for_all_names_its_key() -> None:
+    assert screen_advice("3 more (--all)", None) == "3 more (press z)"
+    assert screen_advice("ovn-trace --all", None) == "ovn-trace --all"

@@ -129,7 +129,7 @@ def _release_notes(cluster: Cluster, used: str) -> list[str]:
     return [
         tr(
             "The flows were computed by ovn-northd {used}; the cluster runs {running}. To use that version, "
-            "add --pod, which starts a temporary pod in a live cluster.",
+            "run this command in a shell with --pod, which starts a temporary pod in a live cluster.",
             used=used,
             running=running,
         )

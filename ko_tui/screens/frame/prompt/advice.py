@@ -21,6 +21,7 @@ _COMMAND = regex(
 )
 _ADVISED = regex(rf"(?:^|[ ：]):((?:{'|'.join(QUERIES)})(?: .*?)?)(?:[.;,](?: |$)|[。；，]|$)")
 _BARE_COLON = regex(r"(?i)(?<!run)(?<!usage)(?<!运行|用法)(?:: |：)$")
+_ALL_OPTION = regex(r"(?<=[(（])--all(?=[)）])")
 _NAMESPACE = regex(r" --namespace (\S+)")
 _REDIRECTION = regex(r"(?:(?!\. ).)* [|>] ")
 
@@ -31,7 +32,10 @@ def needs_shell(line: str) -> bool:
 
 
 def screen_advice(text: str, options: SessionOptions | None) -> str:
-    """Return a text with ``:NAME`` for each command that can run on the screen of a session."""
+    """Return a text with ``:NAME`` for each command that can run on the screen of a session.
+
+    The hint ``(--all)`` names the key that has the same effect on every screen.
+    """
     own = options.add_cluster_flags("ko-tui ").removeprefix("ko-tui").rstrip() if options else ""
 
     def restyle(command: re.Match[str]) -> str:
@@ -46,7 +50,7 @@ def screen_advice(text: str, options: SessionOptions | None) -> str:
         lacks_verb = _BARE_COLON.search(text, 0, command.start())
         return str(tr("type {command}", command=typed)) if lacks_verb else typed
 
-    return _COMMAND.sub(restyle, text)
+    return _ALL_OPTION.sub(tr("press z"), _COMMAND.sub(restyle, text))
 
 
 def advised_command(text: str) -> str:
