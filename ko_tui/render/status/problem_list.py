@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 
 from rich.cells import cell_len
 
-from ko_tui.backend.model.finding import is_consequence
+from ko_tui.backend.model.finding import Finding, is_consequence
 from ko_tui.render.finding import finding_parts
 from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import glyphs
@@ -15,7 +14,6 @@ from ko_tui.render.lines import BLANK, Line, Piece, cut_line, padded, plain
 from ko_tui.render.status.problems import ListedProblem
 from ko_tui.render.status.signs import sign
 from ko_tui.render.status.times import clock_time
-from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import one_line
 
 MAX_MEASURED = 10  # problems, of which the longest decides the height of the list
@@ -50,7 +48,7 @@ def whole_entry(entry: ListedProblem, width: int) -> list[Line]:
     title, tone = _title(entry)
     first, *rest = wrapped(title, max(10, width - len(indent))) or [""]
     titles: list[Line] = [[*prefix, (first, tone)], *([(indent + row, tone)] for row in rest)]
-    return titles + _detail_rows(entry, width)
+    return titles + _detail_rows(entry.check, width)
 
 
 def _prefix(entry: ListedProblem) -> Line:
@@ -63,13 +61,11 @@ def _title(entry: ListedProblem) -> Piece:
     return one_line(entry.check.title), "strong"
 
 
-def _detail_rows(entry: ListedProblem, width: int) -> list[Line]:
-    """Return the parts of a problem. Advice to type the command that Enter runs names that key instead."""
+def _detail_rows(finding: Finding, width: int) -> list[Line]:
     lines: list[Line] = []
-    typed = re.escape(tr("type {command}", command=f":{entry.command}"))
-    for name, text in finding_parts(entry.check):
+    for name, text in finding_parts(finding):
         label = f"  {padded(name, 8)}"
         indent = " " * cell_len(label)
-        rows = wrapped(re.sub(f"{typed}$", tr("press Enter"), text), max(10, width - len(indent)))
+        rows = wrapped(text, max(10, width - len(indent)))
         lines += ([(indent if index else label, "dim"), (row, "")] for index, row in enumerate(rows))
     return lines

@@ -97,8 +97,11 @@ class ObjectScreen(OutputScreen):
             panel.query_one(TextView).show_lines(lines, stay=True, fold=True)
 
     def action_unfold(self) -> None:
-        self._is_unfolded = not self._is_unfolded
-        self._draw()
+        if self.report is None:
+            self.action_all()
+        else:
+            self._is_unfolded = not self._is_unfolded
+            self._draw()
 
     async def action_trace(self) -> None:
         shown = self.report.view.object if self.report else None

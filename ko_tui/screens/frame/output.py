@@ -52,12 +52,17 @@ class OutputScreen(TextScreen):
             self.set_interval(STREAM_SECONDS, self._show_stream)
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        is_complete = getattr(self.command.query, "all", True)
-        return not (action == "all" and is_complete) and super().check_action(action, parameters)
+        return (action != "all" or self._is_shortened) and super().check_action(action, parameters)
+
+    @property
+    def _is_shortened(self) -> bool:
+        """Whether the command has the option ``--all``, and was run without it."""
+        return not getattr(self.command.query, "all", True)
 
     def action_all(self) -> None:
-        command = self.command._replace(query=replace(self.command.query, all=True))
-        self.app.push_screen(OutputScreen(self.mode, command))
+        if self._is_shortened and self.topic not in self.tasks:
+            command = self.command._replace(query=replace(self.command.query, all=True))
+            self.app.push_screen(OutputScreen(self.mode, command))
 
     def hints(self) -> Sequence[tuple[str, str]]:
         return (("enter", tr("open")), ("esc", tr("back")))

@@ -82,12 +82,13 @@ async def test_a_key_shows_what_the_option_all_would(running: Running) -> None:
         await driven.until(lambda: driven.app.screen is short)
 
 
-async def test_a_problem_names_the_key_that_runs_its_advice(running: Running) -> None:
+async def test_the_same_key_completes_a_result_of_why_without_panes(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
-        await driven.command("status")
-        await driven.sees("Find the cause and its fix: press Enter")
-        await driven.press("enter")
-        await driven.sees(":why vpc2/tenant-b")
+        await driven.command("why prod/api:80")
+        await driven.sees("more (press z)")
+        await driven.press("z")
+        await driven.sees("kube-system/kube-ovn-pinger")
+        assert "press z" not in driven.text()
 
 
 async def test_an_error_leads_to_the_command_for_its_destination(running: Running) -> None:

@@ -88,9 +88,9 @@ def test_the_spellings_of_a_family(word: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("word", "correction"), [("ip=6", "family=6"), ("tll=3", "ttl=3"), ("foo=bar", "src-port, ttl")]
+    ("word", "correction"), [("ip=6", "family=6"), ("vlan=4", "src-port, ttl"), ("port=80", "src-port, ttl")]
 )
-def test_an_unknown_option_is_corrected_by_its_name_or_value(word: str, correction: str) -> None:
+def test_an_unknown_option_is_corrected_only_if_the_intent_is_clear(word: str, correction: str) -> None:
     with pytest.raises(UsageError) as raised:
         parse_line(f"client server {word}")
     assert correction in raised.value.next_step

@@ -39,7 +39,7 @@ from ko_tui.ovn.packet import (
 from ko_tui.texts.catalog import find_text, text_for
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.regex import regex
-from ko_tui.util.suggestions import did_you_mean, most_similar
+from ko_tui.util.suggestions import did_you_mean
 
 Engine = Literal["ovn-trace", "local"]
 ENGINES: tuple[Engine, ...] = get_args(Engine)
@@ -355,10 +355,9 @@ def _parse_setting(word: str) -> tuple[str, str]:
     advice = tr("Options: {settings}.", settings=", ".join(options.values()))
     if field_name in options:
         raise UsageError(tr("{name}= needs a value.", name=name), advice)
-    by_value = (each.option for each in SETTINGS if value in (*each.choices, *each.aliases))
-    option = most_similar(name, options.values()) or next(by_value, "")
-    suggestion = did_you_mean(option and f"{option}={value}")
-    raise UsageError(tr("Unknown option: {name}.", name=name), suggestion or advice)
+    if field_name == "ip" and value in ("4", "6"):
+        advice = did_you_mean(f"family={value}")
+    raise UsageError(tr("Unknown option: {name}.", name=name), advice)
 
 
 def _parse_protocol(words: list[str]) -> tuple[Protocol, list[str]]:
