@@ -32,6 +32,7 @@ DEFAULT_SECONDS = 300
 MAX_SECONDS = 3600
 MAX_COUNT = 9_999_999
 _DROPPED = regex(r"(?m)^(\d+) packets? dropped by kernel")
+_KILLED = 137  # the exit status after SIGKILL, which timeout(1) sends to a process that is slow to exit
 _FILTER = regex(FILTER)
 _ALL_PACKETS = "greater 0"
 
@@ -271,7 +272,12 @@ def _stream_packets(
 
 
 def _missed_packets(run: CommandRun | None) -> int:
-    """Return the count that a capture has reported. Raises CaptureFailed if it failed."""
-    if reason := describe_failure(run):
+    """Return the count that a capture has reported. Raises CaptureFailed if it failed.
+
+    The count follows the last packet. So a capture is complete if it was killed after that, as on a slow node.
+    """
+    counts = _DROPPED.findall(run.stderr) if run else []
+    is_killed_late = run and counts and run.exit_code == _KILLED
+    if not is_killed_late and (reason := describe_failure(run)):
         raise CaptureFailed(reason)
-    return sum(map(int, _DROPPED.findall(run.stderr))) if run else 0
+    return sum(map(int, counts))
