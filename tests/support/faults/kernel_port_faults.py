@@ -27,7 +27,15 @@ from tests.support.faults.kernel_cases import (
     sysctl,
     tc_filter,
 )
-from tests.support.faults.traffic import PORT, connections, datagrams, pings, small_and_large_pings, stream
+from tests.support.faults.traffic import (
+    PORT,
+    connections,
+    datagrams,
+    pings,
+    retried_download,
+    small_and_large_pings,
+    stream,
+)
 from tests.support.lab.topology import CONTROL, WORKER, WORKER2, node
 
 TUNNEL_TO_WORKER2 = f"ovn-{node(WORKER2).chassis[:6]}-0"
@@ -203,7 +211,7 @@ _AT_TUNNEL_DEVICES = (
     case(
         "a download from a node whose NIC has a lower MTU than at installation",
         f"{CLIENT} {WEB_1} tcp {PORT}",
-        stream(WEB_1_IP, down=60_000),
+        retried_download(WEB_1_IP, 60_000),
         serving(WEB_1, "tcp"),
         mtu(CONTROL, "eth0", 1400, usual=1500),
         loss=Loss(

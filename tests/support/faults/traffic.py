@@ -154,6 +154,16 @@ def stream(address: str, *, up: int = 1, down: int = 1) -> Traffic:
     )
 
 
+def retried_download(address: str, size: int) -> Traffic:
+    """Return a ``stream`` with replies of ``size`` bytes, which connects again every 8 seconds.
+
+    A connection that stalls for longer is silent between its retransmissions, so a capture might see no packet.
+    """
+    download = perl(_STREAM, address, PORT, SECONDS * 5, 1, size, 8)
+    sends = shlex.join(["sh", "-c", f"for attempt in $(seq {SECONDS // 8}); do {download}; done"])
+    return Traffic(sends, stream(address, down=size).check)
+
+
 def lossless_upload(address: str, size: int) -> Traffic:
     """Return a ``stream`` with requests of ``size`` bytes. Its check also fails if TCP retransmits."""
     upload = stream(address, up=size)
