@@ -63,7 +63,8 @@ def change_notes(changes: ChangeSet, log: DatabaseLog, now: float) -> list[str]:
     if changes.without_moves:
         notes.append(
             tr(
-                "Port binding changes are not listed: the SB log was not read. A large one is read on request (--all)."
+                "Port binding changes are not listed: the SB log was not read. "
+                "You can read it even if it is large (--all)."
             )
         )
     return notes + origin_notes(log, now)

@@ -32,7 +32,7 @@ def render_diagnosis(result: ReportResult, query: Diagnose, page: Page) -> list[
             in_full.append(check)
         elif check.severity is Severity.INFO:
             notes.setdefault(check.title, []).append(check)
-    hint: Line = [(f" {tr('Passed checks and details are not listed (--all).')}", "dim")]
+    hint: Line = [(f" {tr('Not all checks are listed (--all).')}", "dim")]
     rest = [*(_note_line(alike, width) for alike in notes.values()), *not_checked_lines(skipped, width), hint]
     verdict = text_lines(tr("No problems found"), tone="good") if result.ok else []
     return [*verdict, report_heading(result), *report_lines(in_full, width, show_passed=False), *spaced(rest)]

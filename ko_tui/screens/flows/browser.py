@@ -191,7 +191,7 @@ class BrowserScreen(BaseScreen, Generic[R]):
 
     async def action_back(self) -> None:
         if self._entered_rules and not self.back_clears_filter():
-            self.action_other_pane()
+            self.set_focus(self.browser.tables)
         elif self.only_drops and not self.back_clears_filter():
             self.action_only_drops()
         elif self.is_jump and not self.back_clears_filter():
