@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import takewhile
 
-from ko_tui.backend.commands.follow.model import ENOUGH, ObservedPacket, PathCapture
+from ko_tui.backend.commands.follow.model import ENOUGH, ObservedPacket, PathCapture, doubt
 from ko_tui.backend.commands.follow.segments import (
     capture_tolerance,
     directions,
@@ -37,6 +37,18 @@ def needs_more_packets(path: PathCapture, packets: Sequence[ObservedPacket]) -> 
     return False
 
 
+def lacks_identical_datagrams(path: PathCapture) -> bool:
+    """Return whether fewer UDP packets with the same ID arrived than were sent.
+
+    They are matched by their order, so the packets after the end of a round take the places of the lost ones.
+    Only counts that include those packets show the loss.
+    """
+    return path.packet.protocol is Protocol.UDP and any(
+        sum(key[0] >= 1 << 32 for key in missing_packets(path, sent, received)) > capture_tolerance(len(sent))
+        for sent, received in directions(path)
+    )
+
+
 def find_doubt(path: PathCapture) -> Finding | None:
     """Return why the packets may not all arrive, although no loss was proved; None if they do arrive."""
     target = path.endpoint or path.result.plan.request.destination
@@ -54,6 +66,7 @@ def find_doubt(path: PathCapture) -> Finding | None:
         return Finding(Severity.UNKNOWN, "follow.partly_seen", title, facts=facts)
     return (
         path.doubt
+        or (doubt("same_id") if path.lacks_datagrams else None)
         or _check_unwatched_target(path, target)
         or _check_unwatched_source(path, target)
         or _check_unwatched_entry(path, target)

@@ -10,7 +10,7 @@ from math import inf
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.commands.follow.arrival import needs_more_packets
+from ko_tui.backend.commands.follow.arrival import lacks_identical_datagrams, needs_more_packets
 from ko_tui.backend.commands.follow.capture_filter import capture_filter
 from ko_tui.backend.commands.follow.conntrack import tracked_endpoints
 from ko_tui.backend.commands.follow.counts import count_packets, has_unmatched_packets
@@ -76,6 +76,7 @@ class CaptureRound:
         self._end = inf
         self._stalled_since = inf
         self._overflowed = False
+        self._counted: int | None = None  # how many of the recorder's packets were last counted
 
     def run(self) -> list[PathCapture]:
         """Return the paths that had packets, or else the first one, each with its loss. Raises ClusterError."""
@@ -89,6 +90,8 @@ class CaptureRound:
                 recorder.stop.cancel()
             for capture in captures:
                 capture.result()
+        # The captures stop at different times, so a packet that arrives meanwhile can seem to be lost.
+        recorder.packets = recorder.packets[: self._counted]
         if self._overflowed:
             self.next_rate = choose_sample_rate(recorder.packets, self.rate)
         plan = self._paths[0].result.plan
@@ -117,6 +120,8 @@ class CaptureRound:
         self._end = time.monotonic()
         grace_seconds = LATE_SECONDS * (4 if self.rate else 1) + delay
         self._wait(lambda: not any(map(has_unmatched_packets, self._paths)), grace_seconds)
+        for path in self._paths:
+            path.lacks_datagrams = lacks_identical_datagrams(path)
         reached_limit = self._has_reached_limit()
         if any(has_unmatched_packets(path) or not path.replies[0] for path in self._paths):
             recorder.flush(pool)
@@ -172,11 +177,11 @@ class CaptureRound:
         """Count and report the packets as they arrive, until ``is_done``, the timeout, or cancellation."""
         deadline = time.monotonic() + seconds
         recorder = self._recorder
-        counted = None
+        self._counted = None
         with recorder.changed:
             while True:
-                if counted != len(recorder.packets):
-                    counted = len(recorder.packets)
+                if self._counted != len(recorder.packets):
+                    self._counted = len(recorder.packets)
                     self._count(inf)
                     shown = (path for path in self._paths if path.sent or path is self._paths[0])
                     self._options.on_counts([replace(path) for path in shown])

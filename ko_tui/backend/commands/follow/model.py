@@ -149,6 +149,7 @@ class PathCapture(Struct):
     seconds: float = 0.0  # for which packets were counted
     unwatched: Mapping[str, str] = field(default_factory=dict)  # node -> why it could not be watched
     capture_overflow: bool = False  # more packets passed than a capture may hold
+    lacks_datagrams: bool = False  # see lacks_identical_datagrams
     is_full_speed: bool = False  # TCP sends as fast as it can, so some loss is normal
 
     loss: Finding | None = None  # where and why packets are lost; see Gap
