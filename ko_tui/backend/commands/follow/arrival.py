@@ -37,18 +37,6 @@ def needs_more_packets(path: PathCapture, packets: Sequence[ObservedPacket]) -> 
     return False
 
 
-def lacks_identical_datagrams(path: PathCapture) -> bool:
-    """Return whether fewer UDP packets with the same ID arrived than were sent.
-
-    They are matched by their order, so the packets after the end of a round take the places of the lost ones.
-    Only counts that include those packets show the loss.
-    """
-    return path.packet.protocol is Protocol.UDP and any(
-        sum(key[0] >= 1 << 32 for key in missing_packets(path, sent, received)) > capture_tolerance(len(sent))
-        for sent, received in directions(path)
-    )
-
-
 def find_doubt(path: PathCapture) -> Finding | None:
     """Return why the packets may not all arrive, although no loss was proved; None if they do arrive."""
     target = path.endpoint or path.result.plan.request.destination
@@ -66,7 +54,7 @@ def find_doubt(path: PathCapture) -> Finding | None:
         return Finding(Severity.UNKNOWN, "follow.partly_seen", title, facts=facts)
     return (
         path.doubt
-        or (doubt("same_id") if path.lacks_datagrams else None)
+        or _check_late_repeats(path)
         or _check_unwatched_target(path, target)
         or _check_unwatched_source(path, target)
         or _check_unwatched_entry(path, target)
@@ -81,6 +69,12 @@ def _partly_seen_text(is_reply: bool, has_seen_any: bool) -> str:
     if has_seen_any:
         return N_("Only {count} of {sent} packets were seen at {target}.")
     return N_("None of {sent} packets was seen at {target}.")
+
+
+def _check_late_repeats(path: PathCapture) -> Finding | None:
+    """Return a doubt if packets from after the round may hide a loss. TCP has sequence numbers to match."""
+    is_in_doubt = len(path.late_repeats) > capture_tolerance(len(path.sent))
+    return doubt("same_id") if is_in_doubt and path.packet.protocol is not Protocol.TCP else None
 
 
 def _check_unwatched_entry(path: PathCapture, target: str) -> Finding | None:

@@ -10,7 +10,7 @@ from math import inf
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.commands.follow.arrival import lacks_identical_datagrams, needs_more_packets
+from ko_tui.backend.commands.follow.arrival import needs_more_packets
 from ko_tui.backend.commands.follow.capture_filter import capture_filter
 from ko_tui.backend.commands.follow.conntrack import tracked_endpoints
 from ko_tui.backend.commands.follow.counts import count_packets, has_unmatched_packets
@@ -120,8 +120,6 @@ class CaptureRound:
         self._end = time.monotonic()
         grace_seconds = LATE_SECONDS * (4 if self.rate else 1) + delay
         self._wait(lambda: not any(map(has_unmatched_packets, self._paths)), grace_seconds)
-        for path in self._paths:
-            path.lacks_datagrams = lacks_identical_datagrams(path)
         reached_limit = self._has_reached_limit()
         if any(has_unmatched_packets(path) or not path.replies[0] for path in self._paths):
             recorder.flush(pool)

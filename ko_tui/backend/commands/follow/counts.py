@@ -44,6 +44,7 @@ def count_packets(
     replies: _PacketsByPoint = {point: {} for point in path.points}
     hops = Counter[tuple[str, str]]()  # (node, next node) in the direction of the requests
     path.hairpin_packets = 0
+    path.late_repeats = {packet.id for packet in packets if packet.is_late_repeat}
     at_nics = []
     for point, packet, is_reply in connection.packets():
         path.hairpin_packets += not is_reply and endpoints.is_hairpin(packet)

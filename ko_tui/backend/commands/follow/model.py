@@ -74,6 +74,7 @@ class ObservedPacket(Struct, frozen=True):
     tcp_flags: int = 0
     icmp: IcmpHeader | None = None
     enters_tunnel: bool = False  # it was seen at a tunnel device, leaving Open vSwitch
+    is_late_repeat: bool = False  # it passed after the round, with the ID of an earlier packet
 
     @property
     def place(self) -> tuple[object, ...]:
@@ -149,7 +150,8 @@ class PathCapture(Struct):
     seconds: float = 0.0  # for which packets were counted
     unwatched: Mapping[str, str] = field(default_factory=dict)  # node -> why it could not be watched
     capture_overflow: bool = False  # more packets passed than a capture may hold
-    lacks_datagrams: bool = False  # see lacks_identical_datagrams
+    # Matched by their order and seen after the round: they may be later packets in the places of lost ones.
+    late_repeats: set[PacketId] = field(default_factory=set)
     is_full_speed: bool = False  # TCP sends as fast as it can, so some loss is normal
 
     loss: Finding | None = None  # where and why packets are lost; see Gap

@@ -85,13 +85,15 @@ class PacketRecorder:
         repeats = Counter[tuple[object, ...]]()
         packets = []
         for packet in self.packets:
-            # UDP packets may all have the same ID. Those at one place are then distinguished by their order.
+            # A busy node reports packets late, so its own timestamps are used.
+            seen_at = packet.time + self._clock_offsets[packet.node] if packet.time else packet.reported_at
+            # UDP and SCTP packets may all have the same ID. Those at one place are then distinguished by their order.
             key = (packet.place, packet.id)
             if repeats[key]:
                 identification, sequence = packet.id
-                packet = replace(packet, id=(identification + (repeats[key] << 32), sequence))
-            # A busy node reports packets late, so its own timestamps are used.
-            seen_at = packet.time + self._clock_offsets[packet.node] if packet.time else packet.reported_at
+                packet = replace(
+                    packet, id=(identification + (repeats[key] << 32), sequence), is_late_repeat=seen_at > end
+                )
             repeats[key] += seen_at >= start
             first_seen[packet.id] = min(seen_at, first_seen.get(packet.id, inf))
             packets.append(packet)
