@@ -259,3 +259,17 @@ def test_lost_sctp_packets_with_one_id_are_not_green(session: Cluster) -> None:
             packets = lossy_traffic(path, leg, rate=30, share=0.25, late=late, seed=1)
             wrong += wrong_answers(leg, [answer(run_round(path, packets))])
     assert not wrong
+
+
+def test_datagrams_with_one_id_that_a_service_spreads_are_not_lost(session: Cluster) -> None:
+    path = replace(way(session, "default/client 10.96.0.10 udp 53", CLIENT, SERVER), endpoint="10.16.0.12:53")
+    service = path.packet.ip_dst
+    packets = []
+    for number, packet in enumerate(traffic(path)):
+        socket = number // len(REQUEST + REPLY) % 3
+        server = service if packet.interface == "c" else ("10.16.0.12", "10.16.0.12", "10.16.0.13")[socket]
+        if packet.target == service:
+            packets.append(replace(packet, target=server, ports=(40000 + socket, 53), id=(0, 0)))
+        else:
+            packets.append(replace(packet, source=server, ports=(53, 40000 + socket), id=(0, 0)))
+    assert answer(run_round(path, packets)) == "not checked"

@@ -39,6 +39,8 @@ def needs_more_packets(path: PathCapture, packets: Sequence[ObservedPacket]) -> 
 
 def find_doubt(path: PathCapture) -> Finding | None:
     """Return why the packets may not all arrive, although no loss was proved; None if they do arrive."""
+    if finding := check_same_ids(path):
+        return finding
     target = path.endpoint or path.result.plan.request.destination
     for is_reply, (sent, received) in enumerate(directions(path)):
         missing = missing_packets(path, sent, received)
@@ -54,7 +56,6 @@ def find_doubt(path: PathCapture) -> Finding | None:
         return Finding(Severity.UNKNOWN, "follow.partly_seen", title, facts=facts)
     return (
         path.doubt
-        or _check_late_repeats(path)
         or _check_unwatched_target(path, target)
         or _check_unwatched_source(path, target)
         or _check_unwatched_entry(path, target)
@@ -71,9 +72,9 @@ def _partly_seen_text(is_reply: bool, has_seen_any: bool) -> str:
     return N_("None of {sent} packets was seen at {target}.")
 
 
-def _check_late_repeats(path: PathCapture) -> Finding | None:
-    """Return a doubt if packets from after the round may hide a loss. TCP has sequence numbers to match."""
-    is_in_doubt = len(path.late_repeats) > capture_tolerance(len(path.sent))
+def check_same_ids(path: PathCapture) -> Finding | None:
+    """Return a doubt if packets with the same ID make the counts unreliable. TCP has sequence numbers to match."""
+    is_in_doubt = len(path.ambiguous_ids) > capture_tolerance(len(path.sent))
     return doubt("same_id") if is_in_doubt and path.packet.protocol is not Protocol.TCP else None
 
 

@@ -44,7 +44,11 @@ def count_packets(
     replies: _PacketsByPoint = {point: {} for point in path.points}
     hops = Counter[tuple[str, str]]()  # (node, next node) in the direction of the requests
     path.hairpin_packets = 0
-    path.late_repeats = {packet.id for packet in packets if packet.is_late_repeat}
+    path.ambiguous_ids = {
+        packet.id
+        for packet in packets
+        if packet.is_late_repeat or (endpoints.share_an_id and packet.id[0] >= 1 << 32)
+    }
     at_nics = []
     for point, packet, is_reply in connection.packets():
         path.hairpin_packets += not is_reply and endpoints.is_hairpin(packet)
@@ -174,6 +178,7 @@ class _EndpointFilter:
         self._has_endpoints = len(self._targets) > 1 and self._traced.ip_src not in self._targets
         self._by_client_port: dict[int, str] = {}
         self._by_packet: dict[PacketId, str] = {}
+        self.share_an_id = False  # packets to or from two endpoints have the same ID
         if path.is_load_balanced:
             self._learn_endpoints(packets)
 
@@ -215,10 +220,13 @@ class _EndpointFilter:
             if (packet.source, packet.ports[0]) == (service, self._traced.dst_port):
                 continue
             if packet.source in senders and packet.target != service:
-                self._by_client_port[packet.ports[0]] = packet.target
-                self._by_packet[packet.id] = packet.target
+                endpoint = self._by_client_port[packet.ports[0]] = packet.target
             elif packet.target in clients and packet.source != service:
-                self._by_packet[packet.id] = packet.source
+                endpoint = packet.source
+            else:
+                continue
+            self.share_an_id |= self._by_packet.get(packet.id, endpoint) != endpoint
+            self._by_packet[packet.id] = endpoint
 
 
 def _locate(packets: Sequence[ObservedPacket], interfaces: PointsByInterface, family: int) -> _Located:

@@ -88,7 +88,7 @@ def _first_lossy_leg(path: PathCapture, *, is_reply: bool) -> Leg | None:
     for position, index in enumerate(order[:-1]):
         later = order[position + 1 :]
         leg = _leg(path, index, later[0], is_reply, [packets[point] for point in later])
-        is_lossy = len(leg.missing.keys() - path.late_repeats) > capture_tolerance(len(packets[index]))
+        is_lossy = len(leg.missing.keys() - path.ambiguous_ids) > capture_tolerance(len(packets[index]))
         if is_lossy and not _is_bypassed(leg) and not _has_ended_early(leg, later[0]):
             return leg
     return None

@@ -150,8 +150,8 @@ class PathCapture(Struct):
     seconds: float = 0.0  # for which packets were counted
     unwatched: Mapping[str, str] = field(default_factory=dict)  # node -> why it could not be watched
     capture_overflow: bool = False  # more packets passed than a capture may hold
-    # Matched by their order and seen after the round: they may be later packets in the places of lost ones.
-    late_repeats: set[PacketId] = field(default_factory=set)
+    # Matched by an order that is unreliable: they were seen after the round, or a Service splits their series.
+    ambiguous_ids: set[PacketId] = field(default_factory=set)
     is_full_speed: bool = False  # TCP sends as fast as it can, so some loss is normal
 
     loss: Finding | None = None  # where and why packets are lost; see Gap

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.follow.arrival import check_same_ids
 from ko_tui.backend.commands.follow.capture_round import CaptureRound, RoundOptions
 from ko_tui.backend.commands.follow.counts import has_unmatched_packets
 from ko_tui.backend.commands.follow.ends import check_dropped_arp, check_unsent
@@ -254,7 +255,7 @@ def _trace_notes(path: PathCapture) -> list[str]:
 
 
 def _capture_notes(path: PathCapture, rate: SampleRate | None) -> list[str]:
-    notes = []
+    notes = [finding.title] if path.loss and (finding := check_same_ids(path)) else []
     if rate is not None and path.sent:
         notes.append(tr("Heavy traffic: about 1 in {count} packets was watched.", count=rate.one_in))
     if path.is_full_speed and path.loss is None and has_unmatched_packets(path):
