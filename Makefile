@@ -69,8 +69,7 @@ test-cluster: $(STAMP)
 ## make record: update the recorded outputs of all commands and the pictures of all screens; then read git diff
 record: $(STAMP)
 	@./tests/install-packages
-	@$(BIN)/python -m pytest -q --snapshot-update tests/unit/outputs tests/unit/journeys tests/integration/screens/test_snapshots.py \
-	  tests/lab/ovn_tools/test_outputs.py
+	@$(BIN)/python -m pytest -q --snapshot-update tests/unit/outputs tests/unit/journeys tests/integration/screens/test_snapshots.py
 
 ## make record-cases CASES=folder ARGS='--only new': record what the real kube-ovn-controller does with cases; needs root
 record-cases: $(STAMP)

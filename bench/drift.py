@@ -33,7 +33,7 @@ from tests.support.lab import topology
 from tests.support.lab.big import objects
 from tests.support.lab.big.rows import NorthboundRows
 from tests.support.lab.big.shape import Shape
-from tests.support.replay.memory_copy import commit
+from tests.support.replay.transactions import commit
 
 PODS = int(os.environ.get("PODS", "20000"))
 REPEATS = 3

@@ -55,11 +55,9 @@ def _flow(datapath: str, number: int) -> dict[str, Any]:
 
 
 def main() -> None:
-    """Seconds of `when` and `changes`, megabytes of memory, and the part of a log that is sent."""
-    from ko_tui.backend.commands.when.connection_history import connection_history
+    """Seconds of `changes`, megabytes of memory, and the part of a log that is sent."""
     from ko_tui.backend.model.database_log.changes import changes_since
     from ko_tui.backend.model.database_log.log import DatabaseLog
-    from ko_tui.backend.paths.trace.request import parse_words
     from ko_tui.ovn.ovsdb.file import loads
     from ko_tui.ovn.ovsdb.history import read_history
 
@@ -89,9 +87,6 @@ def main() -> None:
         session.cache.get(
             ("history", name), partial(lambda *of: DatabaseLog(read_history(*of)), io.BytesIO(content), name)
         )
-    connection_history(session, parse_words(["default/client", "default/server", "tcp", "80"]))
-    _report("history_when_s", time.process_time() - began, 3)
-    began = time.process_time()
     changes_since(session)
     _report("history_changes_s", time.process_time() - began, 10)
     _report("history_memory_mb", resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024, 300)

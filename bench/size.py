@@ -10,7 +10,6 @@ commands that have a goal there. A goal that names a commit is judged only with 
 
 from __future__ import annotations
 
-import json
 import math
 import os
 import tempfile
@@ -25,8 +24,7 @@ from bench._builds import ROOT, export_baseline
 from bench._figures import at_most, line
 from bench._meter import Cost, Meter, Program
 from tests.support.lab.big.lab import BigLab
-from tests.support.lab.big.objects import policy_object
-from tests.support.lab.big.shape import Policy, Shape
+from tests.support.lab.big.shape import Shape
 from tests.support.lab.cluster import why_unavailable
 
 SIZES = sorted(map(int, os.environ.get("SIZES", "500,5000,20000").split(",")))
@@ -83,21 +81,16 @@ COMMANDS = {
     "trace_ovn_only": Command(f"{TRACE} --ovn-only", round_trip_time=REMOTE, keeps_cache=True),
     "trace_service": Command("trace default/client {service} tcp 80 --ovn-only", round_trip_time=REMOTE),
     # A source route of the small lab keeps default/web-0 from DNS. In a large cluster, that is not traced.
-    "status": Command("status", exit_code=1, other_exit_code=0),
+    "status": Command("status", exit_code=2, other_exit_code=0),
     "whois": Command("whois {open_ip}"),
     # The added pods have no network namespace to look into, and no pinger confirms the tunnels.
     "why": Command("why default/client", exit_code=3, other_exit_code=0),
     "why_blocked": Command("why {blocked}", exit_code=3, other_exit_code=0),
     "why_workload": Command("why {workload} -n {namespace}", exit_code=3, other_exit_code=0),
     "pods_namespace": Command("pods -n {namespace}"),
-    "map": Command("map"),
-    "reach": Command("reach {blocked} tcp 8080", 1, REMOTE),
-    "grid": Command("reach", exit_code=3),  # not all nodes of the endpoints are queried
+    "why_port": Command("why {blocked} tcp 8080", 1, REMOTE),
     "pods": Command("pods", exit_code=1),
-    "what_if": Command("what-if {policy}", exit_code=1),
-    "fix": Command("fix default/client {blocked} tcp 8080"),
     "changes": Command("changes --since 2h --large", exit_code=1),
-    "when": Command("when default/client {late} tcp 8080 --large", exit_code=1),
     "drops": Command("drops", exit_code=1),
     "far_dropped_trace": Command("trace default/client {blocked} tcp 8080", 1, FAR, only_size=500),
     "far_why": Command("why default/client", round_trip_time=FAR, only_size=500),
@@ -107,40 +100,31 @@ GOALS = (
     Goal("trace_again", 0, "execs", 30),
     Goal("trace_again", 20_000, "cluster_cpu", 0.05, Run("trace_again", 20_000)),
     Goal("status", 20_000, "cluster_cpu", 0.25, Run("status", 20_000)),
-    Goal("grid", 5000, "cpu", 0.1, Run("grid", 5000), commit=BEFORE_SETS),
     Goal("pods", 5000, "cpu", 0.3, Run("pods", 5000), commit=BEFORE_SETS),
-    Goal("what_if", 5000, "cpu", 0.5, Run("what_if", 5000), commit=BEFORE_SETS),
     Goal("pods", 5000, "cpu", 1.5, Run("pods", 5000), MANY_RULES, BEFORE_SETS),
     Goal("status", 5000, "cpu", 1.5, Run("pods", 5000), MANY_RULES, BEFORE_SETS),
-    Goal("grid", 5000, "cpu", 1.5, Run("pods", 5000), MANY_RULES, BEFORE_SETS),
-    Goal("grid", 20_000, "cpu", 1, Run("grid", 5000), commit=BEFORE_SETS),
     Goal("why_blocked", 5000, "cpu", 0.5, Run("why_blocked", 5000), commit=BEFORE_FEW),
     Goal("why_workload", 5000, "cpu", 0.5, Run("why_workload", 5000), commit=BEFORE_FEW),
     Goal("pods_namespace", 5000, "cpu", 0.5, Run("pods_namespace", 5000), commit=BEFORE_FEW),
     Goal("why_blocked", 5000, "cpu", 0.4, Run("why_blocked", 5000, MANY_RULES), MANY_RULES, BEFORE_FEW),
     Goal("pods", 5000, "cpu", 0.4, Run("pods", 5000, MANY_RULES), MANY_RULES, BEFORE_FEW),
-    Goal("grid", 20_000, "memory_mb", 800),
-    Goal("reach", 5000, "seconds", 20),
-    Goal("reach", 0, "execs", 25),
+    Goal("why_port", 5000, "seconds", 20),
+    Goal("why_port", 0, "execs", 25),
     Goal("far_dropped_trace", 500, "round_trips", 15),
     Goal("far_why", 500, "round_trips", 12),
 )
 
 
-def sample_names(shape: Shape, directory: Path) -> dict[str, str]:
-    """Return the objects that commands ask about, and write the file of a policy for five pods."""
+def sample_names(shape: Shape) -> dict[str, str]:
+    """Return the objects that commands ask about."""
     namespace = shape.namespaces[-1]
-    app, file = namespace.apps[5], directory / "policy.json"
-    policy = policy_object(Policy("new", namespace, app, None))
-    file.write_text(json.dumps(policy | {"metadata": {"name": "new", "namespace": namespace.name}}))
+    app = namespace.apps[5]
     return {
         "open_ip": app.pods[0].ip,
         "service": f"svc/{namespace.name}/{app.name}",
         "blocked": namespace.policies[0].app.pods[0].key,
         "namespace": namespace.name,
         "workload": f"deploy/{app.name}",
-        "late": shape.late_policy.app.pods[0].key,
-        "policy": str(file),
     }
 
 
@@ -283,7 +267,7 @@ class SizeBench:
 @contextmanager
 def running_bench(cluster: str, size: int, baseline: Baseline | None) -> Iterator[SizeBench]:
     with BigLab(size, many_rules=cluster == MANY_RULES) as lab, closing(Meter(lab)) as meter:
-        yield SizeBench(cluster, size, meter, sample_names(lab.shape, lab.directory), baseline)
+        yield SizeBench(cluster, size, meter, sample_names(lab.shape), baseline)
 
 
 def measure_clusters(baseline: Baseline | None) -> Iterator[SizeBench]:

@@ -5,5 +5,5 @@ May import ``cli`` and the layers below it. docs/architecture.md shows their ord
 
 __version__ = "0.4.0"
 
-JSON_SCHEMA = 6
+JSON_SCHEMA = 7
 """The value of ``schema`` in JSON. It grows when a key is removed or changes its meaning."""

@@ -84,7 +84,6 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
     BINDINGS = [Binding("ctrl+c", "screen.stop", "Stop the running task", show=False, priority=True)]
     status_mark = ""  # the number of problems, for the tab of Status
     skips_form = False  # the navigator only passes through the trace form, so that it need not be built
-    start_at = ""  # an earlier time to show first, as for :at
     start_command = ""  # a line to run first, as if typed after :
 
     def __init__(
@@ -152,7 +151,7 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
     def _screen_advice(self, text: str) -> str:
         from ko_tui.screens.frame.prompt.advice import screen_advice  # the first paint must not wait for it
 
-        session = self.session_holder.present or self.session_holder.opened
+        session = self.session_holder.opened
         return screen_advice(text, session.options if session else None)
 
     def on_mount(self) -> None:
@@ -178,8 +177,6 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
             from ko_tui.screens.frame.app.leftovers import notify_of_leftovers  # imports the backend
 
             notify_of_leftovers(self)
-        if self.start_at and isinstance(self.screen, BaseScreen):
-            self.screen.app_commands.take_at(self.start_at)
         if self.start_command and isinstance(self.screen, BaseScreen):
             self.screen.run_line(self.start_command)
 
@@ -225,11 +222,6 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
             return
         self.session_holder.close()
         self.session_holder = SessionHolder(self.reopen(name), self._confirm_large_log)
-        self._reset()
-
-    def change_time(self, earlier: Cluster | None) -> None:
-        """Show a session on an earlier state of the cluster; with None, the present."""
-        self.session_holder.switch_time(earlier)
         self._reset()
 
     def _reset(self) -> None:
@@ -296,8 +288,8 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
 
 def run(options: argparse.Namespace) -> int:
     """Run the app with the options of the command line, and return the exit status."""
-    if options.command and (options.at or options.dashboard):
-        raise UsageError(tr("--command cannot be used with --at or --dashboard."), tr("Omit one of them."))
+    if options.command and options.dashboard:
+        raise UsageError(tr("--command cannot be used with --dashboard."), tr("Omit one of them."))
     # If a shell exports these, they hide the real size of the terminal and every change of it.
     for name in ("COLUMNS", "LINES"):
         os.environ.pop(name, None)
@@ -309,7 +301,6 @@ def run(options: argparse.Namespace) -> int:
         dashboard=options.dashboard,
         reopen=lambda context: partial(_open_session, options, context),
     )
-    app.start_at = options.at
     app.start_command = options.command.removeprefix(":")
     terminal = LoginTerminal(partial(run_suspended, app), has_screen=True)
     with using_terminal(None if options.dashboard else terminal):

@@ -18,6 +18,7 @@ FEW_COLOURS = frozenset(
     {"linux", "vt100", "vt102", "vt220", "ansi", "dumb", "xterm", "screen", "rxvt", "cygwin"}
 )
 _TYPE_NAMES = {bool: "true or false", int: "a number", str: "a quoted string", dict: "a table"}
+_REMOVED_KEYS = ("fix", "reach")
 _REMOVED = frozenset(
     {
         "status_seconds",
@@ -130,6 +131,8 @@ def parse_settings(values: Mapping[str, Any], origin: str) -> Settings:
     values = {name: value for name, value in values.items() if name not in _REMOVED}
     if start := _OLD_SCREENS.get(str(values.get("start"))):
         values["start"] = start
+    if isinstance(keys := values.get("keys"), dict):
+        values["keys"] = {name: key for name, key in keys.items() if name not in _REMOVED_KEYS}
     for name, value in values.items():
         if name not in docs:
             raise ConfigError(

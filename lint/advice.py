@@ -33,7 +33,6 @@ _NO_ADVICE = (
     "DELETE leader pods",
     "Delete {objects}.",
     "End the restore",
-    "For example: ko-tui what-if",
     "If no kubectl is running",
     "List what interrupted runs",
     "Remove a dead",

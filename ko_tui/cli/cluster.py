@@ -34,7 +34,7 @@ def noting_gaps(cluster: Cluster, frontend: Frontend) -> Iterator[None]:
 
 @contextmanager
 def open_for_command(args: Any, frontend: Frontend) -> Iterator[Cluster]:
-    """Yield the cluster that the parsed options select, at the time of ``--at``. Signals end its requests."""
+    """Yield the cluster that the parsed options select. Signals end its requests."""
     limit_heap()
     options = session_options(args)
     if not (options.snapshot or options.demo):
@@ -48,13 +48,7 @@ def open_for_command(args: Any, frontend: Frontend) -> Iterator[Cluster]:
         cluster.confirm_large_read = (
             (lambda *_: True) if getattr(args, "large", False) else confirm_large_read
         )
-        if getattr(args, "at", ""):
-            from ko_tui.past import open_past  # loads the readers of database logs
-
-            with closing(open_past(cluster, args.at, frontend)) as past:
-                yield past
-        else:
-            yield cluster
+        yield cluster
 
 
 @cache

@@ -96,7 +96,7 @@ def _command_parser(name: str, options: SessionOptions) -> argparse.ArgumentPars
         parser.add_argument(
             "command", choices=[word for words in tool_commands(name).values() for word in words]
         )
-    _split_connection(parser, has_source=name not in ("reach", "why"))
+    _split_connection(parser, has_source=name != "why")
     _add_completers(parser, options)
     return parser
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterable, Sequence
 
-from ko_tui.backend.model.names.syntax import kind_of
+from ko_tui.backend.model.names.syntax import kind_of, kinds_named
 from ko_tui.cli.suggested_lines import cluster_line, command_line, object_line, split_word
 from ko_tui.command_line.global_options import (
     COMMON_OPTIONS,
@@ -49,6 +49,8 @@ def correction(name: str, args: Sequence[str], builtins: Iterable[str]) -> str:
     if alias and name in ("get", "list", "ls", "show", "describe"):
         if kind_of(alias):
             return did_you_mean(object_line(name, alias, rest))
+        if kinds_named(alias):
+            return did_you_mean(cluster_line(["whois", alias], args))
         if alias in _COMMANDS:
             return did_you_mean(command_line(_COMMANDS[alias].split(), rest))
         if name != "describe":

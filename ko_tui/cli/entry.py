@@ -19,6 +19,7 @@ from ko_tui.cli.messages import detail, note, report
 from ko_tui.command_line.global_options import default_args, find_command, peek_option
 from ko_tui.command_line.plugin_aliases import expand_alias, group_help
 from ko_tui.command_line.queries import QUERIES
+from ko_tui.command_line.removed import refuse_removed
 from ko_tui.errors import KoError, UsageError
 from ko_tui.texts.i18n import pick_language, set_language, tr
 
@@ -53,6 +54,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 def _dispatch(args: list[str]) -> int:
     if args[:1] == ["__complete"] or "_ARGCOMPLETE" in os.environ:
         return _complete(args)
+    refuse_removed(args)
     if aliases := group_help(args):
         print(
             tr("Each alias runs the command next to it. For details, add --help."),

@@ -8,7 +8,7 @@ from ko_tui.backend.model.facts.restore_progress import next_steps
 from ko_tui.cli.messages import note
 from ko_tui.texts.i18n import tr
 
-_REPORT_OBJECTS = frozenset({"cleanup", "perf", "diagnose"})
+_REPORT_OBJECTS = frozenset({"cleanup", "diagnose"})
 _REPORT_RESTORES = frozenset({"nb", "status"})
 
 

@@ -128,19 +128,12 @@ COMMON_OPTIONS = (
 )
 """Every command takes these, before or after its name."""
 
-AT = GlobalOption(
-    "--at",
-    N_("use the OVN databases of an earlier time: 20m, 14:03:22, or the number of a change"),
-    "TIME",
-    _HISTORY,
-)
 LARGE = GlobalOption(
     "--large", N_("read a database log of more than 100 MB without confirmation"), group=_HISTORY
 )
 
 SCREEN_OPTIONS = (
     *COMMON_OPTIONS,
-    AT,
     GlobalOption(
         "--command", N_("open the UI with this command, such as 'why prod/api'"), "COMMAND", _DISPLAY
     ),
@@ -161,9 +154,8 @@ _VALUE_FLAGS = frozenset(flag for option in SCREEN_OPTIONS if option.takes_value
 
 
 def optional_options(flags: Sequence[str]) -> list[GlobalOption]:
-    """Return the options that a query names in its ``cluster_options``. ``--at`` includes ``--large``."""
-    wanted = {*flags, "--large"} if "--at" in flags else {*flags}
-    return [option for option in (AT, LARGE) if option.flag in wanted]
+    """Return the options that a query names in its ``cluster_options``."""
+    return [LARGE] if LARGE.flag in flags else []
 
 
 def default_args() -> SimpleNamespace:

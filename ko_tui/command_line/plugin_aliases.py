@@ -39,12 +39,6 @@ def _endpoint(url: str) -> str:
     )
 
 
-def _seconds(duration: str) -> str:
-    if parts := re.fullmatch(r"(?:(\d{1,4})m)?(?:(\d{1,4})s)?", duration):
-        return str(60 * int(parts[1] or 0) + int(parts[2] or 0))
-    raise UsageError(tr("Invalid duration: {value}.", value=duration), tr("For example: 5s or 1m."))
-
-
 _ON_NODE = {"--node": Flag(is_required=True)}
 _READ_ONLY = {"--read-only": "--no-probes"}
 ALIASES: Mapping[str, Alias] = {
@@ -67,8 +61,6 @@ ALIASES: Mapping[str, Alias] = {
         "log", {"--component": Flag(default="all"), "--output-dir": Flag("--output", "{}/".format)}
     ),
     "restart": Alias("reload"),
-    "perf run": Alias("perf", {"--image": Flag(), "--duration": Flag("--seconds", _seconds)}),
-    "perf recovery": Alias("perf --parts=none --kill-leaders"),
     "acl decode": Alias("acl-sample decode"),
     "acl listen": Alias("acl-sample listen"),
 }

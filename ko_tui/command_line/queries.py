@@ -31,7 +31,6 @@ class Group(StrEnum):
 
     CAUSE = N_("Find the cause")
     LOOK = N_("Inspect")
-    CHANGE = N_("Test a change")
     KUBECTL_KO = N_("From kubectl ko")
     ADMINISTRATION = N_("Administration")
 
@@ -53,8 +52,7 @@ class CommandEntry(NamedTuple):
     all_namespaces: bool = False  # whether its help lists -A
 
 
-_DESTINATION = {"destination": "words", "protocol": "words", "port": "words"}
-_CONNECTION = {"source": "words", **_DESTINATION}
+_CONNECTION = dict.fromkeys(("source", "destination", "protocol", "port"), "words")
 
 QUERIES: dict[str, CommandEntry] = {
     "status": CommandEntry(
@@ -83,7 +81,7 @@ QUERIES: dict[str, CommandEntry] = {
         examples={
             "tenant-b -n vpc2": N_("Find out why a pod has no network"),
             "default/server prod/api tcp 80": N_("Find out why a connection fails"),
-            "10.16.0.13": N_("Check the pod or Service that has an address"),
+            "prod/api:80": N_("Show which pods can connect to a port"),
         },
         tools=(
             ToolSpec(
@@ -103,12 +101,12 @@ QUERIES: dict[str, CommandEntry] = {
         },
         tools=(
             ToolSpec(
-                "Why does a connection fail? Next: fix, when, or follow if it is delivered.",
+                "Why does a connection fail? Next: why_not, changes, or follow if it is delivered.",
                 parameters=_CONNECTION,
                 keep=("outcome", "verdict", "reason", "headline", "cause", "notes", "next_steps"),
             ),
             ToolSpec(
-                "Which flows nearly matched a dropped packet? Next: fix.",
+                "Which flows nearly matched a dropped packet? Next: changes.",
                 name="why_not",
                 parameters=_CONNECTION,
                 fixed={"why_not": True},
@@ -131,51 +129,19 @@ QUERIES: dict[str, CommandEntry] = {
             ),
         ),
     ),
-    "when": CommandEntry(
-        Group.CAUSE,
-        N_("find the change that broke a connection"),
-        query="ko_tui.backend.commands.when.query:When",
-        renderer="ko_tui.render.when:render_when",
-        examples={"default/client svc/empty tcp 80": N_("Find the change that broke a connection")},
-        tools=(
-            ToolSpec(
-                "When did a connection start or stop working, and which change caused it? Next: fix.",
-                parameters=_CONNECTION,
-            ),
-        ),
-    ),
-    "fix": CommandEntry(
-        Group.CAUSE,
-        N_("propose changes that make a connection work"),
-        query="ko_tui.backend.commands.fix.query:Fix",
-        renderer="ko_tui.render.fix.repairs:render_fix",
-        synonyms=("repair",),
-        examples={
-            "default/server prod/api tcp 80": N_("List the repairs for a connection"),
-            "default/server prod/api tcp 80 --manifest 1": N_("Print the first repair as a manifest"),
-        },
-        tools=(
-            ToolSpec(
-                "Which change of an object would make a connection work? Nothing is applied. Patches are for "
-                "kubectl patch --type merge. Unless exact is true, a repair has side effects.",
-                parameters=_CONNECTION,
-                keep=("outcome", "works", "reason", "cause", "repairs"),
-            ),
-        ),
-    ),
     "explain": CommandEntry(
         Group.CAUSE,
-        N_("explain an OVN term, or pasted logs and output"),
+        N_("explain an OVN term, or pasted logs, traces and flows"),
         query="ko_tui.backend.commands.explain.query:Explain",
         renderer="ko_tui.render.explain.command:render_explain",
         examples={
             "'reg0[2]'": N_("Look up a table, register, field or action"),
-            "ovn-controller.log": N_("Explain a log or saved output; without a file, read standard input"),
+            "ovn-controller.log": N_("Explain a log, a trace or flows; without a file, read standard input"),
             "--match 'ip4 && reg0[7] == 1'": N_("Explain the match of a logical flow"),
         },
         tools=(
             ToolSpec(
-                "What does an output or a log of OVN, Open vSwitch or Kube-OVN mean? Next: whois.",
+                "What does a trace, a flow or a log of OVN, Open vSwitch or Kube-OVN mean? Next: whois.",
                 parameters={"text": "file"},
                 as_text=True,
             ),
@@ -198,27 +164,6 @@ QUERIES: dict[str, CommandEntry] = {
             ToolSpec("Which pods have a network problem? Next: why, or trace.", fixed={"problems": True}),
         ),
     ),
-    "reach": CommandEntry(
-        Group.LOOK,
-        N_("show which pods can connect to a destination"),
-        query="ko_tui.backend.commands.reach.query:ReachQuery",
-        renderer="ko_tui.render.reach.grid:render_reach",
-        lists={"Endpoints": ""},
-        examples={
-            "prod/api tcp 80": N_("Show which pods can connect to a pod"),
-            "prod/api": N_("Show all open ports of a pod, and their allowed sources"),
-            "--from prod/api": N_("Show every destination that a pod can reach"),
-            "-n kube-system": N_("Show a table for all Services of a namespace"),
-        },
-        all_namespaces=True,
-        tools=(
-            ToolSpec(
-                "Who can connect to a pod or Service? Those that cannot come first. Next: trace.",
-                parameters=_DESTINATION,
-                as_text=True,
-            ),
-        ),
-    ),
     "whois": CommandEntry(
         Group.LOOK,
         N_("find the owner of an IP or MAC address"),
@@ -226,7 +171,10 @@ QUERIES: dict[str, CommandEntry] = {
         renderer="ko_tui.render.whois:render_whois",
         synonyms=("lookup", "find"),
         lists={"VirtualMachine": "vm", "VirtualMachineInstance": "vm"},
-        examples={"203.0.113.10": N_("Find the owner of an address")},
+        examples={
+            "203.0.113.10": N_("Find the owner of an address"),
+            "subnets": N_("List the objects of a kind"),
+        },
         tools=(ToolSpec("Who has an IP or MAC address? Also finds objects by name. Next: trace."),),
     ),
     "drops": CommandEntry(
@@ -257,35 +205,8 @@ QUERIES: dict[str, CommandEntry] = {
             "svc/default/empty": N_("List the changes of one object"),
         },
         all_namespaces=True,
-        tools=(ToolSpec("What changed in the network, and when? Next: when.", parameters={"time": "since"}),),
-    ),
-    "map": CommandEntry(
-        Group.LOOK,
-        N_("show VPCs, subnets and gateways as a tree"),
-        query="ko_tui.backend.commands.map.query:NetworkMap",
-        renderer="ko_tui.render.map:render_map",
-        synonyms=("topology", "eip", "eips", "fip", "fips", "snat", "dnat", "nat", "nats", "gateways"),
-        lists=dict.fromkeys(("Subnet", "Vpc", "Vlan", "ProviderNetwork"), ""),
-        examples={"": N_("Show all VPCs with their subnets and gateways")},
-        tools=(ToolSpec("Which VPCs, subnets and gateways exist, and how are they connected? Next: trace."),),
-    ),
-    "what-if": CommandEntry(
-        Group.CHANGE,
-        N_("show which connections a change would break or allow"),
-        query="ko_tui.backend.commands.what_if.query:WhatIf",
-        renderer="ko_tui.render.what_if:render_what_if",
-        synonyms=("apply", "diff", "dry-run"),
-        examples={
-            "-f policy.yaml": N_("Predict the effect of applying a manifest"),
-            "-f policy.yaml --delete": N_("Predict the effect of deleting its objects"),
-            "-- nbctl acl-del ovn-default": N_("Predict the effect of an ovn-nbctl command"),
-        },
         tools=(
-            ToolSpec(
-                "Which connections would a manifest break or allow? Nothing is applied.",
-                parameters={"manifests": "file"},
-                as_text=True,
-            ),
+            ToolSpec("What changed in the network, and when? Next: trace.", parameters={"time": "since"}),
         ),
     ),
     "nb": CommandEntry(
@@ -392,13 +313,6 @@ QUERIES: dict[str, CommandEntry] = {
         query="ko_tui.backend.commands.ko.reload.query:Reload",
         renderer="ko_tui.render.ko.reload:render_reload",
         examples={"--allow-write": ""},
-    ),
-    "perf": CommandEntry(
-        Group.KUBECTL_KO,
-        N_("measure latency and throughput between nodes; creates pods"),
-        query="ko_tui.backend.commands.ko.perf.query:Perf",
-        renderer="ko_tui.render.ko.perf:render_perf",
-        examples={"--allow-write --parts pod,host": ""},
     ),
     "acl-sample": CommandEntry(
         Group.KUBECTL_KO,

@@ -56,10 +56,7 @@ _DESTINATION_AT = {
     "explain": 0,
     "whois": 0,
     "why": 0,
-    "reach": 0,
     "trace": 1,
-    "fix": 1,
-    "when": 1,
     "follow": 1,
 }
 """The position of the argument that can be an application's error."""
@@ -179,22 +176,15 @@ class ParsedCommand(NamedTuple):
         return "" if self.options.all_namespaces else str(self.options.namespace)
 
     @property
-    def at(self) -> str:
-        return getattr(self.options, "at", "")
-
-    @property
     def arguments(self) -> str:
         """The words after the name, without the options that select the cluster."""
-        values = {"--namespace": self.namespace, "--at": self.at}
-        options = [word for option in values.items() if option[1] for word in option]
+        options = ["--namespace", self.namespace] if self.namespace else []
         return shlex.join([*query_words(self.query), *options])
 
     def sets_only(self, *names: str) -> bool:
         """Return whether all but these fields have their defaults. ``namespace`` stands for ``-n``."""
         given = {field.name for field in given_fields(self.query)}
-        given |= {
-            name for name in ("namespace", "at", "large", "output_format") if getattr(self.options, name, "")
-        }
+        given |= {name for name in ("namespace", "large", "output_format") if getattr(self.options, name, "")}
         return given <= set(names)
 
 

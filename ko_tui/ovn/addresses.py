@@ -9,7 +9,6 @@ from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_add
 
 from ko_tui.util.regex import regex
 
-ANY_NETWORK = {4: "0.0.0.0/0", 6: "::/0"}
 EXAMPLE_ADDRESS = {4: "198.51.100.1", 6: "2001:db8::1"}  # RFC 5737, RFC 3849
 
 # These two match the most common canonical forms, which saves parsing the addresses of each pod.
@@ -194,8 +193,3 @@ def in_family(addresses: Iterable[str], family: int) -> tuple[str, ...]:
 def ip_field(address: str) -> str:
     """Return the prefix of the match fields for an address or CIDR: "ip4" or "ip6"."""
     return "ip6" if ":" in address else "ip4"
-
-
-def host_cidr(address: str) -> str:
-    """Return the CIDR that contains only this address."""
-    return f"{address}/{128 if ':' in address else 32}"

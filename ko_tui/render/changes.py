@@ -4,28 +4,20 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from msgspec import UNSET
-
 from ko_tui.render.database_log import change_line, origin_notes
 from ko_tui.render.lines import BLANK, Line, text_lines
-from ko_tui.render.what_if import comparison_lines
 from ko_tui.texts.i18n import plural, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.commands.changes.query import Changes, ChangesResult
     from ko_tui.backend.model.database_log.log import DatabaseLog
-    from ko_tui.backend.paths.reach.comparison import NetworkComparison
     from ko_tui.ovn.explain.changes.northbound import ChangeSet, ObjectChange
     from ko_tui.render.page import Page
 
 
 def render_changes(result: ChangesResult, query: Changes, page: Page) -> list[Line]:
-    """Return the output of the command ``changes``: each change with its effect, then the notes."""
-    lines: list[Line] = []
-    for change, entry in zip(result.change_set.listed, result.changes, strict=True):
-        lines.append(change_line(change, result.now))
-        if entry.effect is not UNSET:
-            lines += [[("  ", ""), *line] for line in effect_lines(entry.effect) if line != BLANK]
+    """Return the output of the command ``changes``: each change, then the notes."""
+    lines = [change_line(change, result.now) for change in result.change_set.listed]
     if not lines:
         lines.append([(tr("No changes."), "good")])
     return [*lines, BLANK, *text_lines(*change_notes(result.change_set, result.log, result.now), tone="dim")]
@@ -39,15 +31,7 @@ def detail_lines(change: ObjectChange, now: float) -> list[Line]:
         *text_lines(*change.caveats, tone="warn"),
         *text_lines(*change.parts),
         *text_lines(*change.by, tone="dim"),
-        BLANK,
     ]
-
-
-def effect_lines(effect: NetworkComparison | None) -> list[Line]:
-    """Return which connections a change broke or allowed."""
-    if effect is None:
-        return text_lines(tr("Effect on connections: unknown."), tone="warn")
-    return comparison_lines(effect)
 
 
 def change_notes(changes: ChangeSet, log: DatabaseLog, now: float) -> list[str]:

@@ -80,7 +80,7 @@ def log_caveats(log: DatabaseLog, now: float) -> list[str]:
 
 def clock_notes(log: DatabaseLog) -> list[str]:
     """Return by how much the times in a log may be wrong; nothing if the clocks agree."""
-    seconds = log.history.clock_error or abs(log.skew)
+    seconds = log.history.clock_error
     if not seconds:
         return []
     return [

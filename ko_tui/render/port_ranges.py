@@ -6,9 +6,7 @@ from collections.abc import Iterator, Sequence
 
 from ko_tui.backend.paths.reach.port_ranges import PortRange
 from ko_tui.ovn.packet import MAX_PORT
-from ko_tui.texts.i18n import N_, tr
-
-ALL_PORTS_SCOPE = N_("Covers ordinary TCP, UDP and SCTP from source ports above 1023, and ping.")
+from ko_tui.texts.i18n import tr
 
 
 def ports_text(ranges: Sequence[PortRange]) -> str:

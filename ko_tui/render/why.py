@@ -7,7 +7,6 @@ from itertools import takewhile
 
 from msgspec.structs import replace
 
-from ko_tui.backend.commands.reach.query import ReachQuery, ReachResult
 from ko_tui.backend.commands.report_result import ReportResult
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.whois.query import WhoisResult
@@ -15,6 +14,7 @@ from ko_tui.backend.commands.why.connections import PATH_NOT_CHECKED
 from ko_tui.backend.commands.why.doubts import is_only_allowed
 from ko_tui.backend.commands.why.objects import VIEW_KEYS, ObjectReport, ServiceReport
 from ko_tui.backend.commands.why.query import Why, WhyResult
+from ko_tui.backend.commands.why.sources import SourcesResult
 from ko_tui.backend.model.finding import PASSED, RANK, Finding, Severity
 from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.outcome import Outcome
@@ -22,8 +22,8 @@ from ko_tui.render.lines import BLANK, Line, section, spaced, text_lines
 from ko_tui.render.object_view import MESSAGES_TITLE, SETTINGS_TITLE, message_lines, setting_lines
 from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.page import Block, Page
-from ko_tui.render.reach.grid import render_reach
 from ko_tui.render.report import render_report, report_lines, step_lines
+from ko_tui.render.sources import source_lines, trace_advice
 from ko_tui.render.status.signs import sign
 from ko_tui.render.trace.command import render_trace
 from ko_tui.render.whois import whois_lines
@@ -50,13 +50,13 @@ def _checks(result: WhyResult, query: Why, page: Page) -> Iterable[Block]:
         case ReportResult():
             shown = _with_done_steps_folded(result) if page.is_screen else result
             return [_verdict(result), *_steps(result if query.all else _with_setup_folded(shown), page)]
-        case ReachResult():
+        case SourcesResult():
             causes = [
                 finding
                 for finding in result.findings
                 if is_of_problem(finding) or finding.key in ("unread", *VIEW_KEYS)
             ]
-            sources = render_reach(result, ReachQuery(words, all=query.all), page)
+            sources = [*source_lines(result.sources, lists_all=query.all), *trace_advice(result, words, page)]
             cause_lines = report_lines(causes, page.text_width, show_passed=True)[1:]  # the first is empty
             return [*cause_lines, BLANK, *sources] if causes else sources
         case WhoisResult():

@@ -30,17 +30,13 @@ _MODE_SCREENS = {
 }
 _SCREENS = _MODE_SCREENS | {
     "trace result": "trace.result:TraceScreen",
-    "history": "trace.when:HistoryScreen",
     "status tables": "status.tables:StatusTablesScreen",
-    "open ports": "pods.open_ports:OpenPortsScreen",
-    "reached": "pods.sources:ReachScreen",
     "logical flows": "flows.logical:FlowsScreen",
     "node flows": "flows.openflow:NodeFlowsScreen",
     "names": "frame.output:NamesScreen",
     "text": "frame.text:TextScreen",
     "object": "frame.object_screen:ObjectScreen",
     "output": "frame.output:OutputScreen",
-    "repairs": "trace.repairs:RepairsScreen",
     "fork": "trace.fork:ForkScreen",
     "explanation": "flows.explanation:ExplanationScreen",
     "commands": "frame.text:CommandsScreen",

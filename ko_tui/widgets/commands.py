@@ -267,13 +267,6 @@ EVERYWHERE: tuple[Command, ...] = (
         usage="NAME",
         complete="context",
     ),
-    Command(
-        "app.at",
-        None,
-        N_("Show the cluster at an earlier time, or return to now"),
-        colon=("at",),
-        usage="14:03",
-    ),
     Command("app.mouse", None, N_("Toggle mouse support"), action="toggle_mouse", colon=("mouse",)),
     Command(
         "app.suspend",

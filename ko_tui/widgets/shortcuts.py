@@ -59,8 +59,6 @@ class Shortcut(Enum):
     TRACE_TO = "T", N_("Trace to here")
     REPLY = "b", N_("Trace the reply")
     WHY = "w", N_("Show why it fails")
-    REACH = "W", N_("Show who can connect")
-    FIX = "full_stop", N_("List repairs")
     HISTORY = "J", N_("Show its history")
     DROPS = "D", N_("List all drops")
     CHANGES = "C", N_("List all changes")

@@ -22,22 +22,24 @@ from tests.support.mcp_arguments import API
 from tests.support.saved import ON_MODEL
 
 SERVER = StdioServerParameters(command=sys.executable, args=["-m", "ko_tui", ON_MODEL, "mcp"])
-WEB = {"destination": "svc/default/web", "protocol": "tcp", "port": 80}
-EMPTY = {"source": "default/client", "destination": "svc/default/empty", "port": 80}
+WEB = "svc/default/web"
 LOG = "2026-01-12T06:26:04.213Z|00033|chassis|INFO|Need to specify an encap type and ip"
 # What an engineer asks, the call that answers it, and words of the answer. The first four are the saved model's faults.
 JOBS: dict[str, tuple[str, Mapping[str, Any], str]] = {
     "Why can server not reach api?": ("trace", API, "default/server has no label role"),
-    "Why does one request in three hang?": ("trace", {"source": "default/dhcp-pod", **WEB}, '"reply_lost"'),
+    "Why does one request in three hang?": (
+        "trace",
+        {"source": "default/dhcp-pod", "destination": WEB},
+        '"reply_lost"',
+    ),
     "Why has tenant-b no network?": ("why", {"pod": "vpc2/tenant-b"}, "no working interface"),
-    "Since when is this Service down?": ("when", EMPTY, "T14:03"),
+    "Since when is this Service down?": ("changes", {}, "T14:03"),
     "Is the cluster healthy, and what do I do?": ("status", {}, "why vpc2/tenant-b"),
     "Who has this address?": ("whois", {"text": "10.16.0.12"}, "web-0"),
-    "Who cannot reach this Service?": ("reach", WEB, "OVN allows 11 of 18 sources"),
+    "Who cannot reach this Service?": ("why", {"pod": WEB}, '"object": "default/web-0"'),
     "Which rule nearly allows it?": ("why_not", API, "is not in $np1.prod.ingress.allow"),
     "What changed today?": ("changes", {"time": "1d"}, "10.16.0.13:8080 removed"),
     "Which pods have problems?": ("pods", {}, "a static route sends its traffic"),
-    "Which gateway is active?": ("map", {}, "active on kube-ovn-worker2"),
     "What is dropped?": ("drops", {}, "port_security"),
     "What does this log line mean?": (
         "explain",
@@ -111,7 +113,7 @@ def test_a_cancelled_call_leaves_the_server_working() -> None:
     async def cancel() -> None:
         async with client() as session:
             with anyio.move_on_after(0.05) as limit:
-                await ask(session, "reach", WEB)
+                await ask(session, "why", {"pod": WEB})
             assert limit.cancelled_caught
             assert not (await ask(session, "explain", {"text": "+est+trk"}))[1]
 

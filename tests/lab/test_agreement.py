@@ -103,12 +103,11 @@ def test_commands_agree_with_real_packets(
         ("pods", POD),
         ("why", POD),
         ("trace", POD, *words),
-        ("reach", *words, "--from", POD),
-        ("when", POD, *words),
+        ("why", *words),
     )
     with fault(lab):
         assert lab.confirms(POD, *ADDRESSES[words], works=False)
-        answers = {command[0]: line(running_lab, *command, "--json") for command in commands}
+        answers = {command: line(running_lab, *command, "--json") for command in commands}
         line(running_lab, "snapshot", "save", saved)
     for name, answer in answers.items():
         assert answer.status != 0, name

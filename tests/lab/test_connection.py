@@ -262,8 +262,7 @@ def test_ovn_alone_allows_a_closed_port(lab: RunningLab, option: str) -> None:
 def test_commands_on_the_databases_see_the_whole_exchange(lab: RunningLab, change: str, target: str) -> None:
     with changed(lab, change, UNDO_ACLS):
         assert run_json(lab, "trace", CLIENT, *target.split(), "--ovn-only").status == 1
-        assert run_json(lab, "when", CLIENT, *target.split()).status == 1
-        sources = run_json(lab, "reach", *target.split()).document["sources"]
+        sources = run_json(lab, "why", *target.split()).document["sources"]
     reached = {source["source"]: source["reached"] for source in sources}
     assert reached[CLIENT] is False
     assert reached["default/client"] is (change == BLOCK_ARP)
@@ -285,8 +284,7 @@ async def test_screen_selects_the_row_that_loses_the_packet(lab: RunningLab) -> 
         await driven.press("escape")
         await driven.command(f"trace {CLIENT} {SERVER} tcp 81")
         await driven.until(lambda: f"socket · {SERVER}" in driven.text(), "the card of the socket")
-        await driven.press(".")
-        await driven.until(lambda: "Repairs" in driven.text() and "ss -lntup" in driven.text(), "the advice")
+        await driven.until(lambda: "ss -lntup" in driven.text(), "the advice")
 
 
 @pytest.mark.parametrize(

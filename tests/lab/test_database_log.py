@@ -56,10 +56,8 @@ def test_a_copy_in_doubt_gives_an_unverified_history(admin: Cluster, monkeypatch
     assert read_database_log(admin, "nb").unverified
 
 
-def test_when_lists_no_pods_but_those_of_kube_ovn_and_of_its_ends(
-    changed_lab: RunningLab, line: CommandLine
-) -> None:
+def test_changes_lists_no_pods_but_those_of_kube_ovn(changed_lab: RunningLab, line: CommandLine) -> None:
     count = len(changed_lab.audit)
-    assert line(changed_lab, "when", "default/client", "default/server", "tcp", "8080").status == 0
+    assert line(changed_lab, "changes").status == 1
     lists = [request.query for request in changed_lab.audit[count:] if request.path == "/api/v1/pods"]
     assert all("Selector" in query for query in lists)

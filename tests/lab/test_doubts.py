@@ -31,10 +31,11 @@ def statuses(lab: RunningLab, line: CommandLine) -> dict[str, int]:
     commands = (
         ("trace", POD, *TO),
         ("why", POD, *TO),
-        ("reach", *TO, "--from", POD),
-        ("when", POD, *TO),
     )
-    return {command[0]: line(lab, *command).status for command in commands}
+    sources = json.loads(line(lab, "why", *TO, "--json").out).get("sources", ())
+    reached = next((source["reached"] for source in sources if source["source"] == POD), None)
+    by_command = {command[0]: line(lab, *command).status for command in commands}
+    return by_command | {"sources": {True: 0, False: 1, None: 3}[reached]}
 
 
 def test_paused_northd_makes_every_answer_unknown(line: CommandLine, tmp_path: Path) -> None:

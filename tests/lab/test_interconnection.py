@@ -30,7 +30,8 @@ def answers(changed_lab: RunningLab, line: CommandLine) -> Answers:
 def assert_only_routed_packets_have(answers: Answers, key: str, verdict: str) -> None:
     trace = answers.json("trace", NODE, SERVER, "icmp")
     assert (trace["verdict"], trace["reason"]) == (verdict, key)
-    assert key in str(answers.json("reach", SERVER, "icmp", "--from", NODE))
+    sources = answers.json("why", "default/server", "icmp")["sources"]
+    assert key in str(next(source for source in sources if source["source"] == NODE))
     assert answers.pings(NEIGHBOR, SERVER)
     assert answers.json("trace", NEIGHBOR, SERVER, "icmp")["verdict"] == "delivered"
 

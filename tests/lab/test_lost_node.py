@@ -34,7 +34,7 @@ def test_one_sender_that_cannot_be_resolved_does_not_end_the_others(
     there = "|".join(p.name for p in pods if p.fields["spec.nodeName"] == node and "central" not in p.name)
     said = "error dialing backend: dial tcp: no route to host"
     with running_lab.faults.active("http_status", path=f"/({there})/exec", code=500, message=said) as fault:
-        done = line(running_lab, "reach", "default/server", "icmp", "--json")
+        done = line(running_lab, "why", "default/server", "icmp", "--json")
     found = {one["source"]: one for one in json.loads(done.out)["sources"]}
     assert (
         fault.hits
@@ -71,7 +71,7 @@ def test_a_pod_on_a_lost_node_is_not_called_connected(running_lab: RunningLab, l
     try:
         direct = line(running_lab, "trace", "default/client", "default/web-0", "tcp", "8080")
         service = line(running_lab, "trace", "default/client", "svc/default/web", "tcp", "80")
-        several = line(running_lab, "reach", "default/web-0", "tcp", "8080", "--json")
+        several = line(running_lab, "why", "default/web-0", "tcp", "8080", "--json")
     finally:
         for each in both:
             running_lab.patch(*each, ready("True"))

@@ -64,7 +64,5 @@ def test_the_drops_rise_only_during_traffic(running_lab: RunningLab, flow: str) 
 
 @pytest.mark.usefixtures("flow")
 def test_reach_names_the_meters_that_it_does_not_read(running_lab: RunningLab) -> None:
-    findings = run_json(running_lab, "reach", "default/server", "icmp", "--from", "default/client").document[
-        "findings"
-    ]
+    findings = run_json(running_lab, "why", "default/server", "icmp").document["findings"]
     assert "meters_unread" in {finding["key"] for finding in findings}

@@ -57,7 +57,7 @@ def assert_phase(vm: MigratingVm, line: CommandLine, findings: dict[str, str]) -
         assert (trace.status == 0 or is_unread) == works, line(vm.lab, "trace", source, address, "icmp").out
         assert ('"port.migrating_fip"' in trace.out) != works
     assert "node_differs" not in line(vm.lab, "trace", CLIENT, ADDRESS, "icmp", "--ovs", "--json").out
-    for words in (("why", vm.guest.key), ("reach", OUTSIDE, "icmp", "--from", vm.guest.key)):
+    for words in (("why", vm.guest.key), ("why", OUTSIDE, "icmp")):
         assert ('"port.migrating_fip"' in line(vm.lab, *words, "--json").out) != has_fip
 
 

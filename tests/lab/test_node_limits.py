@@ -16,11 +16,11 @@ from ko_tui.backend.access.kube.client import open_live
 from ko_tui.backend.commands.drops.counters import read_drop_counters
 from ko_tui.backend.commands.drops.query import DropsResult
 from ko_tui.backend.commands.pods.query import Pods
-from ko_tui.backend.commands.reach.query import ReachQuery
 from ko_tui.backend.commands.status import collect, schedule
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.why import query as why
+from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model import budget, node_limit
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.facts.nodes import bridge
@@ -39,6 +39,7 @@ from tests.support.lab.pingers import UNKNOWN_WITHOUT_PINGERS
 from tests.support.lab.round_trips import PATIENT
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NODES, WORKER, WORKER2
+from tests.support.sources import reach_from
 
 pytestmark = pytest.mark.lab
 
@@ -245,7 +246,7 @@ def test_a_pod_gets_a_tick_only_if_its_inside_was_read(
 
 @pytest.mark.slow
 def test_reach_reads_no_fact_twice(session: CountingSession) -> None:
-    ReachQuery(("default/server", "icmp")).run(session)
+    Why("default/server", ("icmp",)).run(session)
     assert not [run.argv for run in session.runs if "query" in run.argv]
     assert session.nodes_that_ran("ovs-vsctl") == sorted(node.name for node in NODES)
     assert session.execs("ovs-ovn") <= 2 * len(NODES)
@@ -255,8 +256,5 @@ def test_reach_gives_no_tick_if_the_interfaces_could_not_be_read(
     session: CountingSession, running_lab: RunningLab
 ) -> None:
     with running_lab.image.without("ovs-vsctl"):
-        # The underlay pod needs its interface to find its gateway.
-        results = reach(
-            session, TraceRequest("everybody", "default/server"), is_source=lambda end: end.name != "underlay"
-        )
-    assert {result.reached for result in results} == {None}
+        sources = ("default/client", "default/web-0", "prod/api-6b9f7")
+        assert {reach_from(session, source, "default/server").reached for source in sources} == {None}

@@ -91,7 +91,6 @@ def test_an_address_that_was_removed_inside_the_pod(running_lab: RunningLab, lin
             for words in (
                 ("trace", "default/client", POD),
                 ("trace", POD, GATEWAY),
-                ("when", "default/client", POD),
             )
         ]
         other_family = line(running_lab, "trace", "default/client", POD, "family=6")
@@ -128,10 +127,9 @@ def _findings(output: str) -> list[tuple[str, str]]:
 
 def test_a_pod_whose_inside_cannot_be_read(running_lab: RunningLab, line: CommandLine) -> None:
     with running_lab.faults.active("no_status", command="nsenter .* ip addr show"):
-        for command in ("trace", "when"):
-            answer = line(running_lab, command, POD, GATEWAY, "--json")
-            assert answer.status == 3
-            assert ("path_unread", "") in _findings(answer.out)
+        answer = line(running_lab, "trace", POD, GATEWAY, "--json")
+        assert answer.status == 3
+        assert ("path_unread", "") in _findings(answer.out)
         assert line(running_lab, "pods", f"~^{POD}$").status == 3
         assert "addresses inside pods" in json.loads(line(running_lab, "status", "--json").out)["partial"][0]
 
@@ -169,12 +167,12 @@ def test_a_gateway_node_without_its_bridge(running_lab: RunningLab, line: Comman
     node.run("ovs-vsctl", "set", "Open_vSwitch", ".", f'{setting}=""')
     try:
         until(lambda: lab.unanswered(pod, outside), "the gateway to lose its network")
-        commands = (("why", pod), ("pods", f"~^{pod}$"), ("map",), ("trace", pod, outside), ("status",))
+        commands = (("why", pod), ("pods", f"~^{pod}$"), ("trace", pod, outside), ("status",))
         underlay = (("why", "default/underlay"), ("pods", "~^default/underlay$"))
         answers = [line(running_lab, *words, "--json") for words in (*commands, *underlay)]
     finally:
         node.run("ovs-vsctl", "set", "Open_vSwitch", ".", f"{setting}={mappings}")
         until(lambda: lab.ping(pod, outside), "the gateway to work again")
     assert [(answer.status, '"chassis.mapping"' in answer.out) for answer in answers] == [
-        (status, True) for status in (1, 1, 1, 1, 2, 1, 1)
+        (status, True) for status in (1, 1, 1, 2, 1, 1)
     ]

@@ -15,11 +15,7 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import PODS, kube_ovn
-from ko_tui.backend.commands.fix.repairs import Repair, find_repairs
 from ko_tui.backend.commands.follow.packets import follow
-from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
-from ko_tui.backend.commands.what_if.trial import prepare_change, try_change
-from ko_tui.backend.network.writers.manifests import read_manifests
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.reach.reachability import reach
@@ -313,52 +309,6 @@ def described(running_lab: RunningLab, gateway: str) -> Iterator[None]:
     yield
     for kind, (name, *_) in objects.items():
         store.delete(kinds.of(kind), "", name)
-
-
-def repairs_of(session: Cluster, packet: str) -> list[Repair]:
-    return find_repairs(session, OvnCopy(session), parse_line(packet)).repairs
-
-
-@pytest.mark.slow
-@pytest.mark.usefixtures("described")
-def test_a_missing_snat_rule_is_repaired(lab_cluster: Lab, session: Cluster, gateway: str) -> None:
-    enter = ("ip", "netns", "exec", gateway, *NAT.split())
-    run(*enter, "-D", *SNAT.split())
-    try:
-        own, mistyped = repairs_of(session, f"vpc2/tenant-a {OUTSIDE} icmp")
-        spec = own.edits[0].changed.spec
-        assert spec == {"eip": "eip20", "internalCIDR": "10.16.0.10/32"}
-        assert not pinged(lab_cluster, "vpc2/tenant-a", OUTSIDE)
-        rule = SNAT.replace("10.16.0.0/16", spec["internalCIDR"]).split()
-        run(*enter, "-A", *rule)
-        assert lab_cluster.ping("vpc2/tenant-a", OUTSIDE)
-        run(*enter, "-D", *rule)
-    finally:
-        run(*enter, "-A", *SNAT.split())
-    assert (
-        str(mistyped.edits[0]) == "IptablesSnatRule out" and mistyped.edits[0].changed.spec["eip"] == "eip20"
-    )
-    senders = [{end.key for effect in one.effects for end in effect.sources} for one in (own, mistyped)]
-    assert senders[0] == {"vpc2/tenant-a"} and "vpc2/tenant-b" in senders[1]
-
-
-@pytest.mark.slow
-@pytest.mark.usefixtures("described", "servers")
-def test_a_missing_dnat_rule_is_repaired(lab_cluster: Lab, session: Cluster, gateway: str) -> None:
-    (repair,) = repairs_of(session, f"{OUTSIDE} {EIP} tcp 8025")
-    spec, outside = repair.edits[0].changed.spec, lab_cluster.netns("gateway")
-    assert [(one.kind, one.traffic[0].low, one.traffic[0].high) for one in repair.effects] == [
-        ("gained", 8025, 8025)
-    ]
-    (written,) = read_manifests(repair.edits[0].texts()[1], "repair.yaml", "default")
-    copy = OvnCopy(session)
-    again = try_change(session, copy, prepare_change(session, copy, [written]))
-    assert again.effects == repair.effects and again.selected[-1].endswith("1 pod: vpc2/tenant-a")
-    assert not connects(outside, 8025, seconds=0.2)
-    rule = f"SHARED_DNAT -d {EIP} -p tcp --dport {spec['externalPort']} -j DNAT --to-destination "
-    rule += f"{spec['internalIp']}:{spec['internalPort']}"
-    run("ip", "netns", "exec", gateway, *NAT.split(), "-A", *rule.split())
-    assert connects(outside, 8025)
 
 
 def accepted(server: socket.socket) -> bool:

@@ -168,20 +168,11 @@ def test_drop_needs_a_node_with_current_flows(lab: RunningLab) -> None:
         at(lab, f"{control}/pause")
         try:
             assert trace(lab, POD)["outcome"] == "not_checked"
-            sources = run_json(lab, "reach", *POD.split()).document["sources"]
+            sources = run_json(lab, "why", *POD.split()).document["sources"]
             assert trace(lab, f"{POD} --probe")["outcome"] == "fails"
         finally:
             at(lab, f"{control}/resume")
     assert {source["source"]: source["outcome"] for source in sources}[CLIENT] == "not_checked"
-
-
-def test_open_ports_name_a_virtual_ip_as_not_checked(lab: RunningLab) -> None:
-    options = "virtual-ip=10.16.0.200 virtual-parents=web-1.default"
-    change = f"nb: lsp-add ovn-default vip1 -- lsp-set-type vip1 virtual -- lsp-set-options vip1 {options}"
-    with changed(lab, change, "nb: lsp-del vip1"):
-        answer = run_json(lab, "reach", SERVER, "--from", CLIENT)
-    assert answer.status == 3
-    assert {"addresses": ["10.16.0.200"]} in [finding["facts"] for finding in answer.document["findings"]]
 
 
 def test_openflow_is_read_on_both_nodes_of_an_underlay(lab: RunningLab) -> None:

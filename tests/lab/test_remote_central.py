@@ -84,7 +84,7 @@ def test_the_configuration_names_the_other_cluster(
     assert "ovn-cluster" in capsys.readouterr().out
     assert main([*cluster, "trace", "default/client", "default/web-1", "tcp", "8080"]) == 0
     assert "Delivered" in capsys.readouterr().out
-    assert main([*cluster, "when", "default/client", "default/server", "tcp", "80"]) == 0
+    assert main([*cluster, "changes"]) == 1
     assert "from the log of ovn-central" in capsys.readouterr().out
     assert main([*cluster, "--allow-write", "--yes", "kube-ovn", "reload"]) != 0
     assert "ko-tui --context management" in capsys.readouterr().out

@@ -70,9 +70,8 @@ def test_tools(single: RunningLab, line: CommandLine) -> None:
 
 
 def test_the_history(single: RunningLab, line: CommandLine) -> None:
-    done = line(single, "when", "default/client", "default/server", "tcp", "80")
-    # The nodes may not have reconnected yet, which is shown first.
-    assert "Allowed since" in done.out and "from the log of ovn-central" in done.out, done
+    done = line(single, "changes")
+    assert done.status == 1 and "from the log of ovn-central" in done.out, done
 
 
 def test_nobody_is_kicked(single: RunningLab, line: CommandLine) -> None:

@@ -249,8 +249,6 @@ def test_no_quorum(broken: RunningLab, capsys: pytest.CaptureFixture[str]) -> No
     assert main([*base, "status", "-o", "wide"]) == 2
     said = [line for line in capsys.readouterr().out.splitlines() if re.match(" [NS]B ", line)]
     assert [line.count("no leader") for line in said] == [2]
-    main([*base, "what-if", "--", "nbctl", "acl-del", "ovn-default"])
-    assert capsys.readouterr().out.count("may be stale") == 2
     for index, database in victims:
         broken.cluster.start_raft_member(index, database)
     health_when(broken, lambda h: not keys(h))

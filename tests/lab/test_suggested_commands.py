@@ -133,14 +133,6 @@ def test_command_in_a_text_parses(command: str, tmp_path: Path) -> None:
 
 def test_printed_names_and_errors_on_a_live_cluster(running_lab: RunningLab, line: CommandLine) -> None:
     explained = line(running_lab, "explain", "dial tcp 10.16.0.20:80: i/o timeout")
-    assert "reach 10.16.0.20 tcp 80" in explained.out
+    assert "why 10.16.0.20 tcp 80" in explained.out
     for words in ("vsctl …worker2 show", "whois ap…9f7", "trace node/…worker2 api-6b9f7 tcp 80 --plan"):
         assert line(running_lab, *words.split()).status == 0, words
-
-
-def test_the_advice_for_a_missing_northd_repeats_the_command(
-    running_lab: RunningLab, line: CommandLine, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("ko_tui.backend.commands.what_if.ovn_copy._PROGRAMS", ["missing-northd"])
-    command = "fix default/server prod/api tcp 80"
-    assert f"--allow-write {command} --pod" in line(running_lab, *command.split()).err

@@ -25,6 +25,7 @@ from tests.support.lab.places import send_signal, until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import EIP_TARGET, LISTENERS, SERVICES, pod
 from tests.support.round_trip import traced
+from tests.support.sources import reach_from
 
 pytestmark = pytest.mark.lab
 
@@ -150,12 +151,10 @@ def test_what_fails_is_not_called_connected(running_lab: RunningLab, session: Cl
         or "the pod's routes" in trace_request(session, parse_line(line)).explained.notes[0]
     )
     try:
-        found = reach(
-            session, parse_words(["everybody", name, *what]), is_source=lambda end: end.key == source
-        )
+        found = reach_from(session, source, name, *what)
     except KoError:
         return
-    assert found[0].reached is not True
+    assert found.reached is not True
 
 
 @pytest.mark.parametrize(("name", "port"), [("prod/api-6b9f7", 80), ("default/web-0", 8080)])

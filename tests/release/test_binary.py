@@ -46,7 +46,7 @@ def test_on_a_bastion(bastion: list[str], tmp_path: Path) -> None:
 
     assert not run("sh", "-c", "command -v python3 || true")
     assert "⊘ Blocked" in run("ko-tui", "--demo", "trace", "default/server", "prod/api-6b9f7", "tcp", "80")
-    assert "TCP 80" in run("ko-tui", "--demo", "reach", "prod/api", "--from", "default/client")
+    assert "TCP 80" in run("ko-tui", "--demo", "why", "prod/api:80")
     assert not run("ko-tui", "--lang", "zh", "--help").isascii()
     assert "web-0" in run("ko-tui", "--snapshot", "/root/saved.kosnap", "pods")
     client = {

@@ -50,8 +50,7 @@ def test_the_history_outlives_a_compaction(
                     )
             lab.cluster.sync()  # a copy keeps its log until the next write
             until(lambda: not look()[0], "the compacted file to be read")
-            assert line(lab, "when", *PAIR).out.startswith("✖ Fails since before")
-            longer = line(lab, "when", *PAIR, "--history", file).out
-            assert "acl-add" in longer and "Allowed until" in longer
+            assert "acl-add" not in line(lab, "changes").out
+            assert "acl-add" in line(lab, "changes", "--history", file).out
         finally:
             lab.cluster.nbctl("--wait=sb", "acl-del", *RULE)

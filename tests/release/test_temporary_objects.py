@@ -1,8 +1,7 @@
-"""What perf and diagnose make on a real cluster: pods that really send, leaders that really die, and nothing left."""
+"""What diagnose makes on a real cluster: pods that really serve, and nothing left."""
 
 from __future__ import annotations
 
-import json
 import signal
 import subprocess
 import sys
@@ -20,8 +19,6 @@ from ko_tui.backend.access.kube.client import open_live
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.ko.diagnose.probes import TCP_PORT, UDP_PORT, diagnose_with_probes, plan_probe
-from ko_tui.backend.commands.ko.perf.failover import UnsafeFailoverError, check_members_healthy
-from ko_tui.backend.commands.ko.perf.plan import plan_perf
 from ko_tui.backend.commands.temporary.journal import (
     ObjectKey,
     RunJournal,
@@ -41,11 +38,12 @@ from tests.support.prerequisites import needs_tmux
 from tests.support.rbac_resources import RBAC
 
 pytestmark = pytest.mark.lab
+SUBNET = "ovn-default"
 
 
 @pytest.fixture(scope="module")
 def lab() -> Iterator[RunningLab]:
-    """A lab of its own: its links are filled, and its leaders killed."""
+    """A lab of its own, in which pods are created."""
     with RunningLab() as running:
         yield running
 
@@ -93,48 +91,26 @@ def nothing_left(lab: RunningLab) -> None:
     until(lambda: "ko-tui" not in lab.cluster.nbctl("show") + lab.cluster.nbctl("lb-list"), "their ports too")
 
 
-def test_perf_measures_under_the_operator_role(
-    lab: RunningLab, operator: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
-    """Real packets of the real tools; how fast they are says nothing about a cluster of kernels."""
-    northbound = lab.cluster.nbctl("show")
-    options = ("--seconds", "1", "--sizes", "1k", "--parts", "service,host-multicast", "--client", CONTROL)
-    assert main(words(operator, "perf", "--yes", "perf", "--json", *options)) == 0
-    out, told = capsys.readouterr()
-    before, _, _ = told.partition("creating")
-    assert "Creates 4 pods and 1 Service in kube-system" in before and "Does not kill leaders" in before
-    said = json.loads(out)
-    assert said["complete"] and said["left"] == [] and said["recoveries"] == []
-    service, multicast = said["sections"]
-    assert service["part"] == "service" and service["target"].startswith("10.96.250.")
-    assert service["source"].startswith(f"{CONTROL} 10.16.0.")
-    assert multicast["part"] == "host-multicast" and multicast["source"] == f"{CONTROL} 172.18.0.2"
-    ((unicast,), (heard,)) = service["rows"], multicast["rows"]
-    assert all(row["size"] == 1024 and row["problems"] == [] for row in (unicast, heard))
-    for value in ("tcp_latency_us", "tcp_bits", "udp_latency_us", "udp_bits"):
-        assert unicast[value] > 0, value
-    assert heard["udp_bits"] > 0 and heard["jitter_ms"] > 0
-    nothing_left(lab)
-    assert lab.cluster.nbctl("show") == northbound
-    assert [r.path for r in lab.audit if r.user == "operator" and r.code == 403] == []
+def diagnose_argv(lab: RunningLab) -> list[str]:
+    return [
+        sys.executable,
+        "-m",
+        "ko_tui",
+        *words(lab.kubeconfig, "diagnose", "subnet", SUBNET, "--yes", SUBNET),
+    ]
 
 
-def test_a_killed_perf_is_found_and_removed(
+def test_a_killed_run_is_found_and_removed(
     lab: RunningLab, capsys: pytest.CaptureFixture[str], state: Path
 ) -> None:
-    options = ("--seconds", "60", "--sizes", "64", "--parts", "pod")
-    argv = [sys.executable, "-m", "ko_tui", *words(lab.kubeconfig, "perf", "--yes", "perf", *options)]
-    with subprocess.Popen(argv, stderr=subprocess.PIPE, stdin=subprocess.DEVNULL) as process:
-        assert process.stderr is not None
-        for line in process.stderr:
-            if b"pod to pod" in line and b"Sends" not in line:
-                break
+    with subprocess.Popen(diagnose_argv(lab), stderr=subprocess.DEVNULL, stdin=subprocess.DEVNULL) as process:
+        until(lambda: len(ours(lab)) == 5, "the Service, the DaemonSet and its pods", step=0.01)
         process.send_signal(signal.SIGKILL)
     left = ours(lab)
     assert len(left) == 5 and len(list(state.glob("*.json"))) == 1
     assert main(words(lab.kubeconfig, "preflight")) == 0
     told = capsys.readouterr().err
-    assert "was killed" in told and all(name in told for name in left)
+    assert "was killed" in told and sum(name in told for name in left) == 2
     assert main(["cleanup", "--kubeconfig", str(lab.kubeconfig), "--context", "admin"]) == 1
     assert "read-only" in capsys.readouterr().err and ours(lab) == left
     assert main(words(lab.kubeconfig, "cleanup", "--yes", "cleanup")) == 0
@@ -142,9 +118,8 @@ def test_a_killed_perf_is_found_and_removed(
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP])
-def test_a_perf_that_is_told_to_stop_removes_what_it_made(lab: RunningLab, number: signal.Signals) -> None:
-    options = ("--seconds", "60", "--sizes", "64", "--parts", "pod")
-    argv = [sys.executable, "-m", "ko_tui", *words(lab.kubeconfig, "perf", "--yes", "perf", *options)]
+def test_a_run_that_is_told_to_stop_removes_what_it_made(lab: RunningLab, number: signal.Signals) -> None:
+    argv = diagnose_argv(lab)
     with subprocess.Popen(
         argv, stderr=subprocess.PIPE, stdout=subprocess.DEVNULL, stdin=subprocess.DEVNULL
     ) as process:
@@ -154,73 +129,32 @@ def test_a_perf_that_is_told_to_stop_removes_what_it_made(lab: RunningLab, numbe
                 break
         process.send_signal(number)
         rest = process.stderr.read()
-    assert process.returncode == 3 and b"Traceback" not in rest
+    assert process.returncode == 128 + number and b"Traceback" not in rest
     nothing_left(lab)
 
 
 @pytest.mark.e2e
 @needs_tmux
-def test_the_screen_tells_of_a_killed_run_and_perf_cleans_up_when_the_terminal_is_closed(
+def test_the_screen_tells_of_a_killed_run_and_diagnose_cleans_up_when_the_terminal_is_closed(
     lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))  # as the terminal has it
-    gone = RunJournal("0badcafe", "perf", "admin", lab.url, NAMESPACE, "2026-01-02T03:04:05Z")
-    gone.objects.append(ObjectKey("pods", NAMESPACE, "ko-tui-perf-client-0badcafe"))
+    gone = RunJournal("0badcafe", "diagnose", "admin", lab.url, NAMESPACE, "2026-01-02T03:04:05Z")
+    gone.objects.append(ObjectKey("services", NAMESPACE, "ko-tui-node-port-0badcafe"))
     save(gone)
     argv = [*PROGRAM, "--kubeconfig", str(lab.kubeconfig), "--context", "admin", "--allow-write"]
     with Terminal(argv, tmp_path, width=120, height=40) as terminal:
         terminal.wait("Leftover objects", "2026-01-02T03:04:05Z", "NB 3/3")
-    with Terminal([*argv, "perf"], tmp_path, width=120, height=40) as terminal:
-        terminal.wait("Creates 4 pods and 1 Service", "Type perf to continue")
+    with Terminal([*argv, "diagnose", "subnet", SUBNET], tmp_path, width=120, height=40) as terminal:
+        terminal.wait("Creates a DaemonSet", f"Type {SUBNET} to continue")
         assert ours(lab) == []
-        terminal.type("perf")
+        terminal.type(SUBNET)
         terminal.keys("Enter")
-        terminal.wait("pod to pod:")
-        assert len(ours(lab)) == 5
+        until(lambda: len(ours(lab)) == 5, "the Service, the DaemonSet and its pods", step=0.01)
     until(lambda: ours(lab) == [], "what was made to be removed")
     discard(gone)
     until(lambda: read_journals() == ([], set()), "the journal to be gone")
     nothing_left(lab)
-
-
-def test_killed_leaders_are_timed(lab: RunningLab, capsys: pytest.CaptureFixture[str]) -> None:
-    leaders = [lab.cluster.leader("nb"), lab.cluster.leader("sb")]
-    only = ("--parts", "none", "--kill-leaders")
-    assert main(words(lab.kubeconfig, "perf", "--yes", "perf", *only)) == 2
-    told = capsys.readouterr().err
-    assert "KILLS LEADERS" in told and "'ovn-central'" in told
-    assert [lab.cluster.leader("nb"), lab.cluster.leader("sb")] == leaders
-    assert main(words(lab.kubeconfig, "perf", "--yes", "ovn-central", "--json", *only)) == 0
-    recoveries = json.loads(capsys.readouterr().out)["recoveries"]
-    assert [r["what"] for r in recoveries] == ["nb", "sb", "northd"]
-    for recovery in recoveries:
-        assert recovery["problem"] == "" and recovery["successor"] != recovery["pod"]
-        assert 0 < recovery["serving"] <= recovery["whole"]
-    pods = [e.name for e in lab.server.store.all(lab.server.catalogue.of("Pod"), NAMESPACE)[0]]
-    assert not {r["pod"] for r in recoveries} & set(pods)
-    assert lab.cluster.ping("default/client", "10.16.0.12")
-
-
-def test_no_leader_is_killed_while_a_member_is_down(lab: RunningLab) -> None:
-    session = opened(lab)
-    victim = next(i for i in range(3) if lab.cluster.role(i, "sb") == "follower")
-    lab.cluster.kill_raft_member(victim, "sb")
-    try:
-        with pytest.raises(UnsafeFailoverError, match="Unhealthy ovn-central members"):
-            plan_perf(session, parts=(), kill_leaders=True)
-    finally:
-        lab.cluster.start_raft_member(victim, "sb")
-    until(lambda: _whole(session), "the member to be back")
-    session.close()
-    lab.cluster.sync()
-
-
-def _whole(session: Cluster) -> bool:
-    try:
-        check_members_healthy(session)
-    except UnsafeFailoverError:
-        return False
-    return True
 
 
 def opened(lab: RunningLab) -> Cluster:

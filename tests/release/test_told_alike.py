@@ -1,4 +1,4 @@
-"""``trace``, ``reach`` and ``follow`` tell the same of a packet, and what a real connection does."""
+"""``trace``, ``why`` and ``follow`` tell the same of a packet, and what a real connection does."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.follow.packets import follow
 from ko_tui.backend.paths.connection.tracing import trace_reply, trace_request
-from ko_tui.backend.paths.reach.reachability import reach
-from ko_tui.backend.paths.trace.request import parse_line, parse_words
+from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.follow import follow_lines
 from ko_tui.render.lines import plain
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NODES
+from tests.support.sources import reach_from
 
 pytestmark = pytest.mark.lab
 
@@ -175,7 +175,7 @@ def test_the_same_is_told(running_lab: RunningLab, name: str) -> None:
         try:
             result = trace_request(session, parse_line(state.packet))
             back = trace_reply(session, result)
-            (one,) = reach(session, parse_words(["all", *words]), is_source=lambda end: end.key == source)
+            one = reach_from(session, source, *words)
             followed = "\n".join(map(plain, follow_lines(follow(session, result, probe=True))))
         finally:
             session.close()

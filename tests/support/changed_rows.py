@@ -19,7 +19,6 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.session import open_session
-from ko_tui.backend.access.snapshot.copied_source import CopiedSource
 from ko_tui.backend.access.source import (
     EVENTS,
     LEASES,
@@ -33,11 +32,12 @@ from ko_tui.backend.access.source import (
     PodRef,
     Resource,
 )
-from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row
+from tests.support.copied_source import CopiedSource
+from tests.support.ovn_copy import OvnCopy
 from tests.support.recordings import FOLDER
-from tests.support.replay.memory_copy import commit
+from tests.support.replay.transactions import commit
 from tests.support.saved import uncached
 
 REAL_FILE = str(FOLDER / "real-v1.16.2.kosnap")

@@ -35,10 +35,6 @@ class DocCommand(NamedTuple):
     def __str__(self) -> str:
         return " ".join(("ko-tui", *self.args))
 
-    @property
-    def needs_northd(self) -> bool:
-        return not {"fix", "what-if"}.isdisjoint(self.args)
-
     def parse(self) -> bool:
         """Parse the arguments, and return whether they can run on the demo without a terminal."""
         args = list(self.args)

@@ -11,10 +11,10 @@ import pytest
 from ko_tui.backend.access.snapshot.source import demo_path, open_snapshot
 from ko_tui.backend.access.source import RequestCancelledError
 from ko_tui.backend.commands.query import Result, to_json
-from ko_tui.backend.commands.reach.query import ReachResult
 from ko_tui.backend.commands.status import collect
 from ko_tui.backend.commands.status import rules as status_rules
 from ko_tui.backend.commands.status.overview import read_overview
+from ko_tui.backend.commands.why.sources import SourcesResult
 from ko_tui.backend.model.crashes import CRASHED, Crash, run_check
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.paths.diagnosis import places
@@ -62,7 +62,6 @@ def keys(findings: list[Finding]) -> set[str]:
 @pytest.mark.parametrize(
     ("command", "function"),
     [
-        ("map", "network.gateways.routes._faulty_routes"),
         ("pods dhcp-pod", "network.ports.inside.may_enter"),
         ("pods dhcp-pod", "commands.pod_states.policy_check.PortAcls"),
         ("why default/client", "commands.pod_states.policy_check.PortAcls"),
@@ -72,7 +71,7 @@ def keys(findings: list[Finding]) -> set[str]:
         (PING, "paths.diagnosis.details.policy_difference"),
         (PING, "paths.connection.tracing.walk_reply"),
         (TO_SERVICE, "paths.connection.service._walk_all"),
-        ("reach default/server icmp", "paths.reach.tracer.plan_between"),
+        ("why default/server icmp", "paths.reach.tracer.plan_between"),
     ],
 )
 def test_the_answer_is_unknown(
@@ -87,7 +86,12 @@ def test_the_answer_is_unknown(
 @pytest.mark.sample(every=3)
 @pytest.mark.parametrize("command", ["status", "diagnose"])
 @pytest.mark.parametrize(
-    "function", ["commands.status.connection_cache._current", "paths.reach.tracer.plan_between"]
+    "function",
+    [
+        "commands.status.connection_cache._current",
+        "paths.reach.tracer.plan_between",
+        "network.gateways.routes._faulty_routes",
+    ],
 )
 def test_other_checks_still_answer(
     demo: EditableDemo, monkeypatch: pytest.MonkeyPatch, command: str, function: str
@@ -115,9 +119,9 @@ def test_no_source_reaches_a_service_by_a_crashed_trace(
     demo: EditableDemo, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(places, "BEFORE_TABLES", (Place("port", [fail]), *places.BEFORE_TABLES))
-    result = run(demo.open(), "reach svc/default/web tcp 80")
+    result = run(demo.open(), "why svc/default/web tcp 80")
     assert_one_crash(result)
-    assert isinstance(result, ReachResult)
+    assert isinstance(result, SourcesResult)
     assert not any(source.reached for source in result.sources)
 
 

@@ -46,9 +46,9 @@ def test_a_service_that_is_in_no_load_balancer_fails(
     assert status == 1 and key in {finding["key"] for finding in result["findings"]}
 
 
-def test_the_service_without_endpoints_worked_at_first(capsys: pytest.CaptureFixture[str]) -> None:
-    status, result = run(f"when {EMPTY_SERVICE}", capsys)
-    assert status == 1 and [turn["works"] for turn in result["turns"]] == [False, True]
+def test_the_service_without_endpoints_had_some_at_first(capsys: pytest.CaptureFixture[str]) -> None:
+    status, result = run("changes svc/default/empty", capsys)
+    assert status == 1 and "removed" in result["changes"][0]["text"][0]
 
 
 def test_no_pod_is_left_unread(capsys: pytest.CaptureFixture[str]) -> None:
@@ -62,13 +62,12 @@ def test_no_pod_is_left_unread(capsys: pytest.CaptureFixture[str]) -> None:
         ("whois 203.0.113.254", "dhcp-net (10.17.0.0/16)"),
         ("whois 10.17.0.0/16", "pods --subnet dhcp-net"),
         ("pods --subnet dhcp-net -o name", "dhcp-pod"),
-        ("when web-0 dns", "Fails since"),
-        ("reach DNS", "svc/kube-system/kube-dns"),
+        ("why web-0 DNS", "svc/kube-system/kube-dns"),
         ("trace client gateway", "10.16.0.1 for gateway"),
         ("why client API server", "svc/default/kubernetes"),
         (
             "explain 'curl: (7) Failed to connect to 10.96.0.102 port 80'",
-            "reach 10.96.0.102 tcp 80",
+            "why 10.96.0.102 tcp 80",
         ),
         ("trace vpc2/tenant-a dns --ovs", "handed to ovn-controller"),
         ("trace client prod/db-0 tcp 22 -v", "denied by the default of security groups"),

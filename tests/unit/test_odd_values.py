@@ -57,7 +57,7 @@ def test_a_pod_with_an_invalid_annotation_gets_no_verdict(
     edit = Edit(("pods", 0, "metadata", "annotations", f"ovn.kubernetes.io/{annotation}"), value, every=1)
     with pytest.raises(InvalidAddressError):
         run(demo.open([edit]), "trace default/client default/server icmp")
-    assert run(demo.open([edit]), "reach default/server icmp").ok is not True
+    assert run(demo.open([edit]), "why default/server icmp").ok is not True
 
 
 @pytest.mark.parametrize("length", ["99", "x", "255.255.0.0"])
@@ -74,10 +74,6 @@ def test_an_address_set_with_a_digit_that_is_not_decimal(demo: EditableDemo) -> 
 def test_two_next_hops_in_one_string() -> None:
     with closing(open_session(SessionOptions(snapshot=str(TWO_HOPS)))) as session:
         finding, two_addresses = collect_health(session).findings
-        assert [(problem.key, problem.object) for problem in run(session, "map").findings] == [
-            ("row.invalid_match", "ovn-default"),
-            ("row.invalid", "ten-b"),
-        ]
         assert [route.has_valid_hop for route in unused_routes(session)] == [False]
     assert (finding.key, two_addresses.key) == ("row.invalid", "row.invalid_match")
     assert finding.facts["value"] == "10.60.0.51,10.60.0.52"

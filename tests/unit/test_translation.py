@@ -25,7 +25,7 @@ def test_no_explanation_has_the_name_of_another_file() -> None:
         ("Next pane", "下一个窗格"),
         (tr("  priority {priority}", priority=100), "  优先级 100"),
         (tr("{count:,} items", count=2000), "2,000 项"),
-        (plural(2, "{count} subnet", "{count} subnets"), "2 个子网"),
+        (plural(2, "{count} object", "{count} objects"), "2 个对象"),
         (plural(2, "{count} item", "{count:,} items"), "2 项"),
         (join("; ", (tr("{count:,} items", count=2), "n1")), "2 项；n1"),
         (tr("{title}: {what}", title=tr("Pods"), what="n1"), "Pod：n1"),

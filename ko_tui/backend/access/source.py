@@ -473,10 +473,6 @@ class Source(Protocol):
         """Apply a merge patch (``application/merge-patch+json``), and return the new object."""
         ...
 
-    def check(self, resource: Resource, namespace: str, name: str, body: JsonObject) -> None:
-        """Validate a merge patch or, if ``name`` is "", a new object. This is a dry run: nothing is saved."""
-        ...
-
     def delete(self, resource: Resource, namespace: str, name: str) -> None: ...
 
     def may(self, verb: str, resource: Resource, *, namespace: str = "", subresource: str = "") -> bool:

@@ -40,8 +40,8 @@ The type of a field decides how it is parsed, so its names must be imported at r
 - The ``metavar`` selects what a shell completes: ``FILE``, ``POD``, ``NODE`` and others; see ``cli/completion.py``.
 - An argument with a default is optional. A field with neither marker is only for callers in Python.
 
-Global options, such as ``-n`` or ``--snapshot``, are in ``cluster.options``. For ``--at`` see
-``Query.cluster_options``. A command that repeats or streams sets ``Query.streams`` and calls ``Frontend.update``,
+Global options, such as ``-n`` or ``--snapshot``, are in ``cluster.options``.
+A command that repeats or streams sets ``Query.streams`` and calls ``Frontend.update``,
 ``emit`` or ``write``. Long work reports through ``backend.access.progress``.
 Helpers that several commands share: ``ping_note``, ``model.names.selection`` and
 ``temporary.leftover_notes``.
@@ -136,12 +136,11 @@ class Probe(Struct, frozen=True):
 class Write(Struct, frozen=True):
     """The query changes the cluster. ``reason`` is a sentence without its full stop.
 
-    ``next_step`` replaces the usual advice. ``confirms`` adds to that advice that the changes are shown first.
+    ``next_step`` replaces the usual advice.
     """
 
     reason: str
     next_step: str = ""
-    confirms: bool = False
 
 
 Need = Live | Probe | Write
@@ -305,7 +304,7 @@ def _struct_to_json(struct: Struct) -> dict[str, Any]:
 
 R = TypeVar("R", bound=Result)
 R_co = TypeVar("R_co", bound=Result, covariant=True)
-ClusterOption = Literal["--namespace", "--at", "--large"]
+ClusterOption = Literal["--namespace", "--large"]
 
 
 class Query(Struct, Generic[R_co], frozen=True, kw_only=True):
@@ -317,7 +316,7 @@ class Query(Struct, Generic[R_co], frozen=True, kw_only=True):
     """The value of ``-o``."""
 
     cluster_options: ClassVar[tuple[ClusterOption, ...]] = ()
-    """The options that the front end applies before it hands over the cluster. ``--at`` includes ``--large``.
+    """The options that the front end applies before it hands over the cluster.
     ``--namespace`` is always accepted, but with a note that it has no effect unless it is listed here."""
     output_formats: ClassVar[tuple[str, ...]] = ("json", "yaml", "wide")
     """The values of ``-o``. Without any, the command has no ``--json`` either."""
@@ -329,8 +328,6 @@ class Query(Struct, Generic[R_co], frozen=True, kw_only=True):
     """The tool whose options the command imitates. An unknown option is then reported as refused."""
     removed_options: ClassVar[Mapping[str, str]] = {}
     """For each option that an earlier release had, what to do instead."""
-    reads_past: ClassVar[bool] = True
-    """False if the answer has no meaning for a cluster at an earlier time. The ``:`` line then uses the present."""
 
     judges_network: ClassVar[bool] = True
     """False if ``ok`` only means that the command has worked. Stale data then does not change it."""
@@ -462,10 +459,8 @@ def check_need(need: Need, options: SessionOptions) -> None:
                 tr("{problem}: blocked by --read-only-strict. ko-tui is read-only.", problem=reason),
                 tr("Start it without --read-only-strict."),
             )
-        case Write(reason, next_step, confirms) if options.mode != "allow-write":
+        case Write(reason, next_step) if options.mode != "allow-write":
             advice = tr("Start it with --allow-write.")
-            if confirms:
-                advice = tr("Start it with --allow-write; it shows the changes and asks for confirmation.")
             if options.snapshot or options.demo:
                 advice = tr("Run it on a live cluster, with --allow-write.")
             raise PolicyRefusal(

@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.commands.ping_note import note_ping
 from ko_tui.backend.commands.query import Frontend
-from ko_tui.backend.model.names.lookup import find_destination, owners_of_address
+from ko_tui.backend.model.names.lookup import owners_of_address
 from ko_tui.backend.model.names.pod_lookup import workload_pods
 from ko_tui.backend.paths.trace.name_errors import reporting_both_names
-from ko_tui.backend.paths.trace.request import TraceRequest, check_request, parse_words
+from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.targets import with_named_target
 from ko_tui.ovn.packet import is_address
 from ko_tui.texts.i18n import N_, tr
@@ -49,17 +46,6 @@ def with_chosen_pods(
             source=choose_pod(cluster, request.source, frontend, request.namespace),
             destination=choose_pod(cluster, request.destination, frontend, request.namespace),
         )
-
-
-def read_connection(cluster: Cluster, words: Sequence[str], frontend: Frontend) -> TraceRequest:
-    """Return the request of a command's words, with notes on the chosen pods and protocol. Raises UsageError."""
-    request = check_request(parse_words(words, namespace=cluster.default_namespace))
-    request = with_chosen_pods(cluster, request, frontend)
-    if request.any_protocol:
-        note_ping(
-            cluster, request, find_destination(cluster, request.destination, request.namespace), frontend
-        )
-    return request
 
 
 def _note_other_vpcs(cluster: Cluster, request: TraceRequest, frontend: Frontend) -> None:

@@ -246,7 +246,7 @@ def _add_unread(result: CheckResult, subject: Subject, error: UnreadError) -> No
 def _add_lasting(model: Model, suspects: Sequence[Problem], result: CheckResult) -> None:
     if not model.cluster.live:
         for problem in suspects:
-            is_new = not model.cluster.is_past and _is_younger(model, problem.subject, SNAPSHOT_SECONDS)
+            is_new = _is_younger(model, problem.subject, SNAPSHOT_SECONDS)
             (result.expected if is_new else result.problems).append(problem)
         return
     suspects = [

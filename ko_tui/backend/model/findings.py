@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import ClassVar
 
 from msgspec.structs import asdict, replace
 
-from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.inventory import Inventory, describe_incomplete
-from ko_tui.backend.access.kinds.base import ObjectT
 from ko_tui.backend.access.source import NotFoundError
-from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.finding import Finding, Severity, caused_by, plain_facts
 from ko_tui.backend.model.packet_findings import SEVERITY_OF
 from ko_tui.backend.model.problem import DaemonProblem, LoggedError, Problem
@@ -212,12 +209,3 @@ def inventory_findings(inventory: Inventory) -> list[Finding]:
     if inventory.complete:
         return []
     return [Finding(Severity.UNKNOWN, "inventory.incomplete", describe_incomplete(inventory))]
-
-
-def known_objects(
-    cluster: Cluster, kind: type[ObjectT], findings: list[Finding], namespace: str = ""
-) -> Collection[ObjectT]:
-    """Return the objects of a kind in the current model; none, with :func:`add_unread`, if they cannot be read."""
-    with noting_unread(findings):
-        return current_model(cluster).objects(kind, namespace)
-    return ()

@@ -121,7 +121,7 @@ class _RecordingDatabase(Database):
 
 
 class Model:
-    """One state of a cluster: live, saved, past, or after a change. Callers must not change what it returns.
+    """One state of a cluster: live or saved. Callers must not change what it returns.
 
     A failed read raises UnreadError; a kind that is not installed has no objects. Reads through ``cluster`` are not
     recorded: put them into a fact (``fact.py``). A model that ``is_narrow`` requests single objects and namespaces in

@@ -27,14 +27,11 @@ class NodeLimit:
     A saved cluster has no limit, since nothing runs on its nodes.
     """
 
-    command = "ko-tui reach --all-nodes"  # the same question without the limit
-
     def __init__(self, cluster: Cluster, most: int | None = MAX_NODES) -> None:
         self._cluster = cluster
         self._most = most if cluster.live else None
         self._admitted: set[str] = set()
         self._offered: set[str] = set()
-        self._receivers: set[str] = set()
         self._pods = frozenset[str]()
         self.model = Model(cluster, is_narrow=True, budget=Budget() if cluster.live else None)
 
@@ -44,7 +41,6 @@ class NodeLimit:
         The order is: ``receivers``, then those of ``nodes`` that look wrong, then the others as they are given.
         """
         preferred = list(filter(None, receivers))
-        self._receivers.update(preferred)
         offered = list(dict.fromkeys(filter(None, (*preferred, *nodes))))
         new = [node for node in offered if node not in self._offered]
         self._offered.update(new)
@@ -80,11 +76,6 @@ class NodeLimit:
         return sorted(self._offered - self._admitted)
 
     @property
-    def misses_receivers(self) -> bool:
-        """Whether a node that receives packets was left out."""
-        return not self._receivers <= self._admitted
-
-    @property
     def findings(self) -> list[Finding]:
         """The finding that some nodes were not queried, if that is so."""
         nodes = self.left_out
@@ -93,7 +84,10 @@ class NodeLimit:
         facts = {"left": len(nodes), "total": len(self._offered), "nodes": nodes}
         title = tr("Open vSwitch was not queried on {left:,} of {total:,} nodes.", **facts)
         effect = tr("A stopped daemon or an interface that is down there does not show in the result.")
-        advice = tr("To query every node: {command}", command=self.command)
+        advice = tr(
+            "To query every node: {command}",
+            command=self._cluster.options.command_line("status", "--all-nodes"),
+        )
         return [Finding(Severity.SKIPPED, "nodes.left_out", title, "", effect, advice, facts=facts)]
 
     @property

@@ -114,11 +114,6 @@ def _changed_rows(old: Database, new: Database) -> Iterator[tuple[str, str]]:
             yield from ((name, uuid) for uuid in {*before.without(table), *table.without(before)})
 
 
-def use_simulator(cluster: Cluster, simulator: Simulator, database: Database) -> None:
-    """Trace with this simulator and its database from now on."""
-    cluster.cache.get(_KEY, lambda: _Copy(simulator, database))
-
-
 def southbound_is_cached(cluster: Cluster) -> bool:
     """Return whether a copy of the southbound database is here, so that a simulation does not load the cluster."""
     cached = cluster.cache.peek(_KEY)

@@ -30,7 +30,7 @@ def with_log(model: Model, problem: P, daemon: str, *failures: Failure, pod: str
     from ko_tui.backend.model.facts.logged_errors import logged_error  # few traces need the known messages
 
     node = problem.subject.node
-    if model.cluster.is_past or (node and not model.may_query(node)):
+    if node and not model.may_query(node):
         return problem
     return replace(problem, logged=read_or(None, logged_error, model, daemon, pod or node, failures))
 
@@ -47,6 +47,6 @@ def controller_error(model: Model, item: TypedObject) -> str:
     """Return a sentence with the last error of kube-ovn-controller about an object; "" if none can be read."""
     from ko_tui.backend.model.facts.logged_errors import failed_syncs, queue_name
 
-    errors = None if model.cluster.is_past else read_or(None, failed_syncs, model)
+    errors = read_or(None, failed_syncs, model)
     error = errors and errors.get((queue_name(item.kind), item.key))
     return tr("Log of kube-ovn-controller: {line}", line=error) if error else ""

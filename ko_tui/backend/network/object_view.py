@@ -49,7 +49,7 @@ def read_view(model: Model, item: TypedObject) -> ObjectView:
         settings += (setting for nic in nics_of_pod(item) for setting in inherited_settings(model, nic))
         settings += read_or([], _workload_settings, model, item)
     settings.sort(key=lambda setting: list(FieldEffect).index(setting.effect))
-    messages, sources = ([], []) if model.cluster.is_past else collect_messages(model, [item, *related])
+    messages, sources = collect_messages(model, [item, *related])
     return ObjectView(
         ObjectSubject.of(item).owner, settings, messages, sources, utc_time(cluster_now(model.cluster))
     )

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.pods import Namespace, Pod
-from ko_tui.backend.access.kinds.registry import CLUSTER_POLICY_KINDS, KINDS, KUBE_OVN_KINDS, OVN_NAT_KINDS
+from ko_tui.backend.access.kinds.registry import CLUSTER_POLICY_KINDS, KINDS, OVN_NAT_KINDS
 from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.model import NORTHBOUND, Model
 from ko_tui.backend.model.problem import Problem, Subject
@@ -26,9 +26,6 @@ from ko_tui.backend.network.ports import node_rows, pod_rows, unowned_rows
 from ko_tui.backend.network.ports.pod_rows import PORTS
 from ko_tui.backend.network.services import rows as service_rows
 from ko_tui.backend.network.subnets.rows import objects, unowned
-from ko_tui.backend.network.subnets.rows.expected import NETWORK_KINDS
-from ko_tui.backend.network.subnets.rows.keys import NAT
-from ko_tui.backend.network.writers.topology_rows import POLICY, ROUTE, ROUTER, ROUTER_PORT, SWITCH
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.row_names import port_group_of
 
@@ -73,12 +70,6 @@ def filter_subjects(model: Model) -> Iterator[Subject]:
     """Yield the subjects that can have a PolicyDifference."""
     yield from RowBatch.of(model, (*_SELECTING_KINDS, *CLUSTER_POLICY_KINDS, GROUPS))
     yield from AclRows.all(model)
-
-
-def network_subjects(model: Model) -> Iterator[Subject]:
-    """Return the subjects for the rows of switches and routers, without those of single nodes and pods."""
-    kinds = [kind for kind in NETWORK_KINDS if kind in KUBE_OVN_KINDS]
-    return RowBatch.of(model, (*kinds, "VpcEgressGateway", SWITCH, ROUTER, ROUTER_PORT, ROUTE, POLICY, NAT))
 
 
 def pod_subjects(model: Model, nics: Sequence[Endpoint]) -> Iterator[Subject]:

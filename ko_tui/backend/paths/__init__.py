@@ -15,7 +15,7 @@ read, assumed, or observed with real packets. Data flows once through five steps
 5. Render. The shell, the screen and JSON list the hops, whatever their part. A snapshot saves what the walk reads.
 
 To add a kind of hop in or around OVN, see ``diagnosis.places``. For one in a kernel, call ``PathRecord.add`` in
-``connection.kernel``. ``reach`` walks one example for each set of connections that end alike.
+``connection.kernel``. The package ``reach`` walks one example for each set of connections that end alike.
 
 May import ``network`` and the layers below it.
 """

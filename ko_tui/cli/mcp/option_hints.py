@@ -7,11 +7,11 @@ from typing import Any
 
 from ko_tui.backend.commands.query_fields import query_fields
 from ko_tui.cli.mcp.tools import TOOLS, McpTool
-from ko_tui.command_line.global_options import AT, LARGE
+from ko_tui.command_line.global_options import LARGE
 from ko_tui.command_line.query_loader import load_query
 from ko_tui.util.regex import regex
 
-_VERBATIM = ("objects", "patches", "commands")
+_VERBATIM = ("objects", "commands")
 _OPTION = regex(r"(?<![^\s(])--?[A-Za-z][\w-]*")
 _PROGRAM = regex(r"\b(?:ko-tui|kubectl|(?:kube-)?ov[ns]-[a-z-]+) (?:.* )?-")
 _PARENTHESIS = regex(r" \([^()]*\)")
@@ -22,7 +22,7 @@ def option_equivalents(tool: McpTool) -> dict[str, str]:
     """Return each option that the texts of a tool may name, with what replaces it; "" if MCP has no equivalent."""
     parameters = tool.parameters()
     fields = [*query_fields(load_query(tool.command))]
-    equivalents = dict.fromkeys((AT.flag, LARGE.flag), "")
+    equivalents = {LARGE.flag: ""}
     if "destination" in parameters:  # its answers quote traces
         fields += query_fields(load_query(TOOLS["trace"].command))
     equivalents |= {flag: "" for field in fields for flag in field.flags}

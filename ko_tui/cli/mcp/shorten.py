@@ -11,7 +11,6 @@ MAX_TEXT = 300  # characters of one text, which may come from anyone who can nam
 PRIVATE = ("env", "envFrom", "kubectl.kubernetes.io/last-applied-configuration")  # may hold secrets
 _KEPT_EMPTY = ("pods", "changes")  # an empty list is the answer
 _OPTIONAL = ("ports", "free_ips", "cause")  # null adds nothing to these; elsewhere it can mean "unknown"
-_REPAIR_PARTS = ("objects", "patches", "commands")  # a repair without one of them would mean something else
 
 
 def shorten(answer: Mapping[str, Any], limit: int, keep: Sequence[str] = ()) -> dict[str, Any]:
@@ -36,18 +35,11 @@ def _cut_largest(
 ) -> dict[str, str]:
     """Cut the largest list to a share of its length, or remove the largest part. Return entries for "incomplete"."""
     parent, key = _find_largest(data)
-    if key in _indivisible_keys(parent):
-        return {name: "left out" for name in _REPAIR_PARTS if parent.pop(name, None)}
     part = parent.pop(key)
     if not isinstance(part, list) or len(part) <= 1:
         return {key: "left out"}
     parent[key] = part[: max(1, int(len(part) * share))]
     return {key: f"{len(parent[key])} of {full_lengths.setdefault((id(parent), key), len(part))}"}
-
-
-def _indivisible_keys(value: Mapping[str, Any]) -> Sequence[str]:
-    """Return the keys of an object that are kept or left out together, and never cut. Only a repair has them."""
-    return _REPAIR_PARTS if "other_pairs" in value else ()
 
 
 def _find_largest(parent: dict[str, Any]) -> tuple[dict[str, Any], str]:
@@ -56,13 +48,13 @@ def _find_largest(parent: dict[str, Any]) -> tuple[dict[str, Any], str]:
     part = parent[key]
     if isinstance(part, list) and len(part) == 1:
         part = part[0]
-    if part and isinstance(part, dict) and key not in _indivisible_keys(parent):
+    if part and isinstance(part, dict):
         return _find_largest(part)
     return parent, key
 
 
 def _clean(value: Any) -> Any:
-    """Return JSON with short texts, and without empty or private parts. The parts of a repair stay as they are."""
+    """Return JSON with short texts, and without empty or private parts."""
     if isinstance(value, dict):
         return _clean_object(value)
     if isinstance(value, list):
@@ -71,12 +63,11 @@ def _clean(value: Any) -> Any:
 
 
 def _clean_object(value: Mapping[str, Any]) -> dict[str, Any]:
-    indivisible = _indivisible_keys(value)
     cleaned = {}
     for key in value:
         if key in PRIVATE or (key in _OPTIONAL and value[key] is None):
             continue
-        part = value[key] if key in indivisible else _clean(value[key])
+        part = _clean(value[key])
         if key in _KEPT_EMPTY or part not in ("", [], {}):
             cleaned[str(key)[:MAX_TEXT]] = part
     return cleaned

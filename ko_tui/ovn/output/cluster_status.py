@@ -44,7 +44,6 @@ class RaftStatus(Struct, frozen=True):
     role: str = ""
     term: int = 0
     leader: str = ""
-    election_started_ms: int | None = None
     election_won_ms: int | None = None
     election_reason: str = ""
     election_timer_ms: int = 0
@@ -150,7 +149,6 @@ def _status(facts: dict[str, str], servers: list[RaftServer]) -> RaftStatus:
         role=facts.get("Role", ""),
         term=_number(facts.get("Term", "")),
         leader=facts.get("Leader", ""),
-        election_started_ms=_age(started),
         election_won_ms=_age(facts.get("Last Election won", "")),
         election_reason=reason[1] if reason else "",
         election_timer_ms=_number(facts.get("Election timer", "")),

@@ -33,18 +33,6 @@ class ConntrackEntry(Struct, frozen=True):
     mark: int
     state: str
 
-    @property
-    def destination_nat(self) -> tuple[str, int | None] | None:
-        """Return the address and port that the destination was rewritten to; None when it was not."""
-        answering = (self.reply.source, self.reply.source_port)
-        return answering if answering != (self.original.destination, self.original.destination_port) else None
-
-    @property
-    def source_nat(self) -> tuple[str, int | None] | None:
-        """Return the address and port that the source was rewritten to; None when it was not."""
-        answered = (self.reply.destination, self.reply.destination_port)
-        return answered if answered != (self.original.source, self.original.source_port) else None
-
 
 _FACT = regex(r"(\w+)=([^\s,()]+)")
 _TRACKED = regex(  # conntrack(8)

@@ -45,23 +45,10 @@ LOG_LINE = regex(
 _TREES = {  # the first line of an object in them; others follow
     "log": rf".{{0,160}}?(?:{_DAEMON}|{_KLOG}|\] {_KERNEL}|kernel: {_KERNEL}).*"
 }
-UNSUPPORTED = frozenset(
-    {
-        "devices",
-        "host_routes",
-        "host_rules",
-        "neighbours",
-        "iptables",
-        "nft",
-        "packets",
-        "ping",
-        "table",
-        "manifests",
-    }
-)
-"""Kinds that are not explained. They are recognized so that they do not pass as part of the output above them."""
-STATES = frozenset((*_LISTS, *_TREES, *patterns.TREES)) - UNSUPPORTED - {"records", "datapath"}
-"""Kinds that are certain from the form of their lines. Records are not: they may be logical flows."""
+STATES = frozenset({"log", "events", "groups"})
+"""Kinds that are explained, and are certain from the form of their lines."""
+UNSUPPORTED = frozenset((*_LISTS, *patterns.TREES)) - STATES - {"datapath"}
+"""Listings, which are not explained. They are recognized so that they do not pass as part of the output above them."""
 _ALL = (
     *named_groups(_LISTS),
     rf"(?=[^|\]\n]*+[|\]]|.*kernel: )(?P<log>{_TREES['log']})",

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import math
-import re
 from collections import deque
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
@@ -27,11 +25,7 @@ _LONG_STARTS = {
     ),
     # of lflow-list
     "heading": any_of(r" *Datapath: "),
-    # of acl-list and qos-list
-    "acl": any_of(r" *(?:from|to)-lport +\d+ \("),
     "header": any_of(r" *(?:(?:ingress|egress|multicast)\(dp=|ct_\w+\()"),
-    # of ovs-vsctl show
-    "options": any_of(r" {8,}(?:options|bfd_status): \{"),
     "action": any_of(r" {4,}(?:/\*|(?!cookie=|duration=)[a-z][^ ({]*[ ({])"),
 }
 
@@ -43,13 +37,7 @@ _LONG_ENDS = {
     ),
     "flow": any_of(r"[;}]\)$"),
     "heading": any_of(r"Pipeline:(?:in|e)gress$"),
-    "acl": any_of(
-        r"\)(?:allow|allow-related|allow-stateless|drop|reject|pass)(?:log\([^()]*\))?(?:label=\w+)?"
-        r"(?:\[[^\]]*\])*$",
-        r"\)(?:(?:dscp|rate|burst|mark)=\w+)+$",
-    ),
     "header": any_of(r"[);/{]$"),
-    "options": any_of(r"\}$"),
     "action": any_of(r"[;/]$"),
 }
 _LONG = regex("|".join(named_groups(_LONG_STARTS)))
@@ -65,11 +53,6 @@ _NEW_LINE = regex(
 )
 
 _PROSE = regex(r"\w \w+ \w+ \w")  # Columns have more spaces between them.
-# Lists that are wider than most windows: the start of the heading, its last word, and the start of a row.
-_WIDE_LISTS = (
-    (regex(r"^UUID +LB +PROTO"), "IPs", regex(r"^(?:[0-9a-f]{8}-[0-9a-f-]{27} | {50,}\w+ )")),
-    (regex(r"^TYPE +(?:GATEWAY_PORT|EXTERNAL_IP) "), "LOGICAL_PORT", regex(r"^(?:snat|dnat\w*) ")),
-)
 _TABLE_END = regex(r", priority \d+, uuid [0-9a-f]{8}$")
 _TIGHT_OPERATOR = regex(r"(?:==|&&|\|\|)[^ =&|]|[^ =&|!<>](?:==|&&|\|\|)")  # OVN puts spaces around them.
 _UNDERLINE = regex(r"^ *-{4,}$")
@@ -78,78 +61,13 @@ MAX_WIDTH = 400  # columns of a window
 _TAIL = 80  # characters that are searched for the end of a line
 
 
-def unwrap(lines: list[str]) -> list[str]:
-    """Return the lines as the tool printed them. Lines that were not wrapped stay as they are."""
-    lines = _join_list_lines(lines)
-    for heading, last_word, row in _WIDE_LISTS:
-        lines = _join_wide_rows(lines, heading, last_word, row)
-    return _join_long_lines(lines)
-
-
-def _join_list_lines(lines: list[str]) -> list[str]:
-    """Join connections, rules and routes that were wrapped at the edge of a window."""
-    lengths = [len(line) for line in lines]
-    width = max(lengths)
-    if lengths.count(width) < 2:
-        return lines
-    joined = lines[:1]
-    for previous_length, line in zip(lengths, lines[1:], strict=False):
-        may_continue = previous_length >= width - 1 and line and not _is_complete(line)
-        form = FORMS.match(joined[-1]) if may_continue else None
-        if form is not None and form.lastgroup in ("connections", "iptables", "host_routes", "policies"):
-            joined[-1] += " " * (width - previous_length) + line
-        else:
-            joined.append(line)
-    return joined
-
-
 def _is_complete(line: str) -> bool:
     """Return whether a line makes sense by itself: a row of a list, a command, or a remark."""
     return bool(FORMS.match(line) or NOISE.match(line) or shell_command(line))
 
 
-def _join_wide_rows(
-    lines: list[str], heading: re.Pattern[str], last_word: str, row: re.Pattern[str]
-) -> list[str]:
-    """Join the wrapped rows of the list that has this heading."""
-    start = next((index for index, line in enumerate(lines) if heading.match(line)), None)
-    if start is None:
-        return lines
-    end = next(
-        (index for index in range(start, len(lines)) if _ends_list(lines[start], lines[index])), len(lines)
-    )
-    return [*lines[:start], *_join_rows(lines[start:end], last_word, row), *lines[end:]]
-
-
-def _ends_list(heading: str, line: str) -> bool:
-    """Return whether a line is blank, a command, or part of another kind of output."""
-    own = FORMS.match(heading)
-    other = FORMS.match(line)
-    is_other_kind = own and other and own.lastgroup != other.lastgroup
-    return bool(not line.strip("`~ ") or shell_command(line) or is_other_kind)
-
-
-def _join_rows(table: list[str], last_word: str, row: re.Pattern[str]) -> list[str]:
-    width = max(map(len, table))
-    heading_fits = table[0].endswith(last_word)
-    if heading_fits and width == len(table[0]):
-        return table
-    joined = table[:1]
-    for line in table[1:]:
-        if (
-            line == table[0]
-            or row.match(line)
-            or _PROSE.search(line)
-            or (heading_fits and len(joined[-1]) < NEAR_EDGE * width)
-        ):
-            joined.append(line)
-        else:
-            joined[-1] = joined[-1].ljust(math.ceil(len(joined[-1]) / width) * width) + line
-    return joined
-
-
-def _join_long_lines(lines: list[str]) -> list[str]:
-    """Join the lines of traces and flows whose end is on a later line."""
+def unwrap(lines: list[str]) -> list[str]:
+    """Return the lines of traces and flows as the tool printed them. Lines that were not wrapped stay as they are."""
     if not any(map(_is_unfinished, lines)):
         return lines
     lines = dedent("\n".join(lines)).split("\n")

@@ -77,20 +77,12 @@ class History(Struct, frozen=True, dict=True):
             len(self.transactions),
         )
 
-    def count_to(self, number: int) -> int:
-        """Return the number of transactions up to and including transaction ``number``."""
-        return sum(transaction.number <= number for transaction in self.transactions)
-
     def after(self, time: float) -> History:
         """Return the part of the history after a time; all of it when it begins later."""
         count = self.count_until(time)
         rest = self.transactions[count:]
         since = max(time, self.since)
         return History(self.at(count), since, rest, self.gaps) if count else self
-
-    def known_from(self, time: float) -> float:
-        """Return ``time`` if the state at that time is recorded, else the next time at which it is."""
-        return next((end for begin, end in ((0.0, self.since), *self.gaps) if begin < time < end), time)
 
     def continued(self, until: float, later: History) -> History:
         """Return this history, read at ``until``, joined with a later one of the same database.

@@ -3,11 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from ipaddress import IPv4Network, IPv6Network
-from typing import Literal
 
-from ko_tui.ovn.addresses import parse_networks
-from ko_tui.ovn.language.match import AddressSet, comparisons
 from ko_tui.ovn.ovsdb.database import Table
 from ko_tui.ovn.sets.flows import Flow, TableId
 from ko_tui.ovn.sets.network import Network
@@ -65,23 +61,3 @@ def keep_unchanged_tables(old: Network, new: Network) -> None:
     new.levels_by_table |= {
         table: levels for table, levels in old.levels_by_table.items() if table not in touched
     }
-
-
-def changed_prefixes(
-    old: Network, new: Network, end: Literal["src", "dst"]
-) -> set[IPv4Network | IPv6Network]:
-    """Return the source or destination prefixes in the rules that differ, and in their address sets."""
-    texts = set[str]()
-    for network, other in ((old, new), (new, old)):
-        rules = {flow.match for flow in changed_flows(network, other, [*network.levels_by_table])}
-        terms = (each for text in rules for term in network.terms(text) for each in comparisons(term))
-        for value in (
-            value for term in terms if term.field.name == f"ip{old.family}.{end}" for value in term.values
-        ):
-            members = (
-                network.southbound.address_sets.get(value.name, ())
-                if isinstance(value, AddressSet)
-                else [value]
-            )
-            texts.update(map(str, members))
-    return {network for text in texts for network in parse_networks(text) if network.version == old.family}

@@ -12,7 +12,6 @@ from ko_tui.errors import UsageError
 from ko_tui.ovn.addresses import EXAMPLE_ADDRESS, is_plain_address, parse_networks
 from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, MAX_PORT, Protocol
 from ko_tui.ovn.sets.changes import changed_flows, has_same_topology, keep_unchanged_tables
-from ko_tui.ovn.sets.endings import Fate
 from ko_tui.ovn.sets.evaluation import Evaluation, Extent
 from ko_tui.ovn.sets.fields import INPORT, OUTPORT
 from ko_tui.ovn.sets.hosts import Hosts, address_number
@@ -185,45 +184,14 @@ class ConnectionSets:
         invalid |= self.outside_in(parse_networks(_NOT_UNICAST[self.hosts.family]))
         return self.stacks.every - (invalid & (~self.from_inside | self.to_outside))
 
-    def reaching(
-        self, ports: Iterable[str], connections: PacketSet, extent: Extent = Extent.REPLIES
-    ) -> PacketSet:
-        """Return the connections whose request leaves by one of these logical ports, whatever happens to the reply."""
-        numbers = list(map(self.network.port_number, ports))
-        return connections & self.space.union(
-            arrival.fields.having(OUTPORT, arrival.packets, *numbers) & arrival.alive
-            for arrival in self.evaluate(connections, extent).arrivals
-        )
-
-    def accepted(self, connections: PacketSet, extent: Extent = Extent.REPLIES) -> PacketSet:
-        """Return the connections whose request arrives at a sender with one of its addresses, also after NAT."""
-        return self.space.union(
-            connections & arrival.packets & arrival.accepted & arrival.alive
-            for arrival in self.evaluate(connections, extent).arrivals
-        )
-
-    def dropped(self, connections: PacketSet, extent: Extent = Extent.REPLIES) -> PacketSet:
-        """Return the connections whose request is dropped."""
-        endings = self.evaluate(connections, extent).endings.within(connections)
-        return endings.where(lambda ending: ending.fate is Fate.DROPPED and not ending.is_reply).packets
-
-    def returning(self, connections: PacketSet, extent: Extent = Extent.REPLIES) -> PacketSet:
+    def returning(self, connections: PacketSet) -> PacketSet:
         """Return the connections whose request is sent back to its sender, even if an ACL drops it."""
         return connections & self.space.union(
             arrival.fields.same(self.stacks.first, [(OUTPORT, INPORT)], arrival.packets & connections)
-            for arrival in self.evaluate(connections, extent).arrivals
+            for arrival in self.evaluate(connections).arrivals
         )
 
-    def stalled(self, evaluation: Evaluation) -> PacketSet:
-        """Return the connections whose first packet arrives, but not the second. For UDP, one is enough."""
-        endings = evaluation.endings.where(
-            lambda ending: ending.fate in (Fate.DELIVERED, Fate.FORWARDED) and ending.flow
-        )
-        return endings.packets - self.on(Protocol.UDP)
-
-    def example(
-        self, connections: PacketSet, near: Mapping[Variable, int] = {}, extent: Extent = Extent.REPLIES
-    ) -> Connection | None:
+    def example(self, connections: PacketSet, near: Mapping[Variable, int] = {}) -> Connection | None:
         """Return a valid member of a set, if possible with the bits of ``near`` or usual values; else None."""
         if not (connections := connections & self.valid):
             return None
@@ -238,7 +206,7 @@ class ConnectionSets:
         point = self.space.point(values)
         outside = str((IPv4Address if hosts.family == 4 else IPv6Address)(values[Variable.OUTSIDE]))
         sender = hosts.senders[values[Variable.SENDER]]
-        backends = next(iter(self.evaluate(point, extent).backends.of(point)), ("",))
+        backends = next(iter(self.evaluate(point).backends.of(point)), ("",))
         return Connection(
             values[Variable.SENDER],
             outside if sender.is_outside else sender.addresses[0],

@@ -34,15 +34,11 @@ class Extent(Enum):
 
 
 class Arrival(NamedTuple):
-    """Requests that leave by a port, with their fields at that point. Only those ``alive`` count.
-
-    The ``accepted`` ones have an address of that port.
-    """
+    """Requests that leave by a port, with their fields at that point. Only those ``alive`` count."""
 
     fields: Fields
     packets: PacketSet
     alive: PacketSet
-    accepted: PacketSet
 
 
 class Evaluation(Struct, frozen=True):
@@ -127,7 +123,7 @@ def _exchange(
     traffic.end_as(Ending(Fate.ANSWERED), _returned(traffic, left - requests), arrived)
     received = stacks.received(arrived, requests)
     accepted = stacks.accepted(arrived, received)
-    arrival = Arrival(arrived, requests, traffic.alive, accepted)
+    arrival = Arrival(arrived, requests, traffic.alive)
     if extent is not Extent.REQUESTS:
         balanced = received & traffic.chosen[Variable.BACKEND]
         pipelines.visits += note_second_packets(

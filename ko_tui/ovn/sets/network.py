@@ -65,12 +65,6 @@ class Network:
         """Return the number of a port or multicast group."""
         return 0 if name == "none" else self.names.number(name)
 
-    def is_on_physical_network(self, router_port: str) -> bool:
-        """Return whether hosts that have no logical port can respond to the ARP or ND requests of a port."""
-        port = self.southbound.ports.get(router_port)
-        peer = port and (port.distributed or port).peer
-        return peer is not None and peer.datapath.tunnel_key in self.physical
-
     def bits(self, field: match.FieldRef) -> Bits:
         """Return where a field is stored. Raises UnsupportedError for one that only ovn-controller has."""
         place = locate_field(self.southbound.version, field)

@@ -196,17 +196,6 @@ class Space:
             if zero.satisfiable():
                 pending.append((zero, level + 1, low))
 
-    def edges(self, packets: PacketSet, variable: Variable) -> Iterator[int]:
-        """Yield the values of a variable at which the rest of a set, which has no earlier variable, changes."""
-        stop = 0
-        previous = self.none
-        for values, rest in self.branches(packets, variable):
-            if (values.start, rest) != (stop, previous):
-                yield from (stop, values.start)
-            stop = values.stop
-            previous = rest
-        yield stop
-
     def ranges(self, packets: PacketSet, variable: Variable) -> list[range]:
         """Return the values of a variable that occur in a set, as the fewest ranges."""
         merged: list[range] = []

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from ko_tui.ovn.simulate.flow_columns import BODY_DECODER
-from ko_tui.ovn.simulate.flow_index import FlowIndex, Step
-from ko_tui.ovn.simulate.flow_locations import POSITION_DECODER, StageKey
-from ko_tui.ovn.simulate.signature import signature
+from ko_tui.ovn.simulate.flow_index import Step
+from ko_tui.ovn.simulate.flow_locations import StageKey
 
 StepsByTable = Mapping[StageKey, Sequence[Step]]
 
@@ -28,26 +26,3 @@ def steps_by_table(runs: Iterable[Sequence[Step]]) -> StepsByTable:
                 packet = (step.datapath.uuid, *step.state.values())
                 passed.setdefault((step.pipeline, table), {})[packet] = step
     return {key: [*steps.values()] for key, steps in passed.items()}
-
-
-def may_hit(index: FlowIndex, passed: StepsByTable, row: bytes) -> bool:
-    """Return whether a packet in ``passed`` may hit a new or changed Logical_Flow row, judging by its signature."""
-    position = POSITION_DECODER.decode(row)
-    if not position.pipeline:
-        return b'"logical_d' in row  # an existing flow has moved to other datapaths
-    steps = passed.get((position.pipeline, position.table_id))
-    if not steps:
-        return False
-    body = BODY_DECODER.decode(row)
-    for step in steps:
-        is_outranked = step.flow and position.table_id == step.table and body.priority < step.flow.priority
-        if not is_outranked and _fits_signature(index, body.match, step):
-            return True
-    return False
-
-
-def _fits_signature(index: FlowIndex, match: str, step: Step) -> bool:
-    bits = signature(match, index.scope(step.datapath))
-    return bits is not None and all(
-        not mask or step.state[key] & mask == value for (key, mask), value in zip(*bits, strict=True)
-    )

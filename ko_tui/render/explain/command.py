@@ -35,9 +35,8 @@ def render_explain(result: ExplainResult, query: Explain, page: Page) -> Iterato
         if not result.sections and not any(finding.next_step for finding in result.findings):
             yield Note(
                 tr(
-                    "The input format was not recognized. ko-tui explain reads traces, flows, lists and logs "
-                    "of Kube-OVN, "
-                    "OVN and Open vSwitch, log folders, Kubernetes events, errors and the output of conntrack; "
+                    "The input format was not recognized. ko-tui explain reads traces, flows and logs of Kube-OVN, "
+                    "OVN and Open vSwitch, log folders, Kubernetes events and errors. "
                     "--match and --action take a single expression. "
                     "For other output, run ko-tui status or ko-tui why POD on the cluster."
                 )

@@ -45,7 +45,9 @@ _TONE_ORDER = {"bad": 0, "warn": 1}
 
 
 def explanation_lines(result: ExplainResult, width: int) -> list[Line]:
-    """Return the explanation for a screen, followed by what could not be read; [] if the text is of no known kind."""
+    """Return the explanation for a screen, followed by what could not be read; [] if no part of it is explained."""
+    if not (result.sentences or result.sections):
+        return []
     return [
         *clause_lines(result.sentences or []),
         *section_lines(result, width),
@@ -57,6 +59,8 @@ def skipped_notes(result: ExplainResult) -> list[str]:
     """Return a sentence for each part of the text that could not be read, then what to do."""
     skipped = [finding for finding in result.findings if finding.key == SKIPPED]
     steps = dict.fromkeys(finding.next_step for finding in skipped if finding.next_step)
+    if steps and not result.sections:  # only listings
+        return list(steps)
     return [*(finding.title for finding in skipped), *steps]
 
 

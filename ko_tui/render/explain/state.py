@@ -1,4 +1,4 @@
-"""Explained state listings and logs."""
+"""Explained logs and events."""
 
 from __future__ import annotations
 

@@ -9,7 +9,6 @@ from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.render.flows.logical import priority_label
 from ko_tui.render.lines import Line, text_lines
 from ko_tui.render.port_ranges import ports_text
-from ko_tui.render.reach.open_ports import peers_text
 from ko_tui.texts.i18n import N_, abbreviate, join, tr
 
 if TYPE_CHECKING:
@@ -53,6 +52,6 @@ def _decided(use: RuleUse, most: int) -> str:
     return tr(
         pattern,
         ports=ports,
-        sources=peers_text(use.sources, most),
-        destinations=peers_text(use.destinations, most),
+        sources=abbreviate(list(map(tr, use.sources)), most),
+        destinations=abbreviate(list(map(tr, use.destinations)), most),
     )

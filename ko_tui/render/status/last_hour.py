@@ -80,7 +80,7 @@ def hour_lines(
 ) -> list[Line]:
     """Return the lanes, or one for all if ``height`` is too small. ``changes`` is None if the log was not read."""
     now = overview.time
-    missing = tr("not observed" if overview.health is not None else "not recorded")
+    missing = tr("not observed")
     no_log = tr("not read" if changes is None else "not in the log")
     problems = _problem_lane(spans, Lane(now, width))
     changed = _change_lane(changes, Lane(now, width))
@@ -130,8 +130,6 @@ def _change_lane(changes: RecentChanges | None, lane: Lane) -> Lane:
 
 def _election_lane(overview: Overview, lane: Lane) -> Lane:
     health = overview.health
-    if health is None:
-        return lane
     timeline = health.timeline or extend_timeline(None, health)
     lane.now = health.taken_at  # the times of leaders are by this machine's clock
     lane.observe(_known_terms(timeline, health.taken_at, sum(map(bool, health.plane.members.values()))))

@@ -61,13 +61,12 @@ class StatusModel:
         return share_heights(height, full, problem_list.wanted_height(entries, width, height), required)
 
     def _full_heights(self) -> Heights:
-        is_present = self.assessment.overview.health is not None
         observed = sum(span.until - span.since for span in self.observations.spans)
         min_drops = 1 if self.assessment.overview.drops.age is None else 2  # live ones come and go
         return Heights(
-            banner=LARGE_HEIGHT if is_present else 0,
-            tiles=tiles.SUMMARY_ROWS if is_present else 1,
-            drops=min(MAX_ROWS, max(min_drops, len(self.drops))) if is_present else 0,
+            banner=LARGE_HEIGHT,
+            tiles=tiles.SUMMARY_ROWS,
+            drops=min(MAX_ROWS, max(min_drops, len(self.drops))),
             changes=min(MAX_ROWS, max(1, len(self.listed_changes))),
             timeline=last_hour.LANES if observed >= MIN_OBSERVED else 1,
         )
@@ -127,8 +126,6 @@ class StatusModel:
 
     def no_problems(self) -> Line:
         """Return the line that is shown in place of an empty list."""
-        if self.assessment.overview.health is None:
-            return signed("info", tr("Not recorded for this time."))
         is_certain = self.headline().state == "ok"
         return signed("ok" if is_certain else "info", tr("No problems found"))
 

@@ -18,7 +18,7 @@ class PreviewModel(StatusModel):
     """Shows a preview in the places that the result will have."""
 
     def __init__(self, preview: StatusPreview) -> None:
-        overview = Overview(preview.health.taken_at, preview.health)
+        overview = Overview(preview.health.taken_at, preview.health, preview.health)
         super().__init__(overview)
         self.assessment = Assessment(overview, list(map(ListedProblem, preview.health.findings)))
         self._preview = preview

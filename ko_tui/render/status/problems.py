@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from msgspec.structs import replace
 
-from ko_tui.backend.commands.status.consequences import UNREACHABLE, connection_findings
+from ko_tui.backend.commands.status.consequences import UNREACHABLE
 from ko_tui.backend.model.finding import Finding, Severity, causes_first, is_consequence
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.network.messages.repeated import ObjectError
@@ -48,8 +48,7 @@ class Assessment(NamedTuple):
     def state(self) -> str:
         """The overall state: "critical", "warning", "unknown", "checking" or "ok"."""
         state = worst(entry.check.severity for entry in self.entries)
-        health = self.overview.health
-        if state != "critical" and (health is None or health.is_unknown):
+        if state != "critical" and self.overview.health.is_unknown:
             return "unknown"
         if is_problem(state):
             return str(state)
@@ -65,15 +64,13 @@ class Assessment(NamedTuple):
 
 def assess(overview: Overview, observations: StatusObservations, dns_age: str = "") -> Assessment:
     """Return the problems of an overview, and add them to ``observations``."""
-    health = overview.health
     findings = causes_first([_with_age(finding, dns_age) for finding in _findings(overview)])
     entries = [
         ListedProblem(item, _onset(item, observations, overview.time), _command(item)) for item in findings
     ]
     assessment = Assessment(overview, entries, dns_age)
-    if health is not None:
-        subjects: list[Hashable] = [entry.subject for entry in entries]
-        observations.add(overview.time, assessment.state, subjects, is_complete=not health.unread)
+    subjects: list[Hashable] = [entry.subject for entry in entries]
+    observations.add(overview.time, assessment.state, subjects, is_complete=not overview.health.unread)
     return assessment
 
 
@@ -106,9 +103,6 @@ def _command(finding: Finding) -> str:
 
 def _findings(overview: Overview) -> Iterator[Finding]:
     health = overview.health
-    if health is None:
-        yield from connection_findings(overview.connections.value) if overview.connections else ()
-        return
     yield from health.findings
     for names, why in health.not_read:
         yield Finding(Severity.UNKNOWN, "unread", tr("Could not read: {names}", names=names), why)
@@ -135,11 +129,10 @@ def headline_of(assessment: Assessment, *, old: bool = False) -> Headline:
 
 
 def _headline_without_problem(assessment: Assessment) -> Headline:
-    health = assessment.overview.health
     if assessment.state == "checking":
         return Headline("checking", tr("No problems so far"), tr("checking DNS"))
     if assessment.state != "ok":
-        return Headline("unknown", health.headline if health is not None else tr("not recorded"))
+        return Headline("unknown", assessment.overview.health.headline)
     connections = assessment.overview.connections
     is_dns_checked = connections is not None and connections.value.check("dns").reached
     return Headline("ok", tr("No problems found"), "" if is_dns_checked else tr("DNS not checked"))

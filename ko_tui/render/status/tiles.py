@@ -109,8 +109,6 @@ def _tile_lines(name: str, assessment: Assessment, width: int) -> list[Line]:
     health = assessment.overview.health
     if name == "pods":
         return _pods_tile(assessment)
-    if health is None:
-        return [signed("info", tr("not recorded"))]
     if name == "nodes":
         return _nodes_tile(health, width)
     if name == "databases":
@@ -245,8 +243,6 @@ def _mark(state: str) -> Piece:
 
 def _pods_tile(assessment: Assessment) -> list[Line]:
     health = assessment.overview.health
-    if health is None:
-        return [_dns_line(assessment)]
     return [
         _dns_line(assessment),
         _ports_line(health),

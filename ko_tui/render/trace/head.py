@@ -98,15 +98,7 @@ def _advice_to_open(cause: ObjectRef, keys: Mapping[str, str]) -> str:
             press=key,
             name=tr(_ROW_NAMES.get(cause.kind, N_("its database row"))),
         )
-    name = f"{cause.kind} {cause.path}".strip()
-    if "fix" in keys:
-        return tr(
-            "[{press}] open {name}  [{fix}] suggest a fix",
-            press=key,
-            name=name,
-            fix=keys["fix"],
-        )
-    return tr("[{press}] open {name}", press=key, name=name)
+    return tr("[{press}] open {name}", press=key, name=f"{cause.kind} {cause.path}".strip())
 
 
 def _endpoint_lines(result: Connection, width: int) -> list[Line]:

@@ -58,11 +58,6 @@ def _tier_note(rail: Rail, index: int) -> str:
     return tr(" ({count} tiers)", count=count + 1) if count and not stages[index].is_idle_tier else ""
 
 
-def rail_lines(rail: Rail, width: int, least: Weight) -> list[Line]:
-    """Return the rows of the stages that have at least this weight."""
-    return [row_line(rail, row, width) for row in rail.rows(least)]
-
-
 def verbose_rail_lines(rail: Rail, width: int) -> list[Line]:
     """Return all rows, each stage with its card below it. Of the ACL tiers, only the one that decides is shown."""
     width = min(width, MAX_CELLS)

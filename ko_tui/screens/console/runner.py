@@ -222,7 +222,9 @@ class ToolRunner:
 
     def _show_explanation(self, texts: list[str], explanation: list[Line]) -> None:
         if not explanation:
-            self._screen.notices.show(tr("This output cannot be explained."))
+            self._screen.notices.show(
+                tr("Only traces, flows and logs are explained. Try :status or :why POD.")
+            )
             return
         self._unexplained = texts
         self._screen.view.show_lines(explanation, fold=True)

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from datetime import datetime
-from itertools import takewhile
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Piece
@@ -12,8 +11,6 @@ from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import from_recorded, now
 
 if TYPE_CHECKING:
-    from textual.screen import Screen
-
     from ko_tui.backend.access.cluster.connection import Cluster
 
 OLD_SECONDS = 120.0  # twice the longest time for which a screen reuses a result
@@ -37,9 +34,3 @@ def is_old(session: Cluster | None, taken_at: float) -> bool:
 def age_piece(age: str, *, old: bool) -> Piece:
     """Return an age for the title line, as a warning if the content is ``old``."""
     return (f"{glyphs().warn} {tr(age)}", "warn") if old else (tr(age), "dim")
-
-
-def taken_below(screen: Screen[Any]) -> float | None:
-    """Return when the content of the screen below this one was read; None if it has none."""
-    below = list(takewhile(lambda other: other is not screen, screen.app.screen_stack))
-    return (getattr(below[-1], "taken_at", 0.0) if below else 0.0) or None

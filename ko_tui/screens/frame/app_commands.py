@@ -1,19 +1,14 @@
-"""Commands that work the same on every screen and affect the whole app: help, theme, context, time."""
+"""Commands that work the same on every screen and affect the whole app: help, theme, context."""
 
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING
 
 from ko_tui.screens.frame.content import ContentScreen
 from ko_tui.screens.frame.navigator import Navigator
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.screens.registry import make_screen
 from ko_tui.texts.i18n import tr
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
 
 
 class AppCommands:
@@ -52,25 +47,6 @@ class AppCommands:
             self._notices.show(tr("Mouse support on."), "good")
         else:
             self._notices.show(tr("Mouse support off: select text with the terminal."), "good")
-
-    def action_at(self) -> None:
-        """Prompt for an earlier time; if one is shown, return to the present."""
-        if self._screen.ko.session_holder.earlier is None:
-            open_command_prompt(self._screen, "at ")
-        else:
-            self._screen.ko.change_time(None)
-
-    def take_at(self, time: str) -> None:
-        """Show the OVN databases of an earlier time on all screens."""
-        ko = self._screen.ko
-
-        def open_earlier(session: Cluster, cancel: Cancel) -> Cluster:
-            # The first paint must not wait for the backend.
-            from ko_tui.backend.model.database_log.past_state import cluster_at
-
-            return cluster_at(ko.session_holder.present or session, time, cancel=cancel)
-
-        self._screen.run_task("at", open_earlier, ko.change_time, label=tr("reading the database logs"))
 
     def action_pick_context(self) -> None:
         if self._screen.ko.reopen is None:

@@ -29,7 +29,6 @@ from ko_tui.widgets.bars import Banner, CrumbBar, KeyBar, ModeBar
 from ko_tui.widgets.commands import EVERYWHERE, Command, bindings
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.panel import Group
-from ko_tui.widgets.past_banner import past_banners
 from ko_tui.widgets.prompt import PromptLine
 from ko_tui.widgets.side_pane import SidePane
 from ko_tui.widgets.textual_compat import release_removed_widgets
@@ -155,7 +154,6 @@ class BaseScreen(ContentScreen):
         if not self.ko.dashboard:
             yield ModeBar(self.mode)
         yield CrumbBar()
-        yield from past_banners(self.ko.session_holder.earlier, can_return=not self.ko.dashboard)
         yield Banner()
         with Group(id="body"):
             yield from self.body()

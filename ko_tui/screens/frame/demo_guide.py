@@ -36,7 +36,7 @@ _HINTS = {
     5: N_("Fault 5 of 5: client cannot reach host-agent:9100. Press [:] [Up] [Enter]."),
 }
 _BUILDER_HINT = N_("Fault 1 of 5: trace default/server to prod/api, port 80, TCP.")
-_LAST_HINT = N_("All 5 faults found. Try next: :flows, :map. Your own cluster: ko-tui")
+_LAST_HINT = N_("All 5 faults found. Try next: :flows, :drops. Your own cluster: ko-tui")
 
 
 class GuidedScreen(Protocol):

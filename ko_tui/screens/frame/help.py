@@ -29,7 +29,7 @@ from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.side_pane import SidePane
 
 _MARGINS = 16  # cells of the border, the scroll bar and the keys
-_COMMANDS = ":why POD  :whois IP  :reach POD  :map  :subnets  :svc  :netpol"
+_COMMANDS = ":why POD  :whois IP  :changes  :subnets  :vpcs  :svc  :netpol"
 
 
 class HelpRow(NamedTuple):

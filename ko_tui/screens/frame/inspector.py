@@ -99,7 +99,7 @@ class Inspector:
         if lines:
             screen.app.push_screen(make_screen("explanation", screen.mode, text, lines, objects))
         else:
-            screen.notices.warn(tr("This text cannot be explained."))
+            screen.notices.warn(tr("Only traces, flows and logs are explained. Try :status or :why POD."))
 
 
 def _find_manifest(lookup: ObjectLookup, session: Cluster, _cancel: Cancel) -> tuple[str, str] | None:

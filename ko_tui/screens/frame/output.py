@@ -45,7 +45,6 @@ class OutputScreen(TextScreen):
         self.command = command
         self.heading = one_line(f":{command.name} {command.arguments}".strip())
         self._output = LineCollector(command, 0)
-        self._present: Cluster | None = None
 
     def set_up(self) -> None:
         if self.command.query.streams:
@@ -70,14 +69,13 @@ class OutputScreen(TextScreen):
     def load(self, *, fresh: bool = False) -> None:
         if fresh or self.topic not in self.tasks:
             self._output = LineCollector(self.command, self.app.size.width - FRAME)
-            self._present = self.ko.session_holder.present
         super().load(fresh=fresh)
 
     def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> list[Line]:
         if self.command.query.streams:
             self.report_progress(cancel, "")  # keys must not wait for its end
         with collecting_crashes() as crashes:
-            lines = run_inline(self._output, self._present or session, session, cancel)
+            lines = run_inline(self._output, session, cancel)
         self.report_caveats(cancel, [crash.title for crash in crashes])
         return lines
 

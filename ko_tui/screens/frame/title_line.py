@@ -47,7 +47,7 @@ class TitleLine:
             else:
                 optional.append((tr("read-only"), "dim"))
             if not session.live:
-                optional.append((tr("past") if session.is_past else tr("snapshot"), "accent"))
+                optional.append((tr("snapshot"), "accent"))
         screen.query_one(CrumbBar).show(self._crumbs(paused), facts, optional)
 
     def _crumbs(self, paused: bool) -> list[str]:

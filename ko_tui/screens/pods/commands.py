@@ -11,13 +11,11 @@ from ko_tui.screens.registry import make_screen
 from ko_tui.texts.i18n import tr
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.cluster.endpoints import Endpoint
-    from ko_tui.backend.access.source import Cancel
 
 
 class EndpointCommands:
-    """Opens the traces, reachability, flows, history or packets of the selected endpoint."""
+    """Opens the traces, flows, history or packets of the selected endpoint."""
 
     def __init__(self, screen: TableScreen[Endpoint]) -> None:
         self._screen = screen
@@ -46,27 +44,6 @@ class EndpointCommands:
     async def action_trace_to(self) -> None:
         if (endpoint := self._screen.selected_row()) is not None:
             await self._navigator.visit("trace", f"to {endpoint.key}")
-
-    def action_reach_to(self) -> None:
-        """Show which sources reach the endpoint on its first port; without one, on any port."""
-        endpoint = self._screen.selected_row()
-        if endpoint is None:
-            return
-
-        def find_port(session: Cluster, _cancel: Cancel) -> str:
-            from ko_tui.screens.pods.queries import default_port  # loads the backend
-
-            return default_port(endpoint, session)
-
-        def open_reach(port: str) -> None:
-            self._screen.run_line(f"reach {endpoint.key} {port}".strip())
-
-        self._screen.run_task("port", find_port, open_reach, label=tr("finding its port"), opens_screen=True)
-
-    def action_reach_from(self) -> None:
-        """Show which Services the endpoint can connect to."""
-        if (endpoint := self._screen.selected_row()) is not None:
-            self._screen.run_line(f"reach --from ~^{endpoint.key}$ --by pod")
 
     def action_changes(self) -> None:
         if (endpoint := self._screen.selected_row()) is not None:

@@ -18,7 +18,6 @@ from ko_tui.backend.commands.whois.owners import canonical
 from ko_tui.backend.commands.whois.query import whois
 from ko_tui.backend.model.facts.switch_ports import interface_of
 from ko_tui.backend.model.names.kinds import list_optional
-from ko_tui.backend.model.names.lookup import allowed_ports, first_port
 from ko_tui.backend.model.names.selection import pod_filter
 from ko_tui.backend.model.names.syntax import parse_resource
 from ko_tui.backend.network.services.related_objects import backends_of, services_of
@@ -118,12 +117,6 @@ def select_uids(selector: str, session: Cluster, cancel: Cancel) -> frozenset[st
 def subnets_by_name(session: Cluster) -> dict[str, Subnet]:
     """Return the VPC and the addresses of each subnet, by its name. Raises ClusterError."""
     return {item.name: item for item in list_optional(session, Subnet)}
-
-
-def default_port(endpoint: Endpoint, session: Cluster) -> str:
-    """Return "PROTOCOL PORT" for the first port that an endpoint serves or a policy allows; "" for none."""
-    port = first_port(endpoint, {}) or first_port(endpoint, allowed_ports(session))
-    return " ".join(map(str, port or ()))
 
 
 def read_section(section: str, endpoint: Endpoint, session: Cluster) -> Sequence[Line]:

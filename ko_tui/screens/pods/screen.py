@@ -104,10 +104,6 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         Command("pods.trace-from", Shortcut.TRACE, N_("Trace from this endpoint"), N_("trace from")),
         Command("pods.trace-to", Shortcut.TRACE_TO, N_("Trace to this endpoint"), N_("trace to")),
         Command(
-            "pods.who", Shortcut.REACH, N_("Show which sources can connect"), N_("reach"), action="reach_to"
-        ),
-        Command("pods.reaches", None, N_("Show which Services it can connect to"), action="reach_from"),
-        Command(
             "pods.why-not",
             Shortcut.WHY,
             N_("Show its network setup steps, and the first that is missing"),

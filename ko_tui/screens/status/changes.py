@@ -1,4 +1,4 @@
-"""The list of all changes: what changed in the network, and its effect on connections."""
+"""The list of all changes: what changed in the network, and who changed it."""
 
 from __future__ import annotations
 
@@ -8,14 +8,12 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.backend.commands.changes.effect import change_effect
 from ko_tui.backend.commands.changes.query import Changes, ChangesResult
 from ko_tui.backend.commands.query import to_json
 from ko_tui.command_line.query_parser import CommandLineParser
-from ko_tui.render.changes import detail_lines, effect_lines
+from ko_tui.render.changes import detail_lines
 from ko_tui.render.columns import Column
 from ko_tui.render.database_log import log_caveats, moment_text
-from ko_tui.render.lines import Line, text_lines
 from ko_tui.screens.frame.demo_guide import note_results
 from ko_tui.screens.frame.prompt.words import split_filter, split_words
 from ko_tui.screens.frame.screen_query import run_query
@@ -25,14 +23,12 @@ from ko_tui.texts.i18n import N_, join, plural, tr
 from ko_tui.util.clock import now
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets.commands import Command, object_command
-from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.paths.reach.comparison import NetworkComparison
     from ko_tui.ovn.explain.changes.northbound import ObjectChange
     from ko_tui.screens.frame.links import ObjectLookup
 
@@ -44,13 +40,11 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
     """A row for each changed object. With ``subject``, a pod or Service, it opens over Pods and shows only that."""
 
     mode = "changes"
-    enter_hint = N_("effect")
+    enter_hint = N_("details")
     topic = "changes"
     activity = N_("reading the log of the northbound database")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command(
-            "changes.details", Shortcut.DETAILS, N_("Show which connections this change broke or allowed")
-        ),
+        Command("changes.details", Shortcut.DETAILS, N_("Toggle details pane")),
         Command(
             "changes.unfold",
             Shortcut.UNFOLD,
@@ -74,7 +68,6 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         self.namespace = ""
         self.shows_pods = False
         self._loaded: ChangesResult | None = None
-        self._effects: dict[tuple[int, int], list[Line]] = {}  # by the first and last transaction of a change
 
     def body(self) -> Iterable[Widget]:
         columns: list[Column[ObjectChange]] = [
@@ -91,7 +84,7 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
             ),
             Column(N_("BY"), lambda row: "; ".join(row.by).replace("ovn-nbctl ", ""), "dim", 8, 40, rank=6),
         ]
-        return self.panes(TimeLine(*columns), SidePane(id="details", title=tr("Effect")), HEADING)
+        return self.panes(TimeLine(*columns), SidePane(id="details", title=tr("Details")), HEADING)
 
     def crumbs(self) -> Sequence[str]:
         return (self.subject,) if self._opened_from_pods else (self._args(),)
@@ -111,8 +104,6 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         self.since = given.since
         self.namespace = given.namespace
         self.shows_pods = given.all
-        if given.effects:
-            self.pane.display = True
         self.filter_changed(text)
         if self._args() != previous_args:
             self.table.show([])
@@ -145,7 +136,6 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         count = plural(len(rows), "{count:,} change", "{count:,} changes", none="no changes")
         since = moment_text(result.log.history.since, result.now)
         self.mark_loaded(tr("{count} since {time}", count=count, time=since))
-        self.query_one(ListPanel).set_titles(HEADING, tr(":at TIME shows the cluster as it was"))
         self.show_details()
         if selected is not None:
             self.open_details_of(lambda row: (row.first, row.object) == (selected.first, selected.object))
@@ -158,21 +148,7 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         if not self.pane.display or change is None or self._loaded is None:
             self.pane.show_titled(())
             return
-        key = (change.first, change.number)
-        effect = self._effects.get(key) or text_lines(tr("Comparing connections."), tone="dim")
-        self.pane.show_titled(detail_lines(change, self._loaded.now) + effect, stay=True)
-
-        def show_effect(comparison: NetworkComparison | None) -> None:
-            self._effects[key] = effect_lines(comparison)
-            self.show_details()
-
-        if key not in self._effects:
-            self.run_task(
-                "effect",
-                lambda session, cancel: change_effect(session, change, cancel=cancel),
-                show_effect,
-                label=tr("comparing connections"),
-            )
+        self.pane.show_titled(detail_lines(change, self._loaded.now), stay=True)
 
     def hints(self) -> Sequence[tuple[str, str]]:
         return (
@@ -186,7 +162,7 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
             self.load()
 
     def activate_line(self) -> None:
-        """Open the effect of a change, and from there its object."""
+        """Open the details of a change, and from there its object."""
         if self.pane.display:
             self.inspector.action_object()
         else:

@@ -43,7 +43,7 @@ class OverviewScreen(BaseScreen):
 
     @property
     def health(self) -> Health | None:
-        """The last result; None before the first, and for an earlier time."""
+        """The last result; None before the first."""
         return self.overview.health if self.overview is not None else None
 
     def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> Overview:

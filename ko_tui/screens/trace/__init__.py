@@ -1,4 +1,4 @@
-"""The Trace tab: the form, the result, the fork, the history and the repairs.
+"""The Trace tab: the form, the result and the fork.
 
 May import ``screens`` and the layers below it, but not the steps of a query that pyproject.toml lists.
 """

@@ -2,14 +2,10 @@
 
 from __future__ import annotations
 
-from functools import partial
-from typing import TYPE_CHECKING
-
 from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.tracing import trace_whole_reply
 from ko_tui.backend.paths.trace.request import parse_other
-from ko_tui.render.lines import text_lines
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.screens.registry import make_screen
 from ko_tui.screens.trace.fork import open_fork, show_fork
@@ -17,14 +13,9 @@ from ko_tui.screens.trace.recent import remember_trace
 from ko_tui.screens.trace.verdict import VerdictScreen
 from ko_tui.texts.i18n import tr
 
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.commands.fix.repairs import FixResult
-
 
 class PacketCommands:
-    """Opens the reply, history, repairs or a comparison for the result of a screen."""
+    """Opens the reply, the form or a comparison for the result of a screen."""
 
     def __init__(self, screen: VerdictScreen) -> None:
         self._screen = screen
@@ -46,43 +37,6 @@ class PacketCommands:
 
     def _open_reply(self, reply: Connection) -> None:
         self._screen.app.push_screen(make_screen("trace result", reply, is_reply=True))
-
-    def action_since(self) -> None:
-        self._screen.app.push_screen(make_screen("history", self._screen.result.plan.request))
-
-    def action_fix(self) -> None:
-        """Show the repairs for this connection, each tried on a copy of the databases."""
-        request = self._screen.result.plan.request
-
-        def find_repairs(session: Cluster, cancel: Cancel) -> FixResult:
-            from ko_tui.backend.commands.fix.query import Fix  # large, and most traces do not need it
-
-            return Fix((), request=request).run(session, cancel)
-
-        self._screen.run_task(
-            "fix",
-            find_repairs,
-            self._show_repairs,
-            label=tr("computing flows"),
-            opens_screen=True,
-        )
-
-    def _show_repairs(self, result: FixResult) -> None:
-        from ko_tui.render.fix.repairs import repair_lines  # as above
-
-        screen = self._screen
-        assert screen.session is not None
-        render = partial(repair_lines, result, screen.session.options.add_cluster_flags)
-        if result.repairs:
-            screen.app.push_screen(
-                make_screen("repairs", screen.mode, result.repairs, render(), render(unfolded=True))
-            )
-        elif result.works and screen.result.works is False:  # the cause is outside of the logical flows
-            whole = screen.result.explained
-            cause = text_lines(whole.headline, *whole.cause.splitlines(), tone="bad")
-            screen.show_text(tr("Repairs"), lines=[*cause, *text_lines(*whole.next_steps)])
-        else:
-            screen.show_text(tr("Repairs"), lines=render())
 
     async def action_edit(self) -> None:
         await self._screen.app.push_screen(make_screen("trace", self._screen.result))

@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import shlex
-import shutil
 from collections.abc import Iterable, Sequence
-from functools import cache
 from typing import TYPE_CHECKING, ClassVar
 
 from msgspec.structs import replace
@@ -104,13 +102,6 @@ class TraceScreen(VerdictScreen):
             N_("Go to the next stage that reads the marked register"),
             N_("read by"),
         ),
-        Command(
-            "trace.fix",
-            Shortcut.FIX,
-            N_("Show which objects to change to allow the connection"),
-            N_("fix"),
-            colon=("fix",),
-        ),
         Command("trace.edit", Shortcut.EDIT, N_("Edit the packet and trace again"), N_("edit")),
         object_command("trace"),
         Command("trace.logical", Shortcut.LOGICAL_FLOWS, N_("Open its logical flow"), N_("flow")),
@@ -138,13 +129,6 @@ class TraceScreen(VerdictScreen):
             complete="trace",
         ),
         Command("trace.reply", Shortcut.REPLY, N_("Trace the reply"), N_("reply")),
-        Command(
-            "trace.since",
-            Shortcut.HISTORY,
-            N_("Show when it started or stopped working, and why"),
-            N_("since"),
-            colon=("when",),
-        ),
         Command(
             "trace.record",
             Shortcut.RECORD,
@@ -204,16 +188,15 @@ class TraceScreen(VerdictScreen):
         if self.trace_view.rivals.shows_cursor:
             return ("object", "logical", "openflow")
         if view.current_step:
-            return ("probe", "follow", "openflow", "logs", "record", "edit", "unfold", "reply", "since")
+            return ("probe", "follow", "openflow", "logs", "record", "edit", "unfold", "reply")
         if view.current_number != view.rail.deciding_stage() or view.watches:
             return ("why_not", "next_register", "watch", "setter", "reader", "unfold", "logical")
         suits = {
             "reply": self.result.failed_reply,
             "compare": self.previous_result,
-            "fix": self.result.works is False,
         }
         first = (action for action, is_suitable in suits.items() if is_suitable)
-        return ("why_not", *first, "probe", "edit", "unfold", "object", "logical", "watch", "since")
+        return ("why_not", *first, "probe", "edit", "unfold", "object", "logical", "watch")
 
     def unavailable_actions(self) -> Sequence[str]:
         """Return the actions that cannot work for this connection. The key bar leaves them out."""
@@ -224,7 +207,6 @@ class TraceScreen(VerdictScreen):
         packets = recorded_packets(session, plan)
         works = {
             "probe": plan.can_be_probed and (session.live or packets.probe),
-            "fix": _has_northd(),
             "follow": session.live or packets.capture,
             "record": session.live and plan.request.is_ordinary,
         }
@@ -484,8 +466,3 @@ class TraceScreen(VerdictScreen):
         rows = (path_line(path, row, COPY_WIDTH, {}) for row in path.rows(Weight.MINOR))
         lines = [*export.summary_lines(self.result), *(plain(row).rstrip() for row in rows)]
         return "\n".join([*lines, shlex.join(self.result.plan.ovn_trace)]) + "\n"
-
-
-@cache
-def _has_northd() -> bool:
-    return shutil.which("ovn-northd") is not None

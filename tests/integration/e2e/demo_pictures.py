@@ -29,10 +29,7 @@ ANIMATION = (
 TUTORIAL = (
     Step("status", (), "cannot reach DNS"),
     Step("trace", (":trace default/web-0 svc/kube-system/kube-dns udp 53", "Enter"), "lr_in_policy"),
-    Step("when", ("J",), "11:40:18"),
-    Step("", ("Escape",), ". fix"),
-    Step("fix", (".",), "Repair 1"),
-    Step("what-if", (":what-if vpc.yaml", "Enter"), "No pair"),
+    Step("changes", (":changes vpc/ovn-cluster", "Enter"), "32000"),
 )
 
 

@@ -149,7 +149,7 @@ class Starts:
             ["--demo"],
             [*cluster, "status"],
             [*cluster, "trace", "a/b", "c/d"],
-            [*cluster, "reach", "a/b"],
+            [*cluster, "why", "a/b:80"],
         ]
         self.spans = [self.measure(arguments) for arguments in self.waiting]
 

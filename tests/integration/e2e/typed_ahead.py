@@ -41,11 +41,11 @@ JOURNEYS = (
         (":openflow\r", "kube-ovn-worker2"),
     ),
     (("\r", "phy_to_log"), ("\x1b", "kube-ovn-worker2"), ("q", "Quit ko-tui?"), ("\x1b", "kube-ovn-worker2")),
-    ((":pods /coredns\r", "of 49"), ("W", "reach"), ("\x1b", "of 49"), (":netpol\r", "np1")),
+    ((":pods /coredns\r", "of 49"), ("w", "why"), ("\x1b", "of 49"), (":netpol\r", "np1")),
     (
         ("\x10", "Search for commands"),
         ("\x1b", "np1"),
-        (":reach\r", "Services"),
+        (":vpcs\r", "ovn-cluster"),
         ("\x1b1D", " counters, "),
     ),
 )

@@ -72,9 +72,6 @@ def own_files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for name in ("NO_COLOR", "TMUX", "STY", "KO_TUI_CONFIG"):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(
-        "ko_tui.screens.trace.result._has_northd", lambda: True
-    )  # for the same key bar everywhere
     # What is shown is new, whatever the date is and however slow the machine: ages take room in the title.
     monkeypatch.setattr(
         "ko_tui.screens.frame.title_line.age_text", lambda taken_at: age_text(taken_at, taken_at)

@@ -51,7 +51,7 @@ LINES = (
     ":trace default/client 10.96.0.10:53 udp\r\x1b",
     ":lflow ovn-default\r",
     ":openflow kube-ovn-worker2\r",
-    ":reach default/web-0 tcp 80\r",
+    ":why default/web-0 tcp 80\r",
     ":pods\r:status\r",
 )
 

@@ -46,20 +46,17 @@ async def test_a_stale_database_shows_on_each_screen(running: Running) -> None:
     async with running(
         open_session=lambda: cluster, settings=Settings(start="console"), settle=False
     ) as driven:
-        assert "▷" in await result_of(driven, "reach default/server icmp --from client")
         put_in_doubt(cluster)
-        for line in ("reach default/server icmp --from client", "changes", "drops"):
+        for line in ("changes", "drops"):
             assert "▷" not in await result_of(driven, line), line
             assert DOUBT in driven.app.screen.caveats[0], line
-        for line in ("reach --from client --to hairpin", "map"):
+        for line in ("whois 10.16.0.11",):
             await result_of(driven, line)
             await driven.sees(DOUBT)
             await result_of(driven, f"{line} --json")
             assert '"ok": null' in driven.app.screen.save_text(), line
         await driven.traced("default/client default/server tcp 80")
         assert "▷" not in driven.text().splitlines()[2]
-        await result_of(driven, "when")
-        assert "unknown" in driven.app.screen.count_text
         await driven.command("diagnose IPPorts tcp-127.0.0.1-80")
         await driven.sees(DOUBT)
 
@@ -77,7 +74,7 @@ async def test_refused_policies_are_not_reported_as_absent(
 
 async def test_screens_have_the_notes_and_errors_of_their_commands(running: Running) -> None:
     async with running(open_session=open_demo, settings=Settings(start="console"), settle=False) as driven:
-        await result_of(driven, "reach sts/web --from client")
+        await result_of(driven, "why sts/web:80")
         await driven.sees("using default/web-0")
         await driven.command("changes svc/default/wbe")
         await driven.until(lambda: isinstance(driven.app.screen.error_banner.error, UnknownNameError))

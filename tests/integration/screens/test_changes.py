@@ -29,14 +29,14 @@ def open_with_history() -> Cluster:
 @pytest.mark.slow
 @pytest.mark.parametrize("size", [(80, 24), (160, 48)])
 @drives("go.changes", "changes.details", "changes.unfold", "changes.pane", "changes.filter", "changes.object")
-async def test_changes_with_their_effect(running: Running, size: tuple[int, int]) -> None:
+async def test_changes_with_their_details(running: Running, size: tuple[int, int]) -> None:
     async with running(size, open_session=open_with_history) as driven:
         await driven.command("changes")
         await driven.sees("np1", "ovn-cluster")
         await driven.press("slash")
         await driven.type("8080")
         await driven.press("enter", "d")
-        await driven.sees("ingress rule 1 now allows TCP 8080, no longer TCP 80", "loses 1 caller (TCP 80)")
+        await driven.sees("ingress rule 1 now allows TCP 8080, no longer TCP 80")
         await driven.press("down")
         assert driven.app.screen.pane.display, "the details follow the cursor"
         await driven.press("tab", "escape")
@@ -48,32 +48,14 @@ async def test_changes_with_their_effect(running: Running, size: tuple[int, int]
 
 
 @pytest.mark.slow
-@drives("trace.since", "history.pane")
-async def test_since_when_a_traced_connection_is_broken(running: Running) -> None:
-    async with running((80, 24), open_session=open_with_history) as driven:
-        await driven.command("trace default/client prod/api-6b9f7 tcp 80")
-        await driven.sees("OVN forwards it to prod/api-6b9f7")
-        await driven.press("J")
-        await driven.sees("Blocked since", "now allows TCP 8080", "not reached")
-        await driven.press("left")
-        await driven.until(
-            lambda: "not reached" not in driven.text() and "prod/api-6b9f7  10." in driven.text()
-        )
-        await driven.press("right", "tab")
-        await driven.sees("no longer TCP 80", "not reached")
-
-
-@pytest.mark.slow
 @drives("pods.since")
 async def test_the_history_of_a_pod_and_of_a_service(running: Running) -> None:
     async with running((80, 24), open_session=open_with_history) as driven:
         await driven.command("pods api-6b9f7")
         await driven.sees("10.16.0.20")
         await driven.press("J")
-        await driven.sees("now allows TCP 8080", "loses 1 caller (TCP 80)")
+        await driven.sees("now allows TCP 8080")
         assert "ovn-cluster" not in driven.text()
-        await driven.press("left")
-        await driven.sees("gains 1 caller")
         await driven.command("svc 10.96.0.100")
         await driven.sees("10.96.0.100")
         await driven.press("J")
@@ -126,22 +108,3 @@ async def test_status_reads_the_last_change_again(running: Running, monkeypatch:
         monkeypatch.setattr("ko_tui.screens.status.screen.CHANGE_SECONDS", 0.0)
         driven.app.screen.load()  # as its timer does
         await driven.sees("No changes in the log.")
-
-
-@pytest.mark.slow
-@drives("app.at")
-async def test_all_screens_go_back_in_time_and_return(running: Running) -> None:
-    async with running((80, 24), open_session=open_model) as driven:
-        await driven.command("at yesterday")
-        await driven.sees("Invalid time: 'yesterday'")
-        await driven.command("at 12h")
-        await driven.until(lambda: driven.app.session_holder.opened is not driven.app.session_holder.present)
-        await driven.traced("default/client svc/default/empty tcp 80")
-        await driven.sees("Allowed: 2 of 2 endpoints")
-        await driven.sees("PAST")
-        await driven.press("1")
-        await driven.sees("PAST", ":at returns to now", "not recorded")
-        await driven.command("at")
-        assert "PAST" not in await driven.sees("NB 3/3")
-        await driven.traced("default/client svc/default/empty tcp 80")
-        await driven.sees("no ready endpoint")

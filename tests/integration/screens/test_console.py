@@ -33,14 +33,14 @@ KNOWN = {
 
 
 class Telling(Recorded):
-    """A source whose nbctl says something else each time, when it is given things to say."""
+    """A source whose nbctl and dump-groups print the given texts in turn."""
 
     def __init__(self, *says: str) -> None:
         super().__init__()
         self.says: Iterator[str] = itertools.cycle(says or ("",))
 
     def answer(self, words: tuple[str, ...]) -> str:
-        if "ovn-nbctl" in words:
+        if "ovn-nbctl" in words or "dump-groups" in words:
             return next(self.says)
         return super().answer(words)
 
@@ -83,18 +83,19 @@ async def test_the_next_command_is_typed_at_once(running: Running) -> None:
 
 @drives("console.explain")
 async def test_the_output_is_explained_and_shown_again(running: Running) -> None:
-    said = (FIXTURES / "states" / "lb-list.txt").read_text()
-    async with console(running, said, "nothing known\n") as (driven, _source):
+    groups = (FIXTURES / "states" / "dump-groups.txt").read_text()
+    listing = (FIXTURES / "listings" / "lb-list.txt").read_text()
+    async with console(running, groups, listing) as (driven, _source):
+        await give(driven, "ofctl kube-ovn-worker dump-groups br-int")
+        await driven.sees("group_id=")
+        await driven.press("d")
+        await driven.sees("OpenFlow groups:")
+        await driven.press("d")
+        await driven.sees("group_id=")
         await give(driven, "nbctl lb-list")
-        await driven.sees("UUID", "15 lines · now")
-        await driven.press("d")
-        await driven.sees("Load balancers: 6; addresses: 14.", "has no backend")
-        await driven.press("d")
         await driven.sees("PROTO")
-        await give(driven, "nbctl ls-list")
-        await driven.sees("nothing known")
         await driven.press("d")
-        await driven.sees("This output cannot be explained.")
+        await driven.sees("Only traces, flows and logs are explained.", "PROTO")
 
 
 @drives("console.type", "console.filter", "list.next", "list.previous")

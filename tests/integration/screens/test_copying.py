@@ -143,7 +143,7 @@ async def test_the_demo_offers_its_second_fault_after_other_commands(running: Ru
     async with running(open_session=open_demo) as driven:
         await driven.command("trace default/server prod/api tcp 80")
         await driven.sees("Fault 2 of 5")
-        await driven.command("map")
+        await driven.command("subnets")
         await driven.sees("VPC vpc2")
         await driven.press("colon", "up")
         await driven.sees("trace default/web-0 svc/kube-system/kube-dns udp 53")

@@ -9,11 +9,6 @@ import pytest
 import yaml
 
 from ko_tui.app import KoTuiApp, run
-from ko_tui.backend.access.objects import KubeObject, Metadata
-from ko_tui.backend.commands.fix.repairs import FixResult, Repair
-from ko_tui.backend.commands.what_if.edits import edit_spec
-from ko_tui.backend.model.outcome import Outcome
-from ko_tui.backend.paths.reach.comparison import NetworkComparison
 from ko_tui.cli.parser import parse_screen_args
 from ko_tui.errors import UsageError
 from ko_tui.screens.frame.prompt.completion import completer
@@ -37,51 +32,12 @@ async def test_tab_completes_file_names(
         for command in ("explain", "save", "tcpdump a -w"):
             assert complete(f"{command} ~/dir/") == [(f"{command} ~/dir/a b.yaml", "file")]
         assert not complete("explain ~no-such-user/")
-        await driven.press("colon")
-        await driven.type("what-if --delete d")
-        await driven.press("tab", "tab")
-        assert driven.app.screen.prompt.field.value == r"what-if --delete dir/a\ b.yaml"
-        await driven.press("escape")
 
         driven.app.screen.run_line("capture")
         await driven.sees("pcap file")
         await driven.press("shift+tab", "d", "tab", "tab", "tab")
         assert driven.app.screen.field("file").value == "dir/a b.yaml"
         assert driven.app.screen.focused_field == "endpoint"
-
-
-@pytest.mark.slow
-async def test_s_saves_the_repair_at_the_cursor(
-    running: Running, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    def repair(name: str) -> Repair:
-        metadata = Metadata(name, annotations={"meta.helm.sh/release-name": "net\nextra: 1"})
-        edit = edit_spec("Subnet", KubeObject(metadata, spec={"private": True}), {"private": False})
-        return Repair([edit], NetworkComparison(), 0, 0)
-
-    names = ["a", "b" * 90]  # the second heading is folded
-    monkeypatch.setattr(
-        "ko_tui.backend.commands.fix.query.find_repairs",
-        lambda _cluster, _copy, request: FixResult(
-            request, False, Outcome.FAILS, "", "", repairs=[*map(repair, names)], ok=True
-        ),
-    )
-    (tmp_path / "repair-1.yaml").write_text("mine")
-    async with running((80, 24), open_session=open_model) as driven:
-        driven.app.save_folder = tmp_path
-        await driven.traced("default/server prod/api-6b9f7 tcp 80")
-        await driven.press("full_stop")
-        await driven.sees("Subnet a")
-        await driven.press("s", "enter")
-        await driven.sees("exists")
-        await driven.press("down", "down", "enter")  # from the second summary to its diff
-        assert driven.app.screen.view.copied(driven.app.screen.view.cursor).startswith("Repair 2")
-        await driven.press("s", "enter")
-    assert (tmp_path / "repair-1.yaml").read_text() == "mine"
-    text = (tmp_path / "repair-2.yaml").read_text()
-    saved = yaml.safe_load(text)
-    assert (saved["metadata"]["name"], saved["spec"]) == (names[1], {"private": False})
-    assert "Helm release net" in text and "extra" not in saved
 
 
 @pytest.mark.parametrize(
@@ -100,7 +56,6 @@ async def test_a_k9s_plugin_opens_its_screen(
         await driven.sees(shown)
 
 
-@pytest.mark.parametrize("option", ["--dashboard", "--at=5m"])
-def test_a_start_command_excludes_other_starts(option: str) -> None:
+def test_a_start_command_excludes_the_dashboard() -> None:
     with pytest.raises(UsageError, match="--command"):
-        run(parse_screen_args(["--command", "pods", option]))
+        run(parse_screen_args(["--command", "pods", "--dashboard"]))

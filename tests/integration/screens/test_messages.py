@@ -43,8 +43,8 @@ async def test_a_crashed_check_is_reported_with_the_path_of_its_report(
             "ko_tui.backend.network.gateways.routes._faulty_routes", lambda *_, **__: int("x")
         )
         with recording_crashes():
-            await driven.command("map")
-            await driven.sees("ovn-default", crash_log_path().name)
+            await driven.command("why vpc/ovn-cluster")
+            await driven.sees("ovn-cluster", crash_log_path().name)
             assert not driven.heard(CheckCrashed), "the banner has it"
             await driven.press("2")
             driven.app.screen.run_task("other", lambda *_: run_check(int, "x"), id, label="checking")

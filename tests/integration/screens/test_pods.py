@@ -197,14 +197,10 @@ async def test_the_filter_looks_into_all_columns_and_takes_words_in_any_order(ru
 
 
 @pytest.mark.slow
-@drives("pods.why-not", "pods.who")
+@drives("pods.why-not")
 async def test_a_pod_without_network_tells_the_missing_step(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         screen = screen_of(driven)
-        screen.table.move_to([end.key for end in screen.table.shown()].index("default/client"))
-        await driven.press("W")
-        await driven.sees("PORTS", "FROM")  # no policy allows a port, and it serves none
-        await driven.press("escape")
         screen.table.move_to([end.key for end in screen.table.shown()].index("vpc2/tenant-b"))
         await driven.press("w")
         await driven.sees("why vpc2/tenant-b", "tenant-b has no network")

@@ -6,7 +6,6 @@ import re
 
 import pytest
 
-from ko_tui.backend.commands.what_if.ovn_copy import MissingProgramsError
 from ko_tui.screens.frame.notices import Notices
 from tests.integration.screens.conftest import Running, open_demo
 from tests.integration.screens.driving import drives
@@ -30,9 +29,7 @@ ERROR = "dial tcp 10.16.0.20:80: i/o timeout"
 
 
 async def test_every_command_of_the_readme(running: Running, monkeypatch: pytest.MonkeyPatch) -> None:
-    """fix and what-if run up to the start of ovn-northd; tests/lab/ovn_tools has the rest."""
     monkeypatch.chdir(ROOT)
-    monkeypatch.setattr("ko_tui.backend.commands.what_if.ovn_copy._PROGRAMS", ["missing-northd"])
     monkeypatch.setattr(Notices, "show_error", lambda _, error: pytest.fail(str(error)))
     assert len(README_LINES) > 10
     async with running(open_session=open_demo) as driven:
@@ -46,11 +43,8 @@ async def test_every_command_of_the_readme(running: Running, monkeypatch: pytest
                 lambda old=before: driven.app.screen is not old and driven.app.screen.load_started, line
             )
             await driven.settled()
-            if error := driven.app.screen.error_banner.error:
-                assert isinstance(error, MissingProgramsError), line
-                assert "--pod" not in error.next_step
-            else:
-                await driven.until(lambda: driven.app.screen.save_text().strip(), line)
+            assert driven.app.screen.error_banner.error is None, line
+            await driven.until(lambda: driven.app.screen.save_text().strip(), line)
 
 
 @drives("output.object")
@@ -94,9 +88,9 @@ async def test_the_same_key_completes_a_result_of_why_without_panes(running: Run
 async def test_an_error_leads_to_the_command_for_its_destination(running: Running) -> None:
     async with running((120, 24), open_session=open_model) as driven:
         await driven.command(ERROR)
-        await driven.sees("10.16.0.20: Pod prod/api-6b9f7", " :reach 10.16.0.20 tcp 80")
+        await driven.sees("10.16.0.20: Pod prod/api-6b9f7", " :why 10.16.0.20 tcp 80")
         await driven.press("down", "enter")
-        assert driven.app.screen.prompt.field.value == "reach 10.16.0.20 tcp 80"
+        assert driven.app.screen.prompt.field.value == "why 10.16.0.20 tcp 80"
 
 
 async def test_the_form_has_help_and_replaces_an_abandoned_value(running: Running) -> None:

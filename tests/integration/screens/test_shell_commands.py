@@ -24,7 +24,6 @@ async def test_what_writes_is_left_to_the_shell(running: Running) -> None:
         "nb restore --yes a",
         "sb backup a",
         "reload",
-        "perf",
         "cleanup",
         "snapshot save a",
         "log all",

@@ -378,7 +378,7 @@ async def test_the_changes_are_read_again_when_a_difference_appears(
         count = len(reads)
         missing = VpcRows(subject=row_subject("Vpc", "a"), type="missing", router="a", table="")
         changed = replace(health(), checked=CheckResult([missing]))
-        screen.show_result(Overview(time.time(), changed))
+        screen.show_result(Overview(time.time(), changed, changed))
         await driven.until(lambda: len(reads) > count)
 
 

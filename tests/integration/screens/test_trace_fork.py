@@ -42,14 +42,3 @@ async def test_repeated_trace_is_compared_with_the_one_before(running: Running) 
         await driven.sees("A before", "B now", "Same path")
         await driven.press("e")
         await driven.sees("edit trace")
-
-
-@pytest.mark.slow
-@drives("history.fork")
-async def test_connection_is_compared_with_itself_before_a_change(running: Running) -> None:
-    async with running(open_session=open_demo) as driven:
-        await driven.traced("web-0 svc/kube-system/kube-dns udp 53")
-        await driven.press("J")
-        await driven.settled()
-        await driven.press("equals_sign")
-        await driven.sees("Fork at lr_in_policy", "does not exist", "About  Pod default/web-0")

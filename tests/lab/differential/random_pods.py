@@ -50,7 +50,7 @@ class Pod(NamedTuple):
 
 
 class RandomPods:
-    """Makes the cluster of a seed. ``destinations`` are the words of ``reach`` for what is not a pod or node."""
+    """Makes the cluster of a seed. ``destinations`` are the words of ``why`` for what is not a pod or node."""
 
     def __init__(self, seed: int, count: int) -> None:
         self.random = random = Random(seed)

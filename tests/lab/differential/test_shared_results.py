@@ -14,9 +14,8 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import has_own_port
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
-from ko_tui.backend.model.names.lookup import find_destination
+from ko_tui.backend.model.names.lookup import find_destination, service_ports
 from ko_tui.backend.paths.reach import reachability
-from ko_tui.backend.paths.reach.grid import grid_targets, reach_grid
 from ko_tui.backend.paths.reach.reachability import Reachability
 from ko_tui.backend.paths.reach.result import Reach
 from ko_tui.backend.paths.trace.request import parse_words
@@ -38,19 +37,16 @@ Answers = Iterator[tuple[tuple[str, str], object]]
 
 
 def _answers(cluster: Cluster, destinations: Sequence[str]) -> Answers:
-    """Yield the answers of reach and of the grid."""
+    """Yield the result of each source for some destinations, for all pods and nodes, and for all Services."""
     ends = list(filter(has_own_port, cluster.inventory().endpoints))
     tracer = Reachability(cluster)
-    for words in (*destinations, *(f"{end.key} tcp 80" for end in ends)):
+    services = (end for end in cluster.inventory().endpoints if end.kind == "service" and end.ips)
+    ports = (f"{end.key} {port.protocol} {port.number}" for end in services for port in service_ports(end))
+    for words in (*destinations, *(f"{end.key} tcp 80" for end in ends), *ports):
         request = parse_words(["all", *words.split()])
         destination = find_destination(cluster, request.destination, request.namespace)
         results = tracer.results(request, tracer.sources(destination), destination)
         yield from _by_source(words, replace(results, checked=-1))
-    for column in reach_grid(cluster, grid_targets(cluster)):
-        name = column.target.request.destination
-        yield from _by_source(name, column.results)
-        yield (name, "cells"), column.cells("namespace")
-        yield (name, "reasons"), column.results.reasons()
 
 
 def _by_source(destination: str, results: Iterable[Reach]) -> Answers:
@@ -97,8 +93,8 @@ def check(snapshot: Path, destinations: Sequence[str]) -> None:
 def test_random_clusters(seed: int, count: int, tmp_path: Path) -> None:
     cluster = RandomPods(seed, count)
     cluster.save(path := tmp_path / "random.kosnap")
-    not_in_grid = [words for words in cluster.destinations if "svc/" not in words or "backend=" in words]
-    check(path, not_in_grid)
+    others = [words for words in cluster.destinations if "svc/" not in words or "backend=" in words]
+    check(path, others)
 
 
 @pytest.mark.slow

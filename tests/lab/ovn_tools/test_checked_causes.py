@@ -8,7 +8,6 @@ from typing import Any, NamedTuple
 import pytest
 
 from ko_tui.backend.access.snapshot.source import demo_path
-from ko_tui.backend.commands.reach.query import ReachQuery
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.why.query import Why
@@ -369,10 +368,8 @@ def test_only_a_next_hop_among_pods_may_be_a_second_address(
 def test_reach_does_not_pass_a_rule_for_later_packets(rule: str, protocol: str, ok: bool | None) -> None:
     cluster = ChangedCluster(DEMO)
     cluster.nbctl(rule)
-    assert (
-        ReachQuery(("default/server", protocol, "80"), sources="default/dhcp-pod").run(cluster.session).ok
-        is ok
-    )
+    result = Why("default/server", (protocol, "80")).run(cluster.session)
+    assert ("later_packets" in {finding.key for finding in result.findings}) is (ok is None)
 
 
 def test_a_vpc_shows_what_its_own_route_blocks() -> None:

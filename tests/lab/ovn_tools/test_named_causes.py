@@ -1,19 +1,17 @@
-"""Faults for which OVN reports no error, made with a real ovn-northd: a trace, Status and the map name each."""
+"""Faults for which OVN reports no error, made with a real ovn-northd: a trace and Status name each."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.commands.map.query import network_map
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
+from tests.support.made_faults import Fault, model_with
 from tests.support.prerequisites import needs_ovn
-from tests.unit.made_faults import Fault, model_with
 
 pytestmark = needs_ovn
 
@@ -33,8 +31,8 @@ lr-route-add ovn-cluster 198.51.100.0/28 100.10.0.1
 
 
 @pytest.fixture(scope="module")
-def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    with model_with(Fault(commands=FAULTS), tmp_path_factory.mktemp("faults")) as session:
+def cluster() -> Iterator[Cluster]:
+    with model_with(Fault(commands=FAULTS)) as session:
         yield session
 
 
@@ -62,25 +60,23 @@ def test_other_packets_are_not_concerned(cluster: Cluster, line: str) -> None:
     assert [word for word in ("is not used", "ovn-ic", "its router") if word in told(cluster, line)] == []
 
 
-def test_status_and_the_map_name_each(cluster: Cluster) -> None:
+def test_status_names_each(cluster: Cluster) -> None:
     status = "\n".join(f"{one.title} {one.evidence}" for one in collect_health(cluster).findings)
-    entries = [entry for top in network_map(cluster) for entry in top.walk()]
-    for place, cause in (
-        ("ovn-cluster", "198.51.100.0/28 → 100.10.0.1: no network"),
-        ("ovn-cluster", "policy ip4.dst == 198.51.100.16/28 → 100.10.0.2: no network"),
-        ("ovn-cluster", "10.70.0.0/16 → 169.254.101.2: learned by ovn-ic"),
-        ("ovn-cluster", "No route uses the BFD session to 100.64.0.77"),
-        ("dhcp-net", "switch port dhcp-net-ovn-cluster is missing"),
-        ("ovn-default", "VIP 10.16.0.99 is not in any node's routing policy"),
-        ("vpc2-net", "0a:00:00:00:02:02 is assigned to several ports"),
+    for cause in (
+        "198.51.100.0/28 → 100.10.0.1: no network",
+        "policy ip4.dst == 198.51.100.16/28 → 100.10.0.2: no network",
+        "10.70.0.0/16 → 169.254.101.2: learned by ovn-ic",
+        "No route uses the BFD session to 100.64.0.77",
+        "switch port dhcp-net-ovn-cluster is missing",
+        "VIP 10.16.0.99 is not in any node's routing policy",
+        "0a:00:00:00:02:02 is assigned to several ports",
     ):
         assert cause in status
-        assert any(cause in one.title for entry in entries if entry.name == place for one in entry.problems)
 
 
-def test_a_route_behind_a_missing_port_is_its_consequence(tmp_path: Path) -> None:
+def test_a_route_behind_a_missing_port_is_its_consequence() -> None:
     commands = "lr-route-add ovn-cluster 198.51.100.0/28 10.17.0.9 -- lsp-del dhcp-net-ovn-cluster"
-    with model_with(Fault(commands=commands), tmp_path) as session:
+    with model_with(Fault(commands=commands)) as session:
         health = collect_health(session)
     (route,) = (finding for finding in health.findings if finding.key == "route.unused")
     assert route.facts["caused_by"] == "drift.subnet"

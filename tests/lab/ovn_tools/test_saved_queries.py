@@ -186,8 +186,3 @@ def test_the_openflow_of_a_saved_node_is_dumped(capfd: pytest.CaptureFixture[str
     assert capfd.readouterr().out.count("cookie=0x") > 1000
     assert main([ON_MODEL, "ofctl", "kube-ovn-worker", "dump-flows", "br-int", "table=8,tcp"]) != 0
     assert "Not in this snapshot" in capfd.readouterr().err
-
-
-def test_fix_reports_a_recorded_failure(capfd: pytest.CaptureFixture[str]) -> None:
-    assert main(["--demo", "fix", "client", "host-agent", "tcp", "9100", "--json"]) == 1
-    assert "kernel.firewall" in capfd.readouterr().out

@@ -1,4 +1,4 @@
-"""Changes that break a connection in the cluster of ``base.yaml``, each with the object that ``when`` must name."""
+"""Changes that break a connection in the cluster of ``base.yaml``, each with the object that ``changes`` must list."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ LEGACY = "default/client shop/legacy tcp 9091"
 
 
 class Break(NamedTuple):
-    """After ``setup``, ``change`` breaks ``connection`` until ``repair``. ``when`` must name ``cause``."""
+    """After ``setup``, ``change`` breaks ``connection`` until ``repair``. ``changes`` must list ``cause``."""
 
     connection: str
     cause: str
@@ -151,14 +151,14 @@ BREAKS = [
     ),
     Break(
         WEB,
-        "Pod default/client: no longer a peer in ingress rule 1 of NetworkPolicy shop/from-client",
+        "NetworkPolicy shop/from-client: ingress rule 1 no longer allows TCP 8080",
         [mark("label", "pod/client", "default", "app=other")],
         [*delete(DENY, ALLOW), mark("label", "pod/client", "default", "app=client")],
         [ALLOW, DENY],
     ),
     Break(
         WEB,
-        "Pod shop/web-1: now selected by NetworkPolicy shop/locked",
+        "NetworkPolicy shop/locked: ingress now blocks other traffic; now applies to shop/web-1",
         [mark("label", "pod/web-1", "shop", "app=locked")],
         [mark("label", "pod/web-1", "shop", "app=web"), *delete(LOCKED)],
         [LOCKED],
@@ -171,7 +171,7 @@ BREAKS = [
     ),
     Break(
         API,
-        "Pod 9lives/cat: no longer a peer in ingress rule 1 of NetworkPolicy pay-ments/cats",
+        "NetworkPolicy pay-ments/cats: ingress rule 1 no longer allows",
         [mark("label", "ns/9lives", "default", "team=dog")],
         [*delete(FROM_CATS), mark("label", "ns/9lives", "default", "team=cat")],
         [FROM_CATS],
@@ -280,7 +280,7 @@ BREAKS = [
     ),
     Break(
         LEGACY,
-        "Pod shop/legacy: now selected by NetworkPolicy shop/locked",
+        "NetworkPolicy shop/locked: ingress now blocks other traffic; now applies to shop/legacy",
         [patch("netpol/locked", "shop", podSelector=labels(app="legacy"))],
         delete(LOCKED),
         [LOCKED],

@@ -4,7 +4,7 @@ notice if not?
 record           build the cluster, save it, and make each fault; needs what ``make lab`` needs for the real controller
 judge            find the mutations that change a connection; needs that cluster's OVN in PATH or OVN_PREFIX
 mutations        score ``status`` on them
-faults           score the six commands on the faults
+faults           score the five commands on the faults
 sample           copy some judged mutations to the fixtures
 
 ``record`` and ``judge`` continue where they were stopped. WORD selects mutations by kind or owner, and faults by name.

@@ -1,4 +1,4 @@
-"""Ask ``status``, ``pods``, ``why``, ``trace``, ``when`` and ``changes`` about a fault, and find contradictions."""
+"""Ask ``status``, ``pods``, ``why``, ``trace`` and ``changes`` about a fault, and find contradictions."""
 
 from __future__ import annotations
 
@@ -16,8 +16,6 @@ from ko_tui.backend.commands.pods.query import Pods
 from ko_tui.backend.commands.query import Query, Result
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.trace.query import TraceQuery
-from ko_tui.backend.commands.when.connection_history import StateChange
-from ko_tui.backend.commands.when.query import When
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.errors import KoError
@@ -39,9 +37,6 @@ class Answers(msgspec.Struct, frozen=True):
     trace: bool | None
     trace_delivers: bool
     trace_names_owner: bool
-    when: bool | None
-    when_before: bool | None
-    when_blames: Sequence[str]
     changes: Sequence[str]
 
 
@@ -53,13 +48,11 @@ class Record(msgspec.Struct, frozen=True):
 
 
 def ask(cluster: Cluster, fault: Fault, start: float) -> Answers:
-    """Run the six commands. ``start`` is the time just before the fault."""
+    """Run the five commands. ``start`` is the time just before the fault."""
     words = tuple(fault.connection.split())
     status = problems(Status().run(cluster).findings)
     pod = Pods(f"~^{fault.victim}$").run(cluster).pods[0]
     trace = _unless_refused(TraceQuery(words), cluster)
-    when = _unless_refused(When(words), cluster)
-    states = when.history.states if when else [StateChange(start, None, "", None)]
     changes = (
         Changes(since=datetime.fromtimestamp(start).isoformat(), all=True).run(cluster).change_set.listed
     )
@@ -72,9 +65,6 @@ def ask(cluster: Cluster, fault: Fault, start: float) -> Answers:
         trace and trace.ok,
         getattr(trace, "verdict", "") == "delivered",
         _mentions(trace.findings if trace else (), fault.owners),
-        when and when.ok,
-        next((state.works for state in states if state.time < start and not state.brief), None),
-        list(_blamed(states[0], start)),
         [f"{change.object.kind} {change.object.path}" for change in changes if change.time >= start],
     )
 
@@ -93,14 +83,8 @@ def _mentions(findings: Sequence[Finding], owners: Sequence[str]) -> bool:
     )
 
 
-def _blamed(state: StateChange, start: float) -> Iterator[str]:
-    for cause in state.causes:
-        age = "" if cause.time >= start else "earlier: "
-        yield f"{age}{cause.object.kind} {cause.object.path}: {'; '.join(cause.parts)}"
-
-
 def ask_saved(snapshot: Path, fault: Fault, start: float) -> Answers:
-    """Run the six commands on a snapshot, as if nothing had changed since for a while."""
+    """Run the five commands on a snapshot, as if nothing had changed since for a while."""
     with closing(open_saved(snapshot)) as cluster:
         read_later(cluster)
         return ask(cluster, fault, start)
@@ -116,12 +100,13 @@ def contradictions(fault: Fault, packets: Packets, answers: Answers) -> Iterator
         packets.works and not (answers.trace or answers.trace_delivers)
     ):
         yield f"trace: ok is {answers.trace}, but the connection {_outcome(packets.works)}"
-    yield from _of_history(fault, packets, answers)
+    if fault.seen_in == "databases" and not answers.changes:
+        yield "changes: none"
 
 
 def unknown(answers: Answers) -> list[str]:
     """Return the commands that gave no verdict."""
-    return [name for name in ("why", "trace", "when") if getattr(answers, name) is None]
+    return [name for name in ("why", "trace") if getattr(answers, name) is None]
 
 
 def _of_status(fault: Fault, answers: Answers) -> Iterator[str]:
@@ -142,23 +127,6 @@ def _of_pod(packets: Packets, answers: Answers) -> Iterator[str]:
         yield f"why: ok, but pods has: {answers.pods_reason}"
     if answers.pods is Severity.OK and answers.why is False:
         yield "why: a problem, but pods has none"
-
-
-def _of_history(fault: Fault, packets: Packets, answers: Answers) -> Iterator[str]:
-    if answers.when is (not packets.works):
-        yield f"when: ok is {answers.when}, but the connection {_outcome(packets.works)}"
-    if answers.when_before is (not packets.worked):
-        yield f"when: ok was {answers.when_before} before the fault, but then the connection {_outcome(packets.worked)}"
-    if fault.seen_in != "databases":
-        return
-    if not answers.changes:
-        yield "changes: none"
-    names = [*(owner.partition(" ")[2] for owner in fault.owners), fault.row]
-    is_right = any(
-        name in text for name in filter(None, names) for text in answers.when_blames if "earlier" not in text
-    )
-    if packets.works != packets.worked and answers.when is packets.works and not is_right:
-        yield f"when: blames {list(answers.when_blames)}"
 
 
 def _outcome(works: bool) -> str:

@@ -21,8 +21,7 @@ class Fault(NamedTuple):
 
     ``owners`` are the objects of which ``status`` must name one; there is none if the objects intend the change.
     ``pod`` is the one to ask ``pods`` and ``why`` about; by default the source. ``seen_in`` is where the fault leaves a
-    mark: in the databases, or only in the live cluster. ``row`` is in the name of the
-    change that ``when`` may blame in place of an owner.
+    mark: in the databases, or only in the live cluster.
     """
 
     name: str
@@ -32,7 +31,6 @@ class Fault(NamedTuple):
     repair: Sequence[Step | Shell] = ()
     pod: str = ""
     seen_in: Literal["databases", "cluster"] = "databases"
-    row: str = ""
 
     @property
     def victim(self) -> str:
@@ -114,16 +112,16 @@ FAULTS = [
     Fault("policy has no port group", NOT_BACK, POLICY, nbctl("pg-del back.prod"), pod="prod/back-2"),
     Fault("policy lacks a peer", BACK, POLICY,
           nbctl(f"remove {_BACK_PEERS} {address('front-1.prod')}", _UNRELATED),
-          pod="prod/back-2", row="prod/front-1"),
+          pod="prod/back-2"),
     Fault("policy has a stale peer", NOT_BACK, POLICY,
           nbctl(f"add {_BACK_PEERS} {address('client.default')}"), pod="prod/back-2",
-          row="default/client"),
+          ),
     Fault("policy has a pod that it does not select", CLIENT, POLICY,
           nbctl(f"add Port_Group back.prod ports {uuid('Logical_Switch_Port', 'name=web-2.shop')}"), pod="shop/web-2"),
     Fault("ACL has a lower priority", BACK, POLICY, set_acls("back.prod", "allow-related", "priority=5"),
           pod="prod/back-2"),
     Fault("admin policy lacks a peer", "9lives/cat bank/safe tcp 80", ["AdminNetworkPolicy bank"],
-          nbctl("clear Address_Set bank.ingress.2.deny.cat.IPv4 addresses"), pod="bank/safe", row="9lives/cat"),
+          nbctl("clear Address_Set bank.ingress.2.deny.cat.IPv4 addresses"), pod="bank/safe"),
     Fault("baseline policy has no ACLs", "shop/canary lab/bench tcp 5432", ["BaselineAdminNetworkPolicy default"],
           nbctl("clear Port_Group default acls"), pod="lab/bench"),
     Fault("cluster policy lacks a pod", "9lives/cat edge/proxy tcp 80", ["ClusterNetworkPolicy edge"],
@@ -173,7 +171,7 @@ FAULTS = [
           [Shell("vms/plain", "ip addr del 10.30.0.3/24 dev eth0")],
           [Shell("vms/plain", f"ip addr add 10.30.0.3/24 dev eth0; {_DEFAULT_ROUTE}")], seen_in="cluster"),
     # The objects intend these.
-    Fault("new policy denies", CLIENT, [], [_DENY], delete(_DENY), pod="shop/web-2", row="shop/deny"),
+    Fault("new policy denies", CLIENT, [], [_DENY], delete(_DENY), pod="shop/web-2"),
     Fault("pod is recreated", "default/client lab/bench tcp 80", [], [*delete(_BENCH), _BENCH], pod="lab/bench"),
     # Last, since its neighbours may learn the wrong MAC address.
     Fault("pod has its gateway's address", "closed/inner central/batch tcp 80", ["Pod closed/inner"],

@@ -24,7 +24,6 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.replicas.databases import DatabaseName
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.status.query import Status
-from ko_tui.backend.commands.what_if.database_copy import DATABASES
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.ovn.ovsdb.database import Database
@@ -39,6 +38,7 @@ from tests.support.drift.mutations import Mutation, all_mutations
 from tests.support.drift.northd import Northd, RowChange
 from tests.support.drift.owners import Owners
 from tests.support.drift.probes import Network, Outcome, Probe, candidates, covering, read_hosts
+from tests.support.ovn_copy import DATABASES
 from tests.support.recordings import FOLDER
 from tests.support.saved import uncached
 

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row, many
 from tests.support.recordings import Object
-from tests.support.replay.memory_copy import reference_columns
+from tests.support.replay.transactions import reference_columns
 
 STRANGER = "client.default"
 """The port that is added to groups, and whose addresses are added to sets."""

@@ -8,9 +8,8 @@ from typing import Any
 import msgspec
 
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
-from ko_tui.backend.commands.what_if.database_copy import DATABASES
-from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy, _request
 from ko_tui.ovn.ovsdb.database import Database
+from tests.support.ovn_copy import DATABASES, OvnCopy
 from tests.support.recordings import Object
 
 RowChange = tuple[str, str, Any]
@@ -28,10 +27,10 @@ class Northd(OvnCopy):
         self._commit(operations)
         after = {name: self.database(name) for name in DATABASES}
         changes = {name: list(differences(before[name], after[name])) for name in DATABASES}
-        self._control("pause")
+        self.request("northd.ctl", "pause")
         for name in DATABASES:
             self._send(name, list(undoing(before[name], after[name])))
-        self._control("resume")
+        self.request("northd.ctl", "resume")
         self._commit([])
         return changes
 
@@ -45,12 +44,11 @@ class Northd(OvnCopy):
 
     def _send(self, name: DatabaseName, operations: Sequence[Object]) -> None:
         errors = [
-            result for result in self._transact([SCHEMA[name], *operations]) if result and "error" in result
+            result
+            for result in self.request("db.sock", "transact", SCHEMA[name], *operations)
+            if result and "error" in result
         ]
         assert not errors, errors
-
-    def _control(self, command: str) -> None:
-        _request(self._directory / "northd.ctl", {"method": command, "params": [], "id": 0})
 
 
 def differences(old: Database, new: Database) -> Iterator[RowChange]:

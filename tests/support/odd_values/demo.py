@@ -28,7 +28,7 @@ COMMANDS = {
     "status": 3,
     "diagnose": 1,
     "pods -n prod": 2,
-    "map": 12,
+    "why vpc/ovn-cluster": 12,
     "why default/client": 10,
     "why vpc2/tenant-b": 8,
     "why svc/default/empty": 3,
@@ -38,8 +38,8 @@ COMMANDS = {
     "trace default/dhcp-pod 8.8.8.8 udp 53": 10,
     "trace vpc2/tenant-a 8.8.8.8 icmp": 10,
     "trace node/kube-ovn-worker default/server icmp": 7,
-    "reach prod/api tcp 80": 5,
-    "reach -n prod": 1,
+    "why prod/api tcp 80": 5,
+    "why svc/default/web": 1,
 }
 """Each with its share of the states, in percent. Those that trace from all pods take ten times as long."""
 

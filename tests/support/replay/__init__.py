@@ -1,1 +1,1 @@
-"""Replay recordings of the real kube-ovn-controller against what-if, in memory."""
+"""Compare the writers with recordings of the real kube-ovn-controller, in memory."""

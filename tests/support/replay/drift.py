@@ -23,36 +23,35 @@ from ko_tui.backend.model.row_subjects import RowBatch, UncomparedKind, uncompar
 from ko_tui.backend.network.difference import Difference
 from tests.support.differences import all_differences
 from tests.support.recordings import RELEASES, Recording, load_recordings
-from tests.support.replay.replay import Step, StepSource
-from tests.support.replay.steps import settled_states
+from tests.support.replay.states import SettledState, StateSource, settled_states
 
 ComparisonResult = Difference | UncomparedKind
 
 _MAX_EXAMPLES = 12
 
 
-def recorded_cluster(step: Step) -> Cluster:
-    """Return the state of a step as a saved cluster."""
-    source: Any = StepSource(step)
+def recorded_cluster(state: SettledState) -> Cluster:
+    """Return a state as a saved cluster."""
+    source: Any = StateSource(state)
     return Cluster(source)
 
 
-def compare(step: Step, model: Model | None = None) -> list[ComparisonResult]:
+def compare(state: SettledState, model: Model | None = None) -> list[ComparisonResult]:
     """Return the outcomes of a state: from the start, or from the last state of a ``model``."""
     model = model or Model(None)
-    with closing(recorded_cluster(step)) as model.cluster, question():
+    with closing(recorded_cluster(state)) as model.cluster, question():
         model.update()
         result = check_subjects(model, RowBatch.all(model), waits=False)
     assert not result.crashes, result.crashes
     return [*all_differences(result), *uncompared(result)]
 
 
-def recorded_outcomes(recordings: list[Recording]) -> Iterator[tuple[Step, list[ComparisonResult]]]:
+def recorded_outcomes(recordings: list[Recording]) -> Iterator[tuple[SettledState, list[ComparisonResult]]]:
     """Yield the states before and after each step, with their outcomes."""
     model = Model(None)
     for recording in recordings:
-        for step in settled_states(recording):
-            yield step, compare(step, model)
+        for state in settled_states(recording):
+            yield state, compare(state, model)
 
 
 def _line(outcome: ComparisonResult) -> tuple[str, str]:
@@ -67,14 +66,14 @@ def main(keys: str = "*", releases: str = "*", files: str = "*", cases: str = "*
     counts: Counter[str] = Counter()
     for release in (release for release in RELEASES if fnmatch(release, releases)):
         recordings = [item for item in load_recordings(release, files) if fnmatch(item.case, cases)]
-        for step, outcomes in recorded_outcomes(recordings):
+        for state, outcomes in recorded_outcomes(recordings):
             counts["states"] += 1
             lines = [line for line in map(_line, outcomes) if fnmatch(line[0], keys)]
-            if os.environ.get("FRESH") and sorted(map(_line, outcomes)) != sorted(map(_line, compare(step))):
-                lines.append(("incremental is wrong", step.name))
+            if os.environ.get("FRESH") and sorted(map(_line, outcomes)) != sorted(map(_line, compare(state))):
+                lines.append(("incremental is wrong", state.name))
             counts.update({key for key, _ in lines})
             for key, text in lines:
-                examples.setdefault(key, {}).setdefault(text, step.name + "!" * bool(step.complaints))
+                examples.setdefault(key, {}).setdefault(text, state.name + "!" * bool(state.complaints))
     for key, texts in sorted(examples.items()):
         print(f"{key}: {counts[key]} states")
         for text, state in list(texts.items())[: _MAX_EXAMPLES if keys == "*" else None]:

@@ -19,7 +19,6 @@ from ko_tui.ovn.explain.changes.row_facts import STATUS_COLUMNS
 from ko_tui.ovn.explain.changes.southbound import (
     find_binding_changes,
     find_chassis_changes,
-    find_released_ports,
 )
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import Database
@@ -140,22 +139,6 @@ def test_a_lost_binding_is_listed_unless_the_port_moves_or_goes(
     }
     south = history(databases[1], *((time, {"Port_Binding": {ports[0]: rows[step]}}) for time, step in steps))
     assert [change.parts[0] for change in find_binding_changes(south)] == expected
-
-
-def test_only_a_release_or_a_move_of_the_given_ports_is_a_cause(databases: tuple[Database, Database]) -> None:
-    south = databases[1]
-    ports, own, other = bindings_of_a_node(south)
-    name = (south.table("Port_Binding").get(ports[0]) or {})["logical_port"]
-
-    def causes(*values: list[Any]) -> list[str]:
-        steps = ((1.0, {"Port_Binding": {port: {"chassis": value} for port in ports}}) for value in values)
-        log = history(south, *steps)
-        changes = find_released_ports(log.transactions[-1], log.at(len(values) - 1), log.at(), {name})
-        return [change.parts[0] for change in changes]
-
-    assert causes(NONE) == ["no longer bound to kube-ovn-worker"]
-    assert causes(other) == ["moved from kube-ovn-worker to kube-ovn-worker2"]
-    assert causes(NONE, own) == []
 
 
 def test_a_chassis_that_is_removed_with_its_bindings_is_two_lines(

@@ -6,25 +6,16 @@ import hashlib
 import io
 import json
 from contextlib import closing
-from functools import partial
 from typing import Any
 
 import msgspec
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kube.decoding import read_object
-from ko_tui.backend.access.session import open_session
-from ko_tui.backend.access.source import Cancel, RequestCancelledError
-from ko_tui.backend.commands.map.query import NetworkMap
-from ko_tui.backend.commands.when.connection_history import connection_history
-from ko_tui.backend.commands.when.query import When
 from ko_tui.backend.model.database_log.changes import changes_since
 from ko_tui.backend.model.database_log.log import DatabaseLog
-from ko_tui.backend.model.database_log.past_state import cluster_at
 from ko_tui.backend.model.database_log.times import parse_time
-from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.changes.northbound import find_changes
@@ -161,46 +152,6 @@ def test_times_that_people_write() -> None:
         parse_time("yesterday", now)
 
 
-def test_when_names_the_change_that_broke_a_connection() -> None:
-    session = open_model()  # the lab has the same pods
-    for name in ("nb", "sb"):
-        session.cache.get(("history", name), partial(DatabaseLog, history(recorded(name))))
-    found = connection_history(session, parse_words(["default/client", "prod/api-6b9f7", "tcp", "80"]))
-    broken, before = found.states[:2]
-    assert (broken.works, before.works) == (False, True)
-    assert broken.text == "Dropped on ovn-default in ls_out_acl: blocked by NetworkPolicy prod/np1."
-    assert [str(part) for part in broken.causes[0].parts] == [
-        "ingress rule 1 now allows TCP 8080, no longer TCP 80"
-    ]
-    assert 0 < broken.time - broken.causes[0].time < 0.5
-    session.close()
-
-
-def test_a_connection_that_never_changed_has_no_cause() -> None:
-    session = open_model()
-    for name in ("nb", "sb"):
-        known = history(recorded(name))
-        session.cache.get(("history", name), partial(DatabaseLog, known.after(1798007000.0)))
-    (only,) = connection_history(
-        session, parse_words(["default/client", "default/server", "tcp", "80"])
-    ).states
-    assert only.works and not only.causes
-    session.close()
-
-
-def test_the_model_has_a_service_that_worked_the_day_before() -> None:
-    session = open_model()
-    broken, before = connection_history(
-        session, parse_words(["default/client", "svc/default/empty", "tcp", "80"])
-    ).states
-    assert (broken.works, before.works) == (False, True)
-    (cause,) = broken.causes
-    assert cause.commands == [
-        'ovn-nbctl set Load_Balancer cluster-tcp-loadbalancer "vips:\\"10.96.0.102:80\\"=\\"\\""'
-    ]
-    session.close()
-
-
 def test_who_changed_an_object_is_known_of_its_latest_change(monkeypatch: pytest.MonkeyPatch) -> None:
     known = history(recorded("nb"))
     times = [c.time for c in find_changes(known, SERVICES).listed if c.object.path == "prod/np1"]
@@ -231,7 +182,6 @@ def test_an_earlier_snapshot_makes_the_history_longer(later_from: int) -> None:
         assert told(both) == told(whole) and not both.gaps
     else:
         assert both.gaps == ((times[29], times[35]),)
-        assert [both.known_from(times[n]) for n in (25, 32, 40)] == [times[25], times[35], times[40]]
 
 
 def test_the_number_of_a_change_is_the_same_for_all_members() -> None:
@@ -239,35 +189,6 @@ def test_the_number_of_a_change_is_the_same_for_all_members() -> None:
     assert history(recorded("nb")).transactions[-1].number == max(filter(None, indexes))
 
 
-@pytest.mark.parametrize(
-    ("words", "status", "shown"),
-    [
-        ("trace default/client svc/default/empty tcp 80 --at 17", 1, "Deciding flow"),
-        ("trace default/client svc/default/empty tcp 80 --at #16", 0, "2 of 2 endpoints"),
-        ("trace default/client svc/default/empty tcp 80 --at 99", 2, "no change 99"),
-        ("trace default/client svc/default/empty tcp 80 --at 2999-01-01", 2, "in the future"),
-        (
-            "when default/client svc/default/empty tcp 80 --compare",
-            1,
-            "Fork at ls_in_lb of ovn-default",
-        ),
-        ("changes svc/default/empty", 1, "#17  Service default/empty"),
-    ],
-)
-def test_the_past_of_the_model(
-    words: str, status: int, shown: str, capsys: pytest.CaptureFixture[str]
-) -> None:
-    assert main([ON_MODEL, *words.split()]) == status
-    assert shown in "".join(capsys.readouterr())
-
-
-def test_when_obeys_cancel() -> None:
-    cancel = Cancel()
-    cancel.cancel()
-    with closing(open_model()) as session, pytest.raises(RequestCancelledError):
-        When(("default/client", "default/server")).run(session, cancel)
-
-
-def test_the_map_of_the_past_is_not_compared_with_the_objects_of_today() -> None:
-    with closing(open_session(SessionOptions(demo=True))) as session:
-        assert NetworkMap().run(cluster_at(session, "2026-12-30T10:10:00")).ok
+def test_the_changes_of_a_service_of_the_model(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main([ON_MODEL, "changes", "svc/default/empty"]) == 1
+    assert "#17  Service default/empty" in capsys.readouterr().out

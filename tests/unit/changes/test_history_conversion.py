@@ -24,6 +24,7 @@ from ko_tui.errors import ClusterError
 from ko_tui.ovn.explain.changes.northbound import find_changes
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import loads
+from ko_tui.ovn.ovsdb.history import History
 from ko_tui.ovn.ovsdb.records import DatabaseFileError
 from ko_tui.render.database_log import origin_notes
 from tests.support.changed_model import changed_model
@@ -59,9 +60,13 @@ def test_a_converted_file_holds_what_its_server_held() -> None:
     assert contents(read) == contents(backup)
 
 
+def count_to(known: History, number: int) -> int:
+    return sum(transaction.number <= number for transaction in known.transactions)
+
+
 def test_each_time_has_the_schema_of_then() -> None:
     known = history(recorded("converted"))
-    versions = [known.at(known.count_to(number)).version for number in (5, 6, 9, 10)]
+    versions = [known.at(count_to(known, number)).version for number in (5, 6, 9, 10)]
     assert versions == ["7.0.0", "7.11.0", "7.0.0", "7.11.0"]
 
 
@@ -78,7 +83,7 @@ def test_a_conversion_has_the_time_of_the_transaction_before_it() -> None:
 
 def test_an_earlier_snapshot_may_have_an_older_schema() -> None:
     whole = history(recorded("converted"))
-    older = replace(whole, transactions=whole.transactions[: whole.count_to(5)])
+    older = replace(whole, transactions=whole.transactions[: count_to(whole, 5)])
     later = whole.after(whole.transactions[-2].time)
     both = older.continued(older.transactions[-1].time, later)
     assert contents(both.at()) == contents(whole.at())

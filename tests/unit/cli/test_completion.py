@@ -17,7 +17,7 @@ from ko_tui.cli.completion import complete_for_kubectl
 @pytest.mark.parametrize(
     ("line", "expected"),
     [
-        ("wh", "what-if when whois why :4"),
+        ("wh", "whois why :4"),
         ("status -o p", "prometheus :4"),
         ("status --output=y", "yaml :4"),
         ("pods --prob", "--problems :4"),
@@ -27,7 +27,7 @@ from ko_tui.cli.completion import complete_for_kubectl
         ("--demo pods -n pr", "prod :4"),
         ("--demo trace client svc/w", "svc/web :4"),
         ("--demo trace client -n prod ap", "api-6b9f7 :4"),
-        ("--demo reach svc/kube-system/kube-d", "svc/kube-system/kube-dns :4"),
+        ("--demo why svc/kube-system/kube-d", "svc/kube-system/kube-dns :4"),
         ("--demo trace node/kube-ovn-c", "node/kube-ovn-control-plane :4"),
         ("--demo trace client server u", "udp :4"),
         ("--demo vsctl kube-ovn-c", "kube-ovn-control-plane :4"),

@@ -49,15 +49,11 @@ def test_the_tools_and_their_parameters() -> None:
         return " ".join(key if key in schema["required"] else f"[{key}]" for key in schema["properties"])
 
     published = {
-        **dict.fromkeys(
-            ("trace", "why_not", "follow", "when", "fix"), "source destination [protocol] [port]"
-        ),
-        **dict.fromkeys(("status", "pods", "map"), ""),
+        **dict.fromkeys(("trace", "why_not", "follow"), "source destination [protocol] [port]"),
+        **dict.fromkeys(("status", "pods"), ""),
         **dict.fromkeys(("drops", "changes"), "[time]"),
         **dict.fromkeys(("whois", "explain"), "text"),
-        "reach": "destination [protocol] [port]",
         "why": "pod",
-        "what_if": "manifests",
     }
     assert {name: signature(name).removesuffix("[most]").strip() for name in published} == published
 
@@ -69,11 +65,10 @@ def test_nothing_that_writes_is_offered(name: str, tmp_path: Path) -> None:
     assert not any(isinstance(need, Write) for need in query.needs())
 
 
-@pytest.mark.parametrize(("name", "parameter"), [("what_if", "manifests"), ("explain", "text")])
-def test_a_client_gives_the_content_of_a_file(name: str, parameter: str, tmp_path: Path) -> None:
-    query = TOOLS[name].make_query({parameter: "policy.yaml"}, tmp_path)
-    assert query.file == str(tmp_path / parameter)
-    assert Path(query.file).read_text() == "policy.yaml"
+def test_a_client_gives_the_content_of_a_file(tmp_path: Path) -> None:
+    query = TOOLS["explain"].make_query({"text": "ovn.log"}, tmp_path)
+    assert query.file == str(tmp_path / "text")
+    assert Path(query.file).read_text() == "ovn.log"
 
 
 def test_drops_are_read_once_without_a_time(tmp_path: Path) -> None:
@@ -113,13 +108,6 @@ def test_a_long_answer_is_cut_and_says_so() -> None:
     assert short["headline"] == "Dropped" and "notes" not in short
     assert short["incomplete"] == {"stages": f"{len(short['stages'])} of 50"}
     assert len(short["stages"][0]["name"]) <= MAX_TEXT + 4
-
-
-def test_an_object_to_apply_is_whole_or_left_out() -> None:
-    policy = {"spec": {"podSelector": {}, "ingress": [{"from": [{"namespaceSelector": {}}]}] * 10}}
-    repairs = {"repairs": [{"objects": [policy], "other_pairs": 0}]}
-    assert shorten(repairs, 2000) == repairs
-    assert shorten(repairs, 200) == {"repairs": [{"other_pairs": 0}], "incomplete": {"objects": "left out"}}
 
 
 def test_no_problem_is_an_empty_list() -> None:

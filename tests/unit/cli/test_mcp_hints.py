@@ -15,10 +15,9 @@ from ko_tui.cli.mcp.tools import TOOLS
 @pytest.mark.parametrize(
     ("tool", "text", "expected"),
     [
-        ("what_if", "It runs 25.03.4. --pod uses its own.", ["It runs 25.03.4."]),
         ("drops", "3 are not listed (--all): copies", ["3 are not listed: copies"]),
         ("changes", "No change. Use --since.", ['No change. Use "time".']),
-        ("fix", "Trace the reply with --reply.", []),
+        ("follow", "Trace the reply with --reply.", []),
     ],
 )
 def test_an_option_is_replaced_or_left_out(tool: str, text: str, expected: list[str]) -> None:
@@ -30,7 +29,7 @@ def test_commands_flags_of_other_programs_and_manifests_stay() -> None:
         "notes": ["See: ko-tui trace --reply", "Not enforced (--enable-np=false).", "iptables -L -v", "", 0],
         "objects": [{"args": ["--pod"]}],
     }
-    assert adapt_hints(answer, option_equivalents(TOOLS["fix"])) == answer
+    assert adapt_hints(answer, option_equivalents(TOOLS["follow"])) == answer
 
 
 @pytest.mark.parametrize("destination", ["svc/default/web", "prod/api"])

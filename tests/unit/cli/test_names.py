@@ -14,7 +14,6 @@ from ko_tui.backend.access.source import UnknownNameError
 from ko_tui.backend.commands.changes.query import Changes
 from ko_tui.backend.commands.pods.query import Pods
 from ko_tui.backend.commands.query import Frontend
-from ko_tui.backend.commands.reach.query import ReachQuery
 from ko_tui.backend.commands.whois.query import Whois
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.commands.workloads import choose_pod
@@ -107,8 +106,6 @@ def test_the_choice_among_replicas_is_reported(demo: Cluster) -> None:
 def test_labels_and_workloads_select_pods(demo: Cluster) -> None:
     assert [row.name for row in Pods(selector="app=web,!tier").run(demo).pods] == ["client"]
     assert {row.name for row in Pods("sts/web").run(demo).pods} == {"web-0", "web-1"}
-    result = ReachQuery(("prod/api:80",), selector="role=client").run(demo)
-    assert [reach.source.key for reach in result.sources] == ["default/client"]
 
 
 @pytest.mark.parametrize("query", [Pods("nosuch"), Pods("web.0"), Pods("~("), Pods(selector="a b")])
@@ -125,7 +122,7 @@ def test_an_empty_selection_is_not_healthy(demo: Cluster, query: Pods) -> None:
         ("client prod/api:80", "TraceReport", True),
         ("client 10.96.9.9:80", "TraceReport", None),
         ("empty.default", "ServiceReport", False),
-        ("prod/api tcp 80", "ReachResult", False),
+        ("prod/api tcp 80", "SourcesResult", False),
         ("10.16.0.13", "ObjectReport", True),
         ("sts/web", "ObjectReport", False),
         ("203.0.113.10", "WhoisResult", None),

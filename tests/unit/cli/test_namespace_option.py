@@ -33,10 +33,8 @@ def answer(capsys: pytest.CaptureFixture[str], line: str) -> tuple[int, Any]:
 @pytest.mark.parametrize(
     ("short", "qualified"),
     [
-        ("reach -n prod --from api", "reach --from prod/api"),
         ("why tenant-b -n vpc2", "why vpc2/tenant-b"),
-        ("-n prod reach api-6b9f7 tcp 80", "reach prod/api-6b9f7 tcp 80"),
-        ("reach -n kube-system", "reach --to kube-system/"),
+        ("-n prod why api-6b9f7 tcp 80", "why prod/api-6b9f7 tcp 80"),
     ],
 )
 def test_n_qualifies_names(capsys: pytest.CaptureFixture[str], short: str, qualified: str) -> None:
@@ -58,7 +56,7 @@ def test_a_namespace_without_pods_is_not_healthy() -> None:
     assert main([ON_MODEL, "pods", "-n", "nosuch"]) == 2
 
 
-@pytest.mark.parametrize("word", ["rbac", "drops", "map"])
+@pytest.mark.parametrize("word", ["rbac", "drops"])
 def test_n_is_not_ignored_silently(capsys: pytest.CaptureFixture[str], word: str) -> None:
     main([ON_MODEL, word, "-n", "prod"])
     assert "--kube-ovn-namespace" in capsys.readouterr().err

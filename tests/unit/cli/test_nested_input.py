@@ -22,12 +22,10 @@ def database(*records: str) -> str:
 @pytest.mark.parametrize(
     ("words", "content"),
     [
-        (("--demo", "what-if", "FILE"), DEEP),
-        (("--demo", "what-if", "FILE"), "[" * 101 + "]" * 101),
         (("--kubeconfig", "FILE", "nb", "status"), f"clusters: {DEEP}"),
         (("--snapshot", "FILE", "nbctl", "ls-list"), database(SCHEMA, f'{{"A":{DEEP}}}')),
     ],
-    ids=range(4),
+    ids=range(2),
 )
 def test_it_is_refused(
     words: tuple[str, ...], content: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]

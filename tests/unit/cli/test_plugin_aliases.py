@@ -38,8 +38,6 @@ def parse(words: list[str]) -> ParsedCommand:
         ("logs", "log all"),
         ("logs --output-dir a --component ovn", "log ovn -o a/"),
         ("restart", "reload"),
-        ("perf run --duration 1m5s --image a", "perf a --seconds 65"),
-        ("perf recovery", "perf --parts none --kill-leaders"),
         ("acl listen --node a", "acl-sample listen --node a"),
     ],
 )
@@ -64,9 +62,6 @@ def test_an_alias_gives_the_same_command(alias: str, own: str) -> None:
         "logs --strict",
         "logs --concurrency 2",
         "restart deploy/web",
-        "perf run --bandwidth 1G",
-        "perf run --duration 5",
-        "perf recovery --yes",
     ],
 )
 def test_other_words_are_refused(line: str) -> None:

@@ -84,7 +84,7 @@ def test_commands_take_an_error(command: str, quote: str, capsys: pytest.Capture
 
 def test_explain_suggests_a_check_of_the_destination() -> None:
     query = Explain(text="Error: connect ETIMEDOUT 10.16.0.20:80")
-    assert query.run().findings[0].next_step.endswith("reach 10.16.0.20 tcp 80")
+    assert query.run().findings[0].next_step.endswith("why 10.16.0.20 tcp 80")
 
 
 @pytest.mark.parametrize(
@@ -123,13 +123,6 @@ def test_a_tool_that_writes_needs_the_whole_name() -> None:
     )
     with pytest.raises(UnknownNameError):
         container_of(cluster, prepare_call(["vsctl", "worker2", "add-br", "a"], "allow-write"))
-
-
-def test_the_table_of_reach_names_an_unchecked_source_once(capsys: pytest.CaptureFixture[str]) -> None:
-    main([ON_MODEL, "reach", "-n", "default"])
-    table, _, below = capsys.readouterr().out.partition("\n\n")
-    assert "1 Not checked" not in table
-    assert below.count("default/underlay") == 1
 
 
 def test_the_error_of_a_listener_is_not_traced(capsys: pytest.CaptureFixture[str]) -> None:

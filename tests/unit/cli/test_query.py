@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import closing
-from typing import Annotated, Any, ClassVar, Literal
+from typing import Annotated, ClassVar, Literal
 
 import pytest
 from msgspec import UNSET, Struct, UnsetType
@@ -27,7 +27,6 @@ from ko_tui.backend.commands.query import (
     option,
     to_json,
 )
-from ko_tui.backend.model.database_log.past_state import cluster_at
 from ko_tui.command_line.queries import QUERIES
 from ko_tui.command_line.query_loader import load_query, load_renderer
 from ko_tui.command_line.query_parser import ArgumentsError, CommandLineParser, QueryParser
@@ -132,10 +131,10 @@ def model() -> Iterator[Cluster]:
         yield cluster
 
 
-def inline(line: str, present: Cluster, shown: Cluster | None = None) -> list[Line]:
+def inline(line: str, cluster: Cluster) -> list[Line]:
     name, *words = line.split()
     output = LineCollector(CommandLineParser(name).parse_command([], words), 100)
-    return run_inline(output, present, shown or present, Cancel())
+    return run_inline(output, cluster, Cancel())
 
 
 def test_a_command_on_the_screen_keeps_its_colours(model: Cluster) -> None:
@@ -150,16 +149,9 @@ def test_a_command_on_the_screen_takes_a_namespace(model: Cluster) -> None:
 def test_a_command_on_the_screen_never_writes(model: Cluster) -> None:
     assert read_only_view(model).options.mode == "read-only"
     with pytest.raises(PolicyRefusal):
-        inline("fix default/server prod/api tcp 80 --pod", model)
+        inline("reload", model)
     with pytest.raises(PolicyRefusal):
-        inline("fix default/server prod/api tcp 80 --pod --allow-write", model)
-
-
-@pytest.mark.parametrize(("line", "is_noted"), [("whois 10.16.0.12", False), ("preflight", True)])
-def test_a_command_uses_the_earlier_time_if_it_can(model: Any, line: str, is_noted: bool) -> None:
-    with closing(cluster_at(model, "1m")) as past:
-        first = plain(inline(line, model, past)[0])
-    assert ("as it is now" in first) is is_noted
+        inline("reload --allow-write", model)
 
 
 @pytest.mark.parametrize("line", ["whois", "why", "nb", "tcpdump default/client --nonsense"])

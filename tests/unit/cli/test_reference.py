@@ -69,4 +69,4 @@ def test_the_recorded_outputs_match_their_schemas() -> None:
             assert {"schema", "ok", "findings"} <= result.keys(), path.name
             Draft202012Validator(schema).validate(result)
             checked.add(command)
-    assert checked >= {"status", "trace", "why", "pods", "reach", "fix", "what-if", "explain"}
+    assert checked >= {"status", "trace", "why", "pods", "changes", "explain"}

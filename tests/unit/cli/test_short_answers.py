@@ -12,7 +12,6 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Resource
-from ko_tui.backend.commands.map.query import NetworkMap
 from ko_tui.backend.commands.pod_states.pod_checks import FewEndpoints
 from ko_tui.backend.commands.pod_states.port_states import (
     EndpointChecks,
@@ -20,8 +19,9 @@ from ko_tui.backend.commands.pod_states.port_states import (
     endpoint_state,
 )
 from ko_tui.backend.commands.pods.query import Pods
-from ko_tui.backend.commands.reach.query import ReachQuery
 from ko_tui.backend.commands.status.query import Status
+from ko_tui.backend.commands.why.query import Why
+from ko_tui.backend.commands.why.sources import _answers
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.names.lookup import find_endpoint
@@ -29,12 +29,12 @@ from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.paths.reach.result import ReachState
 from ko_tui.render.folding import folded
 from ko_tui.render.lines import Line, plain
-from ko_tui.render.map import render_map
 from ko_tui.render.page import Page
 from ko_tui.render.pods import render_pods
-from ko_tui.render.reach.sources import reach_lines
+from ko_tui.render.sources import source_lines
 from ko_tui.render.status.health import render_status
 from tests.support.changed_model import changed_model
+from tests.support.sources import reach_from
 from tests.support.texts import english_templates
 
 TERMINAL = Page(80)
@@ -90,25 +90,22 @@ def test_a_policy_does_not_hide_a_failed_read(healthy: Cluster) -> None:
     ]
 
 
-def test_separate_vpcs_may_overlap(healthy: Cluster) -> None:
-    result = NetworkMap().run(healthy)
-    assert result.ok and {finding.key for finding in result.findings} == {"overlap.vpc"}
-    assert_calm(render_map(result, NetworkMap(), TERMINAL))
-
-
 def test_sources_that_are_not_meant_to_connect(healthy: Cluster) -> None:
-    result = ReachQuery(("prod/api", "tcp", "80")).run(healthy)
+    result = Why("prod/api", ("tcp", "80")).run(healthy)
     states = {reach.source.key: reach.state for reach in result.sources}
     assert states["default/server"] is ReachState.BLOCKED
     assert states["default/underlay"] is ReachState.UNVERIFIED
     assert states["vpc2/tenant-a"] is ReachState.NOT_APPLICABLE
     assert result.ok is False
-    assert_calm(reach_lines(result.sources, 3))
+    assert_calm(source_lines(result.sources, lists_all=False))
 
 
-@pytest.mark.parametrize(("sources", "ok"), [("~tenant-a|client", True), ("tenant-a", False)])
-def test_a_separate_vpc_decides_only_alone(healthy: Cluster, sources: str, ok: bool) -> None:
-    assert ReachQuery(("default/web-1", "icmp"), sources=sources).run(healthy).ok is ok
+def test_a_separate_vpc_decides_only_alone(healthy: Cluster) -> None:
+    client, tenant = (
+        reach_from(healthy, key, "default/web-1", "icmp") for key in ("default/client", "vpc2/tenant-a")
+    )
+    assert _answers([client, tenant], faults_only=False) == [True]
+    assert _answers([tenant], faults_only=False) == [False]
 
 
 def test_a_peered_vpc_is_meant_to_connect(healthy: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -122,7 +119,7 @@ def test_a_peered_vpc_is_meant_to_connect(healthy: Cluster, monkeypatch: pytest.
         )
 
     monkeypatch.setattr(healthy.source, "list", with_peering)
-    (result,) = ReachQuery(("default/web-1", "icmp"), sources="tenant-a").run(healthy).sources
+    result = reach_from(healthy, "vpc2/tenant-a", "default/web-1", "icmp")
     assert result.state is ReachState.FAILS
 
 

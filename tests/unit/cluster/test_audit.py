@@ -128,7 +128,6 @@ def test_it_lies_in_the_state_directory(tmp_path: Path, monkeypatch: pytest.Monk
         "nb restore",
         "reload",
         "tuning install-stt",
-        "perf",
         "nbctl destroy x",
         "tcpdump -z x a",
     ],

@@ -18,13 +18,11 @@ from ko_tui.backend.model.flows.owners import NorthboundRows
 from ko_tui.backend.model.names.lookup import owner_of_port
 from ko_tui.backend.model.names.port_group_owners import port_group_owner
 from ko_tui.backend.model.names.trace_names import trace_names, with_lookups
-from ko_tui.backend.paths.reach.reachability import reach_from
-from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.ovn.explain.objects import acl_name_object
 from ko_tui.ovn.explain.row_owners import describe_row
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.packet import Protocol
 from tests.support.recordings import FOLDER
+from tests.support.sources import reach_from
 
 DIGIT_POLICY = ObjectRef("NetworkPolicy", "1-only.dns", namespace="9lives")
 CLUSTER_POLICY = ObjectRef("ClusterNetworkPolicy", "canary-guard")
@@ -77,11 +75,8 @@ def test_the_rows_decide_if_policies_cannot_be_listed(
 def test_a_trace_blames_the_object(
     cluster: Cluster, source: str, destination: str, culprit: ObjectRef
 ) -> None:
-    (sender,) = (endpoint for endpoint in cluster.inventory().endpoints if endpoint.key == source)
-    reach, blocker = reach_from(
-        cluster, TraceRequest(source, destination, protocol=Protocol.TCP, dst_port=9000), sender
-    )
-    assert (reach.reached, blocker.object) == (False, culprit)
+    result = reach_from(cluster, source, destination, "tcp", "9000")
+    assert (result.reached, result.cause) == (False, culprit)
 
 
 def test_a_logged_policy_can_have_dots() -> None:

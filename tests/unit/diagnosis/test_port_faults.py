@@ -38,6 +38,7 @@ from ko_tui.render.status.health import health_lines
 from ko_tui.render.trace.stages import trace_lines
 from tests.support.changed_model import NO_NODE, Change, changed_model, model_with_early_drop
 from tests.support.saved import MODEL_FILE, uncached
+from tests.support.sources import reach_from
 
 pytestmark = pytest.mark.sweep
 
@@ -193,7 +194,7 @@ def test_whether_a_packet_reaches_an_address_of_two_ports_is_unknown(
     assert explained.verdict is Verdict.UNKNOWN and explained.headline.startswith(owners)
     assert f"grep -w {address}" in explained.next_steps[0] and not trace_reply(session, result).path.reply
     source, *words = line.split()
-    (one,) = reach(session, parse_words(["all", *words]), is_source=lambda end: end.key == source)
+    one = reach_from(session, source, *words)
     assert (one.reached, one.why, one.key) == (None, explained.headline, "port.shared_address")
 
 
@@ -238,7 +239,7 @@ def test_nothing_leaves_by_a_node_without_the_physical_network(line: str) -> Non
     lacks = "Node kube-ovn-worker2 is not connected to physical network external"
     assert explained.verdict is Verdict.DROPPED and explained.headline.startswith(lacks)
     source, *words = line.split()
-    (one,) = reach(session, parse_words(["all", *words]), is_source=lambda end: end.key == source)
+    one = reach_from(session, source, *words)
     assert (one.reached, one.key) == (False, "chassis.mapping")
 
 
@@ -533,9 +534,7 @@ def test_a_vlan_that_is_another_in_ovn_is_told() -> None:
     session = changed_model(("sb", "Port_Binding", "localnet.vlan100", {"tag": 101}))
     with pytest.raises(NoDestinationMacError, match=told) as raised:
         prepare_trace(session, parse_line(line))
-    (one,) = reach(
-        session, parse_words(["all", *line.split()[1:]]), is_source=lambda end: end.name == "underlay"
-    )
+    one = reach_from(session, *line.split())
     assert (raised.value.exit_code, one.reached, str(one.why)) == (1, False, raised.value.what)
     with pytest.raises(ProbeNotAllowedError) as unknown:
         prepare_trace(changed_model(), parse_line(line))

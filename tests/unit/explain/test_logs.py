@@ -145,7 +145,6 @@ def explained(text: str) -> str:
     ("name", "wanted", "unwanted"),
     [
         ("ipset-older-than-the-kernel", "kernel has sets of a newer revision", "no entry"),
-        ("member-that-never-joins", r"192\.0\.2\.11, 192\.0\.2\.12.*connected to none", "Writes fail"),
         ("central-start-without-peers", r"quorum.*192\.0\.2\.12.*192\.0\.2\.11", "Not explained"),
         ("same-port-collected-again", r"cart-5\.shop.*12 min.*never deleted", "Normal"),
         ("egress-gateway-init", r"next hop 10\.60\.0\.1 ", "no entry"),

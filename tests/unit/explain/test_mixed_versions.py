@@ -7,8 +7,6 @@ import pytest
 from ko_tui.backend.commands.explain.text import explain_text
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
 from ko_tui.ovn.explain.logs.messages import parse_messages
-from ko_tui.ovn.explain.outputs.explain import explain_state
-from ko_tui.ovn.output.listings import parse_acls
 from ko_tui.ovn.output.ofproto_trace import OfVerdict
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.explain.openflow import switch_trace_lines
@@ -54,18 +52,6 @@ def test_an_older_ovn_trace_has_no_verdict() -> None:
     trace = explain_text(recorded("old")).sections[-1].content
     assert trace.verdict is Verdict.UNKNOWN
     assert trace.trace.tool_is_too_old
-
-
-def test_acl_list_has_the_tier_before_after_lb() -> None:
-    (acl,) = parse_acls("from-lport     5 (udp) pass [tier 1] [after-lb]\n")
-    assert acl.tier == 1
-    assert acl.after_lb
-
-
-def test_pass_is_not_allow() -> None:
-    text = "from-lport     5 (udp) {action} [tier 1]\n  to-lport     5 (udp) drop [tier 1]\n"
-    assert explain_state(text.format(action="allow")).problems
-    assert not explain_state(text.format(action="pass")).problems
 
 
 def test_the_lookups_of_a_switch_trace_have_the_registers_of_ovn() -> None:

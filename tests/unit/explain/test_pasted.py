@@ -12,24 +12,15 @@ import pytest
 
 from ko_tui.backend.commands.explain.text import explain_text
 from ko_tui.ovn.explain.model import ExplainedTrace
-from ko_tui.ovn.explain.outputs.explain import explain_state
 from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.pasted import as_printed
 from ko_tui.ovn.output.sections import diff_sides
 from ko_tui.ovn.verdict import Verdict
-from tests.support.folders import FIXTURES
+from tests.support.wrapping import wrapped
 from tests.unit.explain_fixtures import traces
 
 NAMES = ("trace-svc-dns-udp", "trace-acl-np-ingress-drop")
-
-
-def wrapped(text: str, width: int) -> str:
-    """As a window of that width shows it."""
-    pieces = (
-        [line[at : at + width] for at in range(0, len(line), width)] or [""] for line in text.split("\n")
-    )
-    return "\n".join(piece for line in pieces for piece in line)
 
 
 def coloured(text: str) -> str:
@@ -121,24 +112,6 @@ def test_a_trace_without_its_beginning_says_so() -> None:
 def test_an_error_without_its_underline_does_not_end_the_packet(name: str) -> None:
     text = traces("25.03.3")[name]
     assert told(explain_trace(parse(without_underlines(text)))) == told(explain_trace(parse(text)))
-
-
-STATES = FIXTURES / "states"
-
-
-@pytest.mark.parametrize("width", [80, 120])
-@pytest.mark.parametrize(
-    "name", ["lb-list", "acl-list-pg-np1.prod", "lr-nat-list-ovn-cluster", "vsctl-show-peer-down"]
-)
-def test_a_list_that_a_window_broke_is_whole(name: str, width: int) -> None:
-    text = (STATES / f"{name}.txt").read_text()
-    assert explain_state(as_printed(wrapped(text, width))) == explain_state(text)
-
-
-@pytest.mark.parametrize("name", ["cluster-status-member-dead", "sb-show", "lr-policy-list-ovn-cluster"])
-def test_a_block_in_a_ticket_is_as_printed(name: str) -> None:
-    text = (STATES / f"{name}.txt").read_text()
-    assert explain_state(as_printed(textwrap.indent(text, "    "))) == explain_state(text)
 
 
 def test_the_end_of_a_broken_line_begins_no_diff() -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
@@ -98,16 +97,8 @@ def test_what_weakens_the_verdict_is_told(explain: Explain, name: str, note: str
 @pytest.mark.parametrize(
     ("name", "lines"),
     [
-        ("show-and-lb-list", ("ports 2.", "tcp 10.60.0.100:80 -> 10.60.0.11:8080, 10.60.0.12:8080")),
-        ("lists-under-bare-commands", ("203.0.113.9 <-> 10.60.0.9", "0.0.0.0/0: next hop 10.60.0.254")),
-        ("words-behind-a-list", ("-> 10.60.0.11:8080, 10.60.0.12:8080\n",)),
-        ("three-lists", ("next hop 169.254.101.2", "31000: if ip4.dst", "source becomes 203.0.113.254")),
         ("diff-of-switch-traces", ("Dropped by Open vSwitch: a flow in table 21",)),
         ("flow-broken-by-hand", ("the ARP target IP is 10.60.0.100", "source MAC to 0a:00:00:00:00:13")),
-        ("bfd-session-unused", ("The BFD session to 203.0.113.1 is not used",)),
-        ("static-route-records", ("to 10.70.0.0/16: next hop 169.254.101.2",)),
-        ("port-with-the-routers-mac", ("0a:00:00:00:00:01 on switch net-a: ports vip-a",)),
-        ("conntrack-in-the-nat-gateway", ("10.60.0.2 -> 198.51.100.7 is not translated",)),
     ],
 )
 def test_what_people_paste_is_told(explain: Explain, name: str, lines: Sequence[str]) -> None:
@@ -118,22 +109,12 @@ def test_what_people_paste_is_told(explain: Explain, name: str, lines: Sequence[
 @pytest.mark.parametrize(
     ("name", "told", "untold"),
     [
-        ("policy-records", "30000: if ip4.dst == 192.0.2.53, send to 100.64.0.2", "Records"),
-        ("policies-without-heading", "Routing policies: 2.", "==="),
-        ("policies-with-comments", "Routing policies: 3.", "=== 3."),
-        ("two-nodes-without-tunnels", "2. ▲ No tunnel", "bridges 2"),
-        ("port-with-an-error", "could not open network device veth1", "br-int not found"),
-        ("chassis-record-and-nodes", "hostname node-a", "node-b is not ready"),
-        ("two-raft-states", "leads a Raft cluster of 3", "never responded"),
-        ("conntrack-of-two-zones", "(zone 16); source translated to 203.0.113.123", "old entry"),
         ("flows-of-breth0", "not OVN's integration bridge", "ls_in"),
         ("datapath-flows", "packets seen: 57,097", "bytes:"),
         ("ko-trace-receiver-drops", "Dropped on blue-net in ls_out_acl", "out of date"),
         ("tunnel-trace-without-its-option", "table 40  delivery on this node", "too big"),
         ("diff-of-switch-traces", "it has no route to the destination", "lr_in_nd_ra"),
         ("dnat-flow-of-a-router", "table 15  lr_in_dnat", "ls_in"),
-        ("acls-of-one-direction", "Refused at the receiver by ACL 1000", "never applies"),
-        ("static-route-records", "learned from another cluster", "No default"),
         ("default-drop-after-lb", "(apply-after-lb)", "incomplete"),
     ],
 )
@@ -149,31 +130,14 @@ def words(text: str) -> str:
 
 
 ROUTES = "IPv4 Routes\n  0.0.0.0/0  100.64.0.1 dst-ip\n"
-TRACKED = (PASTED / "conntrack-in-the-nat-gateway.txt").read_text()
 FLOW = " cookie=0x0, duration=1s, table=0, n_packets=0, n_bytes=0, priority=0 actions=drop\n"
 
 
 @pytest.mark.parametrize(
     ("text", "told", "untold"),
     [
-        ("IPv4 Routes\n  10.16.0.5  100.64.0.2 src-ip\n", "from 10.16.0.5", "No default"),
-        (TRACKED.replace("mark=0", "mark=1"), "conntrack -D -s 10.60.0.2", "An ACL blocks"),
-        (TRACKED.replace("mark=0", "mark=0 zone=7"), "(zone 7)", "zone 0"),
-        (TRACKED.replace("10.60.0.2", "`id`"), "-s '`id`'", "-s `id`"),
-        (re.sub(r"(.{80})", "\\1\n", TRACKED), "source translated to 203.0.113.11", "Not explained"),
-        (
-            'logical_port        : a.b\nchassis             : []\ntype                : ""\n',
-            "a.b is not bound",
-            "[",
-        ),
-        (
-            'ip_prefix           : "10.7.0.0/16"\nnexthop             : "10.6.0.1"\n',
-            "to 10.7.0.0/16",
-            "table",
-        ),
         (FLOW + "and then the pod lost its network\n", "then drop\n", "dropand"),
-        (TRACKED + "1c1\n<" + FLOW + "---\n>" + FLOW + ROUTES, "Tracked connections", "Not explained"),
-        ("1c1\n<" + FLOW + "---\n>" + FLOW + ROUTES, "next hop 100.64.0.1", "Not explained"),
+        ("1c1\n<" + FLOW + "---\n>" + FLOW + ROUTES, "Not explained: 'IPv4 Routes'", "dropIPv4"),
     ],
     ids=lambda value: value[:20],
 )
@@ -190,15 +154,13 @@ def test_a_cluster_gives_its_names_and_its_release(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     session = changed_model()
-    (port,) = session.rows("sb", "Port_Binding", ("chassis",), where=("logical_port=web-0.default",)).value
     end = main_outcome(trace_request(session, parse_line("default/server prod/api tcp 80")).explained.trace)
     assert end is not None and end.decided is not None
     flow = FLOW.replace("0x0", f"0x{end.decided.uuid}").replace("table=0", "table=46")
-    record = f"$ list\nchassis             : {port['chassis']}\nlogical_port        : web-0.default\n"
-    (tmp_path / "text").write_text(flow + record)
+    (tmp_path / "text").write_text(flow)
     assert main([ON_MODEL, "--lang", "en", "explain", str(tmp_path / "text")]) == 0
     out = capsys.readouterr().out
-    named = ("table 46  ls_out_acl", "NetworkPolicy prod/np1", "Node kube-ovn-worker2", "Pod default/web-0")
+    named = ("table 46  ls_out_acl", "NetworkPolicy prod/np1")
     assert [name for name in named if name not in out] == []
 
 
@@ -285,7 +247,6 @@ def test_each_command_has_its_output(explain: Explain) -> None:
     head = explain("three-commands").partition("\n\n")[0]
     assert "Dropped on net" in head
     assert "Bridge br-ex is not OVN's integration bridge" in head
-    assert "Static routes: 1." in head
 
 
 def test_another_bridge_on_the_way_has_no_tables_of_ovn(explain: Explain) -> None:
@@ -314,37 +275,6 @@ def test_openflow_is_told_in_words(explain: Explain) -> None:
     assert "the source IP is fd00:55::3; the destination IP is in 2001:db8::/64" in out
     assert "set the DSCP to 48" in out
     assert "ls_in_qos_mark" in out
-
-
-STATE_BELOW_A_PROMPT = """\
-root@node-a:~# kubectl ko nb status
-b0b0
-Name: OVN_Northbound
-Cluster ID: c1c1 (c1c10000-1111-4222-8333-444455556666)
-Server ID: b0b0 (b0b00000-1111-4222-8333-444455556666)
-Address: tcp:[192.0.2.11]:6643
-Status: cluster member
-Role: leader
-Term: 88
-Leader: self
-Vote: self
-
-Election timer: 1000
-Log: [7332, 12512]
-Servers:
-    b0b0 (b0b0 at tcp:[192.0.2.11]:6643) (self) next_index=10394 match_index=12511
-    d0d0 (d0d0 at tcp:[192.0.2.13]:6643) next_index=12512 match_index=0
-"""
-
-
-def test_a_state_below_a_prompt_is_explained(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
-    monkeypatch.setenv("LANG", "C")
-    pasted = tmp_path / "status.txt"
-    pasted.write_text(STATE_BELOW_A_PROMPT)
-    assert main(["explain", str(pasted)]) == 0
-    assert "Member d0d0 (tcp:[192.0.2.13]:6643) has never responded." in capsys.readouterr().out
 
 
 DISABLED_SENDER = """\

@@ -9,7 +9,7 @@ import pytest
 
 from ko_tui.backend.commands.explain.log_bundle import explain_log_bundle
 from ko_tui.backend.commands.explain.text import SKIPPED, explain_text
-from ko_tui.render.explain.sections import explanation_lines
+from ko_tui.render.explain.sections import explanation_lines, skipped_notes
 from ko_tui.render.lines import plain
 from tests.support.folders import FIXTURES
 
@@ -37,15 +37,10 @@ def test_an_excerpt_is_explained(patterns: str, text: str) -> None:
     ("name", "patterns"),
     [
         ("events-with-the-reason", "no free.*shop/cart-5"),
-        ("two-lists", "172.16.0.100:80.*NAT rules: 1"),
     ],
 )
 def test_a_whole_output_is_explained(name: str, patterns: str) -> None:
     check(patterns, (FIXTURES / "pasted" / f"{name}.txt").read_text())
-
-
-def test_a_list_directly_below_a_wide_list_is_kept() -> None:
-    check("NAT rules: 1", re.sub(r"\$ .*\n", "", (FIXTURES / "pasted" / "two-lists.txt").read_text()))
 
 
 def test_the_end_of_a_long_error_is_read() -> None:
@@ -84,7 +79,7 @@ def test_an_unsupported_output_is_reported(kind: str, above: str, below: str) ->
     result = explain_text(text)
     assert [(finding.key, finding.facts["kind"]) for finding in result.findings] == [(SKIPPED, kind)]
     assert len(result.sections) == bool(above or below)
-    assert "ko-tui status" in explained(text)
+    assert "ko-tui status" in skipped_notes(result)[-1]
 
 
 def test_unsupported_outputs_in_a_log_bundle_are_reported(tmp_path: Path) -> None:

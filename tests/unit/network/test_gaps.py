@@ -6,10 +6,10 @@ from typing import Any
 
 from ko_tui.backend.access.source import ENDPOINT_SLICES, ForbiddenError
 from ko_tui.backend.commands.pods.query import Pods
-from ko_tui.backend.commands.reach.query import ReachQuery
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.network.services.backends import slices_of
 from tests.support.changed_rows import ChangedCluster
+from tests.support.sources import reach_from
 
 
 def test_refused_node_gives_no_tick(cluster: ChangedCluster) -> None:
@@ -19,7 +19,7 @@ def test_refused_node_gives_no_tick(cluster: ChangedCluster) -> None:
     cluster.edit_output("kube-ovn-worker2", "ovs-", refuse)
     words = ("default/web-1", "tcp", "8080")
     assert TraceQuery(("default/server", *words)).run(cluster.session).ok is None
-    assert ReachQuery(words, sources="~^default/server$").run(cluster.session).ok is None
+    assert reach_from(cluster.session, "default/server", *words).reached is None
     assert Pods("~^default/web-1$").run(cluster.session).ok is None
 
 

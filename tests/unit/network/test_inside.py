@@ -19,13 +19,12 @@ from ko_tui.backend.model.facts.routes import parse_links
 from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.backend.network.ports import inside
 from ko_tui.backend.network.ports.subject import Nic
-from ko_tui.backend.paths.reach.reachability import reach
-from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.errors import ClusterError
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.nodes import NODE
 from tests.support.folders import FIXTURES
-from tests.unit.made_faults import overlaid
+from tests.support.made_faults import overlaid
+from tests.support.sources import reach_from
 from tests.unit.network.questions import (
     POD,
     PORT,
@@ -112,9 +111,7 @@ def test_unknown_verdict_on_the_reply_is_no_tick(cluster: ChangedCluster, words:
     fail_commands(cluster, f"route get {source.ips[0]}", ClusterError("No response."))
     make(cluster, inside.NoDefaultRoute)
     trace = TraceQuery((source.key, *words)).run(cluster.session)
-    (result,) = reach(
-        cluster.session, parse_words(["all", *words]), is_source=lambda end: end.key == source.key
-    )
+    result = reach_from(cluster.session, source.key, *words)
     if words[0] == POD:
         assert (trace.ok, result.reached, result.key) == (None, None, inside.NoDefaultRoute.key)
     else:

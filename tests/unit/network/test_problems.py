@@ -7,7 +7,6 @@ from collections.abc import Iterable
 import pytest
 
 from ko_tui.backend.access.cluster.question import question
-from ko_tui.backend.commands.map.query import NetworkMap
 from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
 from ko_tui.backend.commands.pods.query import Pods
 from ko_tui.backend.commands.status.query import Status
@@ -17,29 +16,18 @@ from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.network.gateways.nat import NatGatewayPod
 from ko_tui.backend.network.nodes.daemons import NoFlows
 from ko_tui.backend.network.nodes.devices import NoBridgeMapping
-from ko_tui.backend.network.objects.events import WarnedObject
-from ko_tui.backend.network.objects.subject import CHECKED_KINDS
 from ko_tui.backend.network.services.endpoints import NoEndpoints
-from ko_tui.backend.paths.reach.reachability import reach
-from ko_tui.backend.paths.trace.request import parse_words
 from tests.support.changed_rows import ChangedCluster
 from tests.support.pod_states import summary, surveyed
 from tests.support.problem_examples import Example, all_examples, subclasses_in_network
 from tests.support.read_failures import ReadFailures, hiding_reads
+from tests.support.sources import reach_from
 from tests.unit.network.questions import check_everything, make
 
 EXAMPLES = all_examples()
 ONLY_LIVE = {"clock.skew", "restore.stopped"}  # no saved cluster has these; see the lab tests
-MAP_KINDS = {
-    "Vpc": "vpc",
-    "Subnet": "subnet",
-    "VpcNatGateway": "gateway",
-    "ProviderNetwork": "provider",
-    "Vlan": "vlan",
-}
 each_example = pytest.mark.parametrize("example", EXAMPLES, ids=str)
 
 
@@ -89,7 +77,7 @@ def test_commands_agree(cluster: ChangedCluster, example: Example) -> None:
         trace = TraceQuery((source, *words)).run(session)
         assert key in keys(trace.findings)
         assert not trace.ok
-        (result,) = reach(session, parse_words(["all", *words]), is_source=lambda end: end.key == source)
+        result = reach_from(session, source, *words)
         assert result.key == key
         assert not result.reached
 
@@ -116,23 +104,6 @@ def examples_of(*packages: str) -> pytest.MarkDecorator:
     return pytest.mark.parametrize("example", chosen, ids=str)
 
 
-@pytest.mark.sample(every=8)
-@examples_of("objects", "subnets", "services", "gateways")
-@pytest.mark.sweep
-def test_map_marks_the_objects_that_it_shows(cluster: ChangedCluster, example: Example) -> None:
-    example.change(cluster)
-    problem = problem_of(example, check_everything(Model(cluster.session), example))
-    needs_more = isinstance(problem.subject, NatGatewayPod | WarnedObject)  # commands in pods, or events
-    if problem.owner and problem.owner.kind in CHECKED_KINDS and not needs_more:
-        entries = (entry for top in NetworkMap().run(cluster.session).entries for entry in top.walk())
-        shown = [
-            entry
-            for entry in entries
-            if (entry.name, entry.kind) == (problem.owner.name, MAP_KINDS.get(problem.owner.kind, "nat"))
-        ]
-        assert not shown or any(problem.key in keys(entry.problems) for entry in shown)
-
-
 @pytest.mark.sample(every=4)
 @examples_of("services")
 @pytest.mark.sweep
@@ -147,8 +118,6 @@ def test_why_names_the_problem_of_a_service_or_its_subnet(cluster: ChangedCluste
 
 def test_gateway_node_concerns_only_what_it_translates(cluster: ChangedCluster) -> None:
     make(cluster, NoBridgeMapping)
-    entries = (entry for top in NetworkMap().run(cluster.session).entries for entry in top.walk())
-    assert [entry.kind for entry in entries if NoBridgeMapping.key in keys(entry.problems)] == ["gateway"]
     assert Why("default/server").run(cluster.session).ok
 
 

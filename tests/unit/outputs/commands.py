@@ -1,4 +1,4 @@
-"""The command lines whose output on the demo is recorded. Each runs in ``inputs/``."""
+"""The command lines whose output on the demo is recorded. Each runs in the project's root folder."""
 
 from ko_tui.command_line.queries import QUERIES
 from ko_tui.command_line.query_loader import load_query
@@ -12,10 +12,8 @@ WITH_JSON = {
     "trace-why-not": "trace default/server prod/api tcp 80 --why-not",
     "trace-misrouted": "trace default/web-0 svc/kube-system/kube-dns udp 53",
     "trace-no-endpoints": "trace default/client svc/default/empty tcp 80",
-    "trace-past": "trace default/client svc/default/empty tcp 80 --at 2026-12-30T14:00:00",
-    "reach-pod": "reach prod/api tcp 80",
-    "reach-ports": "reach prod/api",
-    "reach-services": "reach -n kube-system",
+    "why-port": "why prod/api tcp 80",
+    "why-service": "why svc/default/web",
     "why": "why vpc2/tenant-b",
     "whois-pod": "whois 10.16.0.11",
     "whois-underlay": "whois 192.168.100.10",
@@ -23,10 +21,9 @@ WITH_JSON = {
     "whois-free": "whois 10.16.0.200",
     "pods": "pods",
     "follow": "follow default/client default/server icmp",
-    "when": "when default/client svc/default/empty tcp 80",
     "changes": "changes --all",
     "acl-sample": "acl-sample decode 200",
-    "explain-trace": "explain ../../../fixtures/pasted/ko-trace-receiver-drops.txt",
+    "explain-trace": "explain tests/fixtures/pasted/ko-trace-receiver-drops.txt",
     "explain-match": "explain --match 'ip4.src == 10.16.0.0/16 && tcp.dst == 80 && reg0[7] == 1'",
     "status": "status",
     "nb-status": "nb status",
@@ -34,7 +31,6 @@ WITH_JSON = {
     "diagnose": "diagnose --all",
     "env-check": "env-check",
     "tuning": "tuning check",
-    "perf": "perf",
     "preflight": "preflight",
 }
 """Recorded as text and with ``--json``."""
@@ -54,22 +50,16 @@ TEXT_ONLY = {
     "tcpdump": "tcpdump default/client",
     "log": "log ovn",
     "reload": "reload",
-    "snapshot": "snapshot show ../../../../ko_tui/demo/demo.kosnap",
+    "snapshot": "snapshot show ko_tui/demo/demo.kosnap",
     "rbac": "rbac --explain",
     "config": "config --defaults",
 }
 """Commands without ``--json``. Those that need a live cluster are recorded with their refusal."""
 
-WITH_NORTHD = {
-    "what-if": "what-if deny-all.yaml",
-    "fix": "fix default/server prod/api tcp 80",
-}
-"""As WITH_JSON, but they start ovn-northd, so ``make test-lab`` compares them."""
-
 
 def _add_examples() -> None:
     """Add the first example of each command that has no line above."""
-    listed = {line.split()[0] for line in (WITH_JSON | TEXT_ONLY | WITH_NORTHD).values()}
+    listed = {line.split()[0] for line in (WITH_JSON | TEXT_ONLY).values()}
     for name, command in QUERIES.items():
         if name not in listed and name != "mcp":  # a server, tested in tests/integration
             lines = WITH_JSON if "json" in load_query(command).output_formats else TEXT_ONLY

@@ -20,13 +20,13 @@ from syrupy.assertion import SnapshotAssertion
 from syrupy.extensions.single_file import SingleFileSnapshotExtension, WriteMode
 
 from ko_tui.cli.entry import main
+from tests.support.folders import ROOT
 
-INPUTS = Path(__file__).with_name("inputs")
 NOW = datetime(2026, 12, 31, 22, 0, tzinfo=ZoneInfo("UTC"))  # about an hour after the demo was saved
 # NOW less the time that the command took
 _READ_AT = re.compile(rf'(?<="taken_at": "){NOW:%F}T{NOW.hour - 1:02}:[45]\d:\d\dZ')
 _DURATION = re.compile(r'(?<="duration_ms": )[\d.]+')
-_COSTLY = ("reach-services", "pods", "diagnose", "what-if", "fix")
+_COSTLY = ("pods", "diagnose")
 
 Compare = Callable[[str], None]
 
@@ -77,7 +77,7 @@ def compare(
         transcript = _READ_AT.sub(f"{NOW:%FT%TZ}", transcript).replace(str(Path.home()), "~")
         assert _DURATION.sub("0", transcript) == snapshot(extension_class=TextFile)
 
-    monkeypatch.chdir(INPUTS)
+    monkeypatch.chdir(ROOT)
     monkeypatch.setenv("COLUMNS", "100")
     with time_machine.travel(NOW, tick=False):
         yield run

@@ -25,7 +25,7 @@ QUICK = doc_commands([ROOT / "README.md", ROOT / "docs/tutorial.md"])
     ids=str,
 )
 def test_command(command: DocCommand, run_on_demo: Callable[[DocCommand], None]) -> None:
-    if command.parse() and not command.needs_northd:
+    if command.parse():
         run_on_demo(command)
 
 
@@ -57,5 +57,5 @@ def test_the_readme_needs_no_other_program(
     monkeypatch.setenv("PATH", "")
     monkeypatch.setattr("subprocess.Popen.__init__", lambda _, argv, **__: pytest.fail(f"{argv} was started"))
     for command in doc_commands([ROOT / "README.md"]):
-        if command.parse() and not command.needs_northd:
+        if command.parse():
             run_on_demo(command)

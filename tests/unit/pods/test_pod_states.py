@@ -12,10 +12,8 @@ from ko_tui.backend.commands.pod_states.port_states import (
     EndpointTraces,
     endpoint_state,
 )
-from ko_tui.backend.commands.status.connection_cache import current_traces
 from ko_tui.backend.commands.status.overview import read_overview, trace_overview, with_last_connections
 from ko_tui.backend.model.checks import CheckResult
-from ko_tui.backend.model.database_log.past_state import cluster_at
 from ko_tui.backend.model.facts.nodes import OPEN_VSWITCH
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.problem import Subject
@@ -95,15 +93,6 @@ def test_a_node_that_a_snapshot_lacks_is_not_recorded(model: Cluster) -> None:
     lacking = UnreadError("not in the file", source=OPEN_VSWITCH, node="kube-ovn-worker")
     state = state_of_client(model, EndpointChecks(CheckResult(unread={None: [lacking]}), is_saved=True))
     assert state and state.key == "network.unrecorded"
-
-
-def test_of_an_earlier_time_only_the_databases_are_judged(model: Cluster) -> None:
-    earlier = cluster_at(model, "12h")
-    states = read_states(earlier)
-    assert states["default/client"].key == "network.unrecorded"
-    assert states["default/pending"].key == "network.port.absent"
-    assert states["vpc2/tenant-b"].key == "port.unbound"
-    assert current_traces(earlier, None).connections.check("dns").failed == 1
 
 
 @pytest.mark.sample(every=2)

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.access.snapshot.source import demo_path
-from ko_tui.backend.commands.reach.query import ReachQuery
+from ko_tui.backend.commands.why.query import Why
 from ko_tui.errors import ClusterError
 from tests.support.changed_rows import ChangedCluster
 
@@ -26,5 +26,6 @@ def test_reach_does_not_pass_if_the_rules_were_not_read(
         return read(database, table, columns, **options)
 
     monkeypatch.setattr(cluster, "rows", rows)
-    result = ReachQuery(("default/server", "tcp", "80"), sources="default/dhcp-pod").run(cluster)
-    assert (result.ok, [finding.key for finding in result.findings]) == (None, ["later_packets"])
+    result = Why("vpc2/tenant-a", ("tcp", "80")).run(cluster)
+    assert "later_packets" in [finding.key for finding in result.findings]
+    assert not result.ok

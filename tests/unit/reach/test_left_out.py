@@ -14,11 +14,9 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.snapshot.archive import FORMAT, SnapshotManifest, write_archive
 from ko_tui.backend.access.source import Cancel, RequestCancelledError
-from ko_tui.backend.commands.fix.repairs import FixResult
 from ko_tui.backend.commands.pod_states import pod_checks
 from ko_tui.backend.commands.pods.query import Pods
 from ko_tui.backend.commands.query import Query, Result
-from ko_tui.backend.commands.reach.query import ReachQuery
 from ko_tui.backend.commands.snapshot.save import _Saver
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.whois.query import Whois
@@ -29,16 +27,11 @@ from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.names.lookup import NotTraceableError
 from ko_tui.backend.model.node_limit import NodeLimit
-from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.reach import reachability
-from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import ClusterError
-from ko_tui.render.fix.repairs import repair_lines
-from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import plain
-from ko_tui.render.reach.grid import cell_line
 from tests.support.changed_model import changed_model
 from tests.support.saved import DOUBT, put_in_doubt
+from tests.support.sources import reach_from
 
 
 @pytest.fixture
@@ -77,15 +70,14 @@ def keys(result: Result) -> set[str]:
 
 @pytest.mark.usefixtures("queried")
 def test_reach_is_unknown_without_the_nodes_of_the_endpoints(model: Cluster) -> None:
-    result = ReachQuery(("svc/default/web", "tcp", "80"), sources="~^default/client$").run(model)
-    assert result.ok is None and keys(result) == {"nodes_not_checked", "nodes.left_out"}
-    assert ReachQuery(to="~default/web$", sources="~^default/client$").run(model).ok is None
+    result = Why("svc/default/web", ("tcp", "80")).run(model)
+    assert keys(result) >= {"nodes_not_checked", "nodes.left_out"}
+    assert not any(source.reached for source in result.sources)
 
 
 @pytest.mark.parametrize(
     "query",
     [
-        ReachQuery(("default/server",), sources="~^default/client$"),
         Pods("~^default/client$"),
         Why("default/client"),
         TraceQuery(("default/client", "default/server", "tcp", "80")),
@@ -119,13 +111,6 @@ def test_a_snapshot_keeps_the_doubt(model: Cluster, tmp_path: Path) -> None:
     assert finding.title.endswith(DOUBT)
 
 
-@pytest.mark.usefixtures("queried")
-def test_the_grid_counts_connections_through_a_node_that_was_left_out(model: Cluster) -> None:
-    result = ReachQuery(to="~kube-dns$", sources="~^default/client$").run(model)
-    assert cell_line(result.columns[0].cells("pod")["default/client"]) == [("Allowed", "accent")]
-    assert result.services[0].groups["default/client"].only_ovn == 1
-
-
 def without_port(port: str) -> Cluster:
     return changed_model(("sb", "Port_Binding", port, {"logical_port": "gone"}))
 
@@ -134,8 +119,7 @@ def test_a_running_sender_without_a_port_cannot_connect() -> None:
     session = without_port("client.default")
     trace = TraceQuery(("default/client", "default/server")).run(session)
     assert trace.ok is False and trace.findings[0].next_step.endswith("why default/client")
-    assert ReachQuery(("default/server", "icmp"), sources="~^default/client$").run(session).ok is False
-    assert ReachQuery(("default/server",), sources="~^default/client$").run(session).ok is None  # all ports
+    assert reach_from(session, "default/client", "default/server", "icmp").reached is False
 
 
 @pytest.mark.parametrize("doubt", ["new pod", "stale copy"])
@@ -150,7 +134,7 @@ def test_a_port_that_may_be_newer_than_the_copy_is_unknown(
     with pytest.raises(NotTraceableError, match="why default/client") as raised:
         TraceQuery(("default/client", "default/server")).run(session)
     assert raised.value.exit_code == 3
-    assert ReachQuery(("default/server",), sources="~^default/client$").run(session).ok is None
+    assert reach_from(session, "default/client", "default/server", "icmp").reached is None
 
 
 def test_an_endpoint_without_a_port_has_a_next_step() -> None:
@@ -172,9 +156,7 @@ def test_reach_reports_a_failed_comparison(
         return read(what, **options)
 
     monkeypatch.setattr(model.source.uncached, method, fail)
-    assert "policies.uncompared" in keys(
-        ReachQuery(("default/server",), sources="~^default/client$").run(model)
-    )
+    assert "policies.uncompared" in keys(Why("default/server", ("icmp",)).run(model))
 
 
 def test_cancelled_pods_are_not_called_unreadable(model: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -191,10 +173,3 @@ def test_cancelled_pods_are_not_called_unreadable(model: Cluster, monkeypatch: p
 def test_bindings_are_read_despite_a_damaged_northbound_port() -> None:
     session = changed_model(("nb", "Logical_Switch_Port", "client.default", {"addresses": ["set", 1]}))
     assert port_bindings(session).ports["client.default"].addresses
-
-
-def test_fix_has_no_tick_if_its_result_is_unknown() -> None:
-    result = FixResult(
-        TraceRequest("default/client", "default/server"), True, Outcome.ALLOWED, "", "", ok=None
-    )
-    assert plain(repair_lines(result, str)[0]).startswith(glyphs().unknown)

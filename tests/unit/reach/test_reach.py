@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from contextlib import closing
 from unittest import mock
 
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import PODS, Cancel
 from ko_tui.backend.network.gateways import pods as nat_gateway
 from ko_tui.backend.paths.connection.tracing import trace_request
@@ -20,12 +23,12 @@ from ko_tui.backend.paths.reach.tracer import DestinationTracer
 from ko_tui.backend.paths.trace import gateway
 from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.cli.entry import main
-from ko_tui.errors import UsageError
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.nat_rules import NatRule
 from ko_tui.texts.i18n import tr
 from tests.support.changed_model import Change, changed_model
 from tests.support.saved import ON_MODEL, open_model
+from tests.support.sources import reach_from
 
 
 @pytest.fixture(scope="module")
@@ -192,7 +195,7 @@ def test_what_is_outside_is_not_judged_by_what_answers_there(model: Cluster) -> 
     assert found["vpc2/tenant-a"].reached is False
 
 
-def test_it_stops_when_told_and_needs_somebody(model: Cluster) -> None:
+def test_it_stops_when_it_is_cancelled(model: Cluster) -> None:
     cancel = Cancel()
     request = parse_words(["everybody", "default/server", "icmp"])
     seen: list[tuple[int, int]] = []
@@ -203,8 +206,6 @@ def test_it_stops_when_told_and_needs_somebody(model: Cluster) -> None:
 
     assert len(reach(model, request, cancel=cancel, on_progress=progress)) <= 1
     assert seen[0][0] == 0 and seen[0][1] > 10
-    with pytest.raises(UsageError):
-        reach(model, request, is_source=lambda _end: False)
 
 
 def test_a_ping_is_called_one_and_vpcs_with_the_same_addresses_are_not_to_be_peered(
@@ -220,20 +221,14 @@ def test_a_ping_is_called_one_and_vpcs_with_the_same_addresses_are_not_to_be_pee
 
 
 def test_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main([ON_MODEL, "reach", "prod/api-6b9f7", "tcp", "80"]) == 1
+    assert main([ON_MODEL, "why", "prod/api-6b9f7", "tcp", "80"]) == 1
     said = " ".join(capsys.readouterr().out.split())
     assert "OVN allows 2 of 20 sources, 1 not checked." in said
-    assert main([ON_MODEL, "reach", "default/server", "icmp", "--from", "~^default/web", "--json"]) == 0
-    assert [one["source"] for one in json.loads(capsys.readouterr().out)["sources"]] == [
-        "default/web-0",
-        "default/web-1",
-    ]
-    assert main([ON_MODEL, "reach", "default/server", "icmp", "--from", "~("]) == 2
-    assert main([ON_MODEL, "reach", "default/server", "tcp"]) == 2
+    assert main([ON_MODEL, "why", "default/server", "tcp"]) == 2
 
 
 def test_sources_have_the_names_of_the_list_of_pods(capsys: pytest.CaptureFixture[str]) -> None:
-    main([ON_MODEL, "reach", "default/client", "icmp", "--all"])
+    main([ON_MODEL, "why", "default/client", "icmp", "--all"])
     printed = capsys.readouterr().out
     assert "default/vm1" in printed and "default/multi@net1" in printed
     assert "virt-launcher" not in printed and "net1.default.ovn" not in printed
@@ -273,7 +268,7 @@ def test_one_reason_is_one_sentence_for_all(model: Cluster, capsys: pytest.Captu
         "the MAC address of next hop 203.0.113.1 is unknown"
         in reached(model, "8.8.8.8 tcp 443")["default/web-0"].why
     )
-    main([ON_MODEL, "reach", "8.8.8.8", "tcp", "443"])
+    main([ON_MODEL, "why", "8.8.8.8", "tcp", "443"])
     assert "  No route.\n" in capsys.readouterr().out
 
 
@@ -291,13 +286,7 @@ def test_sources_with_the_same_ending_share_a_trace(
 
 
 @pytest.mark.parametrize("address", ["10.16.0.200", "fd00:10:16::c8"])
-@pytest.mark.parametrize(
-    "line",
-    [
-        "trace default/client {} tcp 80",
-        "reach {} tcp 80 --from default/client",
-        "when default/client {} tcp 80",
-    ],
-)
-def test_an_address_that_a_pod_may_have_added_is_not_checked(line: str, address: str) -> None:
-    assert main(["--demo", *line.format(address).split()]) == 3
+def test_an_address_that_a_pod_may_have_added_is_not_checked(address: str) -> None:
+    assert main(["--demo", "trace", "default/client", address, "tcp", "80"]) == 3
+    with closing(open_session(SessionOptions(demo=True))) as demo:
+        assert reach_from(demo, "default/client", address, "tcp", "80").reached is None

@@ -48,7 +48,6 @@ def parse(line: str) -> ParsedCommand:
         ("nb status --raw", None),
         ("pods --field-selector spec.nodeName=a", None),
         ("drops --node a", None),
-        ("trace a b --at 5m", None),
         ("trace a b --reply", None),
         ("tcpdump a -e", None),
     ],
@@ -90,7 +89,7 @@ def test_raw_output_is_not_json() -> None:
         ("ko-tui --context other why a", ""),
         ("ko-tui --allow-write follow a b --probe", ""),
         ("ko-tui snapshot save a", ""),
-        ("ko-tui fix a b --manifest 1 > a.yaml", ""),
+        ("ko-tui trace a b --json > a.json", ""),
     ],
 )
 def test_advice_on_a_screen(command: str, shown: str) -> None:
@@ -131,8 +130,9 @@ def test_a_field_of_the_packet_as_an_option_is_corrected() -> None:
 
 def test_a_kind_leads_to_the_view_that_has_it() -> None:
     views = {
-        "vpcs": "map",
-        "eip": "map",
+        "vpcs": "whois vpcs",
+        "subnets": "whois subnets",
+        "eip": "whois eip",
         "events": "changes",
         "policies": "netpol",
         "deploy": "pods --by workload",

@@ -52,7 +52,7 @@ def test_an_empty_folder_is_refused(tmp_path: Path) -> None:
         open_snapshot(tmp_path)
 
 
-@pytest.mark.parametrize("command", ["status", "map", "reach", "preflight"])
+@pytest.mark.parametrize("command", ["status", "preflight"])
 def test_a_command_that_needs_objects_is_unknown(folder: Path, command: str) -> None:
     assert main([f"--snapshot={folder}", command]) == 3
 

@@ -18,7 +18,6 @@ from ko_tui.backend.access.source import DAEMONSETS, PODS, ForbiddenError, Listi
 from ko_tui.backend.commands.drops.query import Drops
 from ko_tui.backend.commands.snapshot.query import SnapshotQuery
 from ko_tui.backend.commands.trace.query import TraceQuery
-from ko_tui.backend.commands.when.query import When
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.connection.tracing import trace_request
@@ -187,11 +186,6 @@ def test_packets_overrule_only_the_path_that_they_were_sent_on(demo: Cluster) ->
     packets = replace(packets, probe=replace(packets.probe, path_works=False))
     recorded[FIREWALLED] = replace(recorded[FIREWALLED], packets=packets)
     assert trace(demo, line, probe=True).ok
-
-
-def test_when_reports_a_recorded_failure(demo: Cluster) -> None:
-    result = When(("client host-agent tcp 9100",)).run(demo)
-    assert (result.ok, result.findings[0].key) == (False, "kernel.firewall")
 
 
 def test_why_asks_which_owner_of_an_address_is_meant(demo: Cluster) -> None:

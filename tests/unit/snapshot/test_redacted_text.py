@@ -191,6 +191,6 @@ def test_the_fields_and_annotations_that_the_code_reads_are_public() -> None:
         parts += part.__subclasses__()
     annotations = " ".join(re.findall(r'kubernetes\.io/([\w.-]+)"', source))
     assert len(set(fields)) > 100
-    # A CRD keeps all its fields, and a command is never saved.
-    assert set(fields) - public_list("fields") == {"versions", "command"}
+    # A command is never saved.
+    assert set(fields) - public_list("fields") == {"command"}
     assert redacted(annotations).split() == annotations.split()

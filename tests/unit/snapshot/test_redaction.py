@@ -35,13 +35,12 @@ from ko_tui.ovn.ovsdb.records import records
 from ko_tui.ovn.ovsdb.writer import file_record, standalone_file
 from ko_tui.util.files import state_path
 from tests.support.changed_model import changed_model
+from tests.support.folders import ROOT
 from tests.support.recordings import FOLDER, RELEASES, load_recordings
 from tests.support.redaction import PLANTED, all_text, leaks, redact, translated, verdicts
-from tests.support.replay.replay import Step
-from tests.support.replay.steps import settled_states
+from tests.support.replay.states import SettledState, settled_states
 from tests.support.saved import uncached
 from tests.unit.outputs.commands import TEXT_ONLY, WITH_JSON
-from tests.unit.outputs.recording import INPUTS
 
 pytestmark = pytest.mark.sweep
 
@@ -182,7 +181,7 @@ def test_every_command_gives_the_same_verdicts(
 ) -> None:
     file, replacements = redacted_demo
     line = translated(LINES[name], replacements)
-    monkeypatch.chdir(INPUTS)
+    monkeypatch.chdir(ROOT)
     assert verdicts(file, shlex.split(line)) == verdicts(DEMO, shlex.split(LINES[name]))
 
 
@@ -210,14 +209,14 @@ def test_other_clusters_keep_their_verdicts_and_lose_their_addresses(original: P
     redacted = tmp_path / "redacted.kosnap"
     redact(original, redacted)
     assert leaks(original, redacted) == []
-    for command in ("status", "diagnose --all", "pods -A", "map", "changes --all", "drops"):
+    for command in ("status", "diagnose --all", "pods -A", "changes --all", "drops"):
         words = [*command.split(), "--json"]
         assert verdicts(redacted, words) == verdicts(original, words), command
 
 
-def save_state(state: Step, path: Path) -> None:
+def save_state(state: SettledState, path: Path) -> None:
     with write_archive(path) as writer:
-        writer.add("db/nb.db", b"".join(standalone_file(state.before)))
+        writer.add("db/nb.db", b"".join(standalone_file(state.northbound)))
         for number, kind in enumerate(SAVED_KINDS):
             member = writer.add(
                 f"objects/{number}.json", msgspec.json.encode(state.objects.get(kind.plural, []))

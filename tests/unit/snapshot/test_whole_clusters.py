@@ -96,15 +96,12 @@ def test_a_local_service_gets_no_verdict_if_ipvs_was_not_saved() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("command", ["when", "trace --ovn-only"])
-def test_ovn_alone_does_not_decide_a_local_service_with_ipvs(command: str) -> None:
+def test_ovn_alone_does_not_decide_a_local_service_with_ipvs() -> None:
     path, live = CASES["ipv4-ipvs-ipv4-outside-local-to-centralized-subnet"]
-    assert main([f"--snapshot={path}", *command.split(), *live.line.split()]) == 3
+    assert main([f"--snapshot={path}", "trace", "--ovn-only", *live.line.split()]) == 3
 
 
-@pytest.mark.parametrize(
-    "command", ["trace", "trace --ovn-only", pytest.param("when", marks=pytest.mark.slow)]
-)
+@pytest.mark.parametrize("command", ["trace", "trace --ovn-only"])
 @pytest.mark.parametrize(
     ("line", "status"),
     [

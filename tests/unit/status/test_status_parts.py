@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from datetime import datetime
 from typing import Any
 
 import pytest
@@ -47,7 +46,6 @@ from ko_tui.render.status.heights import BORDER
 from ko_tui.render.status.last_hour import LABEL, MARGIN
 from ko_tui.render.status.model import StatusModel
 from ko_tui.render.status.tiles import node_map
-from ko_tui.widgets.past_banner import past_text
 
 NOW = 1_800_000_000.0
 TILES = ("databases", "control", "nodes", "pods")
@@ -75,7 +73,8 @@ def overview(ago: float = 0, dns: PodConnections | None = None, **changes: Any) 
         "chassis": [ChassisHealth("n1", True, lag=0, controller="connected")],
         "findings": connection_findings(dns) if dns else [],
     }
-    return Overview(NOW - ago, Health(NOW - ago, **parts | changes), dns and Cached(dns, NOW))
+    health = Health(NOW - ago, **parts | changes)
+    return Overview(NOW - ago, health, health, dns and Cached(dns, NOW))
 
 
 def model_of(*overviews: Overview, dns_age: str = "") -> StatusModel:
@@ -114,7 +113,6 @@ def failing(count: int) -> PodConnections:
         (overview(dns=failing(1)), "critical"),
         (replace(overview(), is_checking=True), "checking"),
         (overview(dns=failing(10)), "critical"),
-        (Overview(NOW, None), "unknown"),
     ],
 )
 def test_the_state_of_the_banner(result: Overview, state: str) -> None:
@@ -136,7 +134,8 @@ def test_an_old_dns_failure_is_no_verdict() -> None:
 @pytest.mark.parametrize("tile", TILES)
 def test_what_was_not_read_has_no_tick(tile: str) -> None:
     unread = dict.fromkeys(("ports", "load balancers", "chassis"), "forbidden")
-    assert "✔" not in signs(model_of(Overview(NOW, Health(NOW, unread=unread, databases_unknown=True))), tile)
+    health = Health(NOW, unread=unread, databases_unknown=True)
+    assert "✔" not in signs(model_of(Overview(NOW, health, health)), tile)
 
 
 @pytest.mark.parametrize("tile", TILES)
@@ -238,13 +237,6 @@ def test_the_banner_fits(state: str, width: int, height: int) -> None:
 @pytest.mark.parametrize(("values", "bars"), [((1452, 1454), "▄▄"), ((0, 0), "▁▁"), ((0, 5, 10), "▁▄█")])
 def test_sparklines_start_at_zero(values: tuple[float, ...], bars: str) -> None:
     assert sparkline(values) == bars
-
-
-@pytest.mark.parametrize("width", [50, 80, 160])
-def test_the_banner_of_the_past_keeps_the_way_back(width: int) -> None:
-    text = past_text(datetime(2026, 12, 22, 6, 34), width, can_return=True)
-    assert cell_len(text) == width
-    assert ":at" in text
 
 
 @pytest.mark.parametrize(

@@ -338,18 +338,3 @@ def test_a_load_balancer_that_rejects_is_no_acl() -> None:
     )
     assert "the load balancer has no active backend" in explain_trace(parse(text)).headline
     assert "by an ACL" in explain_trace(parse(text.replace("ls_in_lb", "ls_in_acl"))).headline
-
-
-@pytest.mark.parametrize(
-    ("line", "command"),
-    [
-        ("default/client prod/db-0 tcp 80", "fix default/client prod/db-0:80 tcp"),
-        ("default/client svc/default/empty tcp 80", ""),  # no object refuses it
-        ("default/client default/server tcp 80", ""),
-    ],
-)
-def test_a_refused_packet_has_the_command_that_finds_a_repair(
-    model: Cluster, line: str, command: str
-) -> None:
-    steps = traced(model, line).explained.next_steps
-    assert [step.endswith(command) for step in steps if " fix " in step] == [True] * bool(command)

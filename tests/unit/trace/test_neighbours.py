@@ -19,6 +19,7 @@ from ko_tui.backend.paths.trace.request import parse_line, parse_words
 from ko_tui.cli.entry import main
 from tests.support.changed_model import changed_model
 from tests.support.saved import MODEL_FILE, open_model
+from tests.support.sources import reach_from
 
 VIP = "default/client 10.16.0.50 tcp 80"
 
@@ -57,9 +58,7 @@ def test_a_virtual_address_that_no_port_has_claimed_names_those_that_may() -> No
 def test_facts_of_the_ends_need_no_mac_address(line: str, key: str) -> None:
     session = changed_model()
     diagnosis = trace_request(session, parse_line(line)).diagnosis
-    (found,) = reach(
-        session, parse_words(["all", *line.split()[1:]]), is_source=lambda end: end.key == line.split()[0]
-    )
+    found = reach_from(session, *line.split())
     assert (diagnosis.reason_key, found.key) == (key, key)
     assert (found.reached, found.why) == (False, diagnosis.headline)
 

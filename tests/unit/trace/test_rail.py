@@ -26,7 +26,7 @@ from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import plain
 from ko_tui.render.trace.head import head_lines
 from ko_tui.render.trace.packet import packet_strip, register_strip, state_lines
-from ko_tui.render.trace.rail import rail_lines
+from ko_tui.render.trace.rail import row_line
 from ko_tui.render.trace.stage_card import stage_card
 from ko_tui.render.trace.verdict import note_lines
 from tests.support.saved import open_model
@@ -156,7 +156,7 @@ def test_the_first_stage_marks_only_what_it_changes() -> None:
 )
 def test_rows_cards_and_strips_fit_a_small_terminal(name: str) -> None:
     rail = recorded(name)
-    lines = rail_lines(rail, WIDTH, Weight.IDLE)
+    lines = [row_line(rail, row, WIDTH) for row in rail.rows(Weight.IDLE)]
     for index in rail.path:
         card = stage_card(rail.stages, index, WIDTH, CARD_ROWS)
         assert len(card) <= CARD_ROWS

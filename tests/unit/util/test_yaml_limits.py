@@ -52,11 +52,10 @@ def test_invalid_yaml_has_one_kind_of_error(text: str) -> None:
         read_yaml(text, "file")
 
 
-@pytest.mark.parametrize("words", ["--demo what-if {}", "--kubeconfig {} nb status"])
-def test_a_command_prints_one_line(words: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_command_prints_one_line(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     file = tmp_path / "input.yaml"
     file.write_text(NESTED)
-    assert main(words.format(file).split()) == 2
+    assert main(["--kubeconfig", str(file), "nb", "status"]) == 2
     (line,) = capsys.readouterr().err.splitlines()
     assert f"aliases in {file}" in line
 

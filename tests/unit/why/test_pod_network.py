@@ -83,11 +83,6 @@ def test_a_nic_without_the_name_of_its_subnet_has_that_of_its_network() -> None:
     assert subnet_names(model, pod, "net1.default.ovn") == ["attach-net"]
 
 
-def test_when_needs_a_source_for_a_service(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main([ON_MODEL, "when", "svc/default/empty"]) == 2
-    assert "default/client svc/default/empty" in capsys.readouterr().err
-
-
 def test_a_trace_from_a_pod_without_a_network_names_the_command(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([ON_MODEL, "trace", "default/pending", "default/client", "icmp"]) != 0
     assert "ko-tui why default/pending" in capsys.readouterr().err

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Hashable, Iterator
-from contextlib import contextmanager, nullcontext
+from collections.abc import Callable, Hashable
+from contextlib import nullcontext
 from math import inf
 from typing import Any, Generic, TypeVar, cast
 
@@ -139,18 +139,6 @@ class TtlCache:
         """Expire all current values, except for readers whose maximum age exceeds RENEWED_AGE."""
         with self._lock:
             self._renewed_at = now()
-
-    @contextmanager
-    def temporary(self) -> Iterator[None]:
-        """Drop all values at the end of the block, also those that the current question holds."""
-        try:
-            yield
-        finally:
-            with self._lock:
-                self._values.clear()
-            if (asked := current_question()) is not None:
-                for key in [key for key in tuple(asked.facts) if key[0] is self]:
-                    asked.facts.pop(key, None)
 
     def release(self, is_released: Callable[[Hashable], bool]) -> None:
         """Let the values of some keys expire, although their last reader accepted any age."""

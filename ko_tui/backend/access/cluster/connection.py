@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import closing, contextmanager
+from contextlib import contextmanager
 from functools import cached_property, partial
 from math import inf
 from typing import Any, Unpack
@@ -104,7 +104,7 @@ class Cluster:
         self.trends = Trends()
         self.runner = CommandRunner(source, guard, audit, self.options.mode)
         self.has_saved_databases = hasattr(source, "database")
-        # A database file, an earlier time and a changed copy have none.
+        # A database file has none.
         self.has_node_outputs = not self.has_saved_databases or getattr(source, "archive", None) is not None
         self.replicators = {"nb": Replicator("nb"), "sb": Replicator("sb")}
         self.writes = {"nb": WriteWatch("nb"), "sb": WriteWatch("sb")}
@@ -112,15 +112,8 @@ class Cluster:
         self.confirm_large_read: Callable[[int, str], bool] = lambda *_: False
         # Snapshots that extend the history of this cluster (--history).
         self.earlier_snapshots: Sequence[Cluster] = ()
-        # The Unix time of OVN's databases, if they are from the past.
-        self.past_time: float | None = None
         self._watcher: InventoryWatcher | None = None
         self._closed = Cancel()
-
-    @property
-    def is_past(self) -> bool:
-        """Whether OVN's databases are from an earlier time, of which nothing else is recorded."""
-        return self.past_time is not None
 
     @cached_property
     def pool(self) -> ThreadPoolExecutor:
@@ -225,12 +218,6 @@ class Cluster:
     def forget(self) -> None:
         """Discard all that was read and derived, such as after a change to the cluster."""
         self.cache.forget()
-
-    @contextmanager
-    def temporary(self) -> Iterator[Cluster]:
-        """Close the cluster after the block, and free what the current question holds of it."""
-        with closing(self), self.cache.temporary():
-            yield self
 
     def objects(self, resource: Resource, **options: Unpack[ListOptions]) -> Sequence[KubeObject]:
         """Return the objects of a kind: one list for each question, which a long session keeps current by a watch.
@@ -500,10 +487,6 @@ class Cluster:
     def known_inventory(self) -> Cached[Inventory] | None:
         """Return the inventory that was last listed, or None. Nothing is read."""
         return self.cache.peek("inventory")
-
-    def use_inventory(self, inventory: Inventory) -> None:
-        """Give a copy of a cluster the inventory of its original."""
-        self.cache.put("inventory", inventory)
 
     def forget_inventory(self) -> None:
         """Make :meth:`inventory` take the current objects."""

@@ -33,12 +33,6 @@ def southbound_inventory(database: Database) -> Inventory:
     return Inventory(tuple(endpoints), now(), complete=False, problems=(problem,))
 
 
-def port_endpoint(database: Database, port: str) -> Endpoint | None:
-    """Return the pod or node of one port of a southbound database; None if it has no such port."""
-    rows = [row for row in database.table("Port_Binding").containing(port) if row["logical_port"] == port]
-    return next(_endpoints(database, rows), None)
-
-
 def _endpoints(database: Database, bindings: Iterable[Row]) -> Iterator[Endpoint]:
     datapaths = {
         row["_uuid"]: str(row["external_ids"].get("name", row["_uuid"]))

@@ -40,7 +40,7 @@ subjects:
 - {kind: Group, name: $group, apiGroup: rbac.authorization.k8s.io}
 roleRef: {kind: Role, name: $name, apiGroup: rbac.authorization.k8s.io}
 ---
-# Rules of the operator's Role. reload deletes pods; perf and diagnose create pods, Services and DaemonSets.
+# Rules of the operator's Role. reload deletes pods; restore creates them; diagnose creates Services and DaemonSets.
 - {apiGroups: [''], resources: [pods, services], verbs: [create, delete]}
 - {apiGroups: [apps], resources: [daemonsets], verbs: [create, delete]}
 - {apiGroups: [apps], resources: [deployments, daemonsets, statefulsets], verbs: [patch]}
@@ -61,7 +61,7 @@ subjects:
 - {kind: Group, name: $group, apiGroup: rbac.authorization.k8s.io}
 roleRef: {kind: Role, name: $name, apiGroup: rbac.authorization.k8s.io}
 ---
-# Rules of the operator's Role there. Pods are deleted by reload and by perf --kill-leaders.
+# Rules of the operator's Role there. reload deletes pods.
 - {apiGroups: [''], resources: [pods], verbs: [delete]}
 ---
 apiVersion: admissionregistration.k8s.io/v1

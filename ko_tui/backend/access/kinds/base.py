@@ -204,9 +204,7 @@ class NatRuleFields(Part, frozen=True):
 
 
 class NatRuleObject(AddressOwner, frozen=True):
-    """A NAT rule, which translates to the address of an object of ``eip_kind``."""
-
-    eip_kind: ClassVar[type[AddressHolder]]
+    """A NAT rule, which translates to the address of an EIP."""
 
     spec: NatRuleFields = NatRuleFields()
 

@@ -114,7 +114,6 @@ class IPPoolSpec(Part, frozen=True):
     subnet: str = ""
     ips: list[str] = []
     namespaces: list[str] = []
-    enable_address_set: bool = False
 
 
 class IPPoolStatus(Part, frozen=True):

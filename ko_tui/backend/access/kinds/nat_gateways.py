@@ -120,7 +120,6 @@ class IptablesRuleStatus(_RuleFields, frozen=True):
 class IptablesRule(NatRuleObject, frozen=True):
     """An IptablesFIPRule, IptablesSnatRule or IptablesDnatRule."""
 
-    eip_kind = IptablesEIP
     references = (ReferenceField("eip", "IptablesEIP", NO_NAT, holds=True),)
 
     spec: IptablesRuleSpec = IptablesRuleSpec()

@@ -88,8 +88,6 @@ class OvnRuleStatus(_RuleFields, frozen=True):
 class OvnNatRule(NatRuleObject, frozen=True):
     """An OvnFip, OvnSnatRule or OvnDnatRule."""
 
-    eip_kind = OvnEip
-
     spec: OvnRuleSpec = OvnRuleSpec()
     status: OvnRuleStatus = OvnRuleStatus()
 

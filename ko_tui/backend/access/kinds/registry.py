@@ -10,7 +10,6 @@ from ko_tui.backend.access.kinds.nat_gateways import (
     IptablesDnatRule,
     IptablesEIP,
     IptablesFIPRule,
-    IptablesRule,
     IptablesSnatRule,
     QoSPolicy,
     VpcNatGateway,
@@ -92,7 +91,6 @@ LISTED_KINDS = {name: kind for name, kind in KINDS.items() if not kind.is_on_dem
 KUBE_OVN_KINDS = {name: kind for name, kind in LISTED_KINDS.items() if kind.resource.group == "kubeovn.io"}
 WORKLOAD_KINDS = kinds_of(Workload)
 OVN_NAT_KINDS = kinds_of(OvnNatRule)
-GATEWAY_NAT_KINDS = kinds_of(IptablesRule)
 CLUSTER_POLICY_KINDS = kinds_of(ClusterPolicy)
 """In order of precedence. NetworkPolicies rank before the last one."""
 HOLDER_KINDS = dict(sorted(kinds_of(AddressHolder).items(), key=lambda entry: entry[1] is IP))

@@ -30,13 +30,10 @@ class ServiceSpec(Part, frozen=True):
     cluster_ips: list[str] = field(default=[], name="clusterIPs")
     external_ips: list[str] = field(default=[], name="externalIPs")
     external_name: str = ""
-    ip_families: list[str] = []
     ports: list[ServicePort] = []
     session_affinity: str = ""
     external_traffic_policy: str = ""
     internal_traffic_policy: str = ""
-    traffic_distribution: str = ""
-    publish_not_ready_addresses: bool = False
 
 
 class LoadBalancerIngress(Part, frozen=True):
@@ -130,7 +127,6 @@ class BalancerRuleSpec(Part, frozen=True):
     selector: list[str] = []
     endpoints: list[str] = []
     ports: list[JsonObject] = []
-    session_affinity: str = ""
 
 
 class BalancerRuleStatus(Part, frozen=True):

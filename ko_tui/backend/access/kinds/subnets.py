@@ -52,7 +52,6 @@ class SubnetSpec(Part, frozen=True):
     vlan: str = ""  # "" for an overlay subnet
     default: bool = False
     namespaces: list[str] = []
-    namespace_selectors: list[JsonObject] = []
     exclude_ips: list[str] = []  # addresses, and ranges as FIRST..LAST, that are not given to pods
     vips: list[str] = []
     mtu: int = 0
@@ -84,7 +83,6 @@ class SubnetStatus(Part, frozen=True):
     activate_gateway: str = ""  # the node that is its centralized gateway now
     u2o_interconnection_ip: str = field(default="", name="u2oInterconnectionIP")
     u2o_interconnection_mac: str = field(default="", name="u2oInterconnectionMAC")
-    u2o_interconnection_vpc: str = field(default="", name="u2oInterconnectionVPC")
     mcast_querier_ip: str = field(default="", name="mcastQuerierIP")
     mcast_querier_mac: str = field(default="", name="mcastQuerierMAC")
     dhcp_v4_options_uuid: str = field(default="", name="dhcpV4OptionsUUID")
@@ -225,7 +223,6 @@ class ProviderNetworkSpec(Part, frozen=True):
 
 class ProviderNetworkStatus(Part, frozen=True):
     ready: bool = False
-    ready_nodes: list[str] = []
     not_ready_nodes: list[str] = []
 
 

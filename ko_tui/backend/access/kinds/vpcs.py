@@ -16,7 +16,6 @@ class VpcStaticRoute(Part, frozen=True):
     next_hop: str = field(default="", name="nextHopIP")
     policy: str = ""
     route_table: str = ""
-    bfd_id: str = ""
 
 
 class VpcPolicyRoute(Part, frozen=True):
@@ -43,22 +42,18 @@ class BfdPort(Part, frozen=True):
 
 class VpcSpec(Part, frozen=True):
     namespaces: list[str] = []
-    default_subnet: str = ""
     static_routes: list[VpcStaticRoute] = []
     policy_routes: list[VpcPolicyRoute] = []
     vpc_peerings: list[VpcPeering] = []
     enable_external: bool = False
     extra_external_subnets: list[str] = []
-    enable_bfd: bool = False
     bfd_port: BfdPort = BfdPort()
 
 
 class VpcStatus(Part, frozen=True):
     standby: bool = True
-    default_logical_switch: str = ""
     enable_external: bool = False
     extra_external_subnets: list[str] = []
-    enable_bfd: bool = False
     tcp_load_balancer: str = ""
     udp_load_balancer: str = ""
     sctp_load_balancer: str = ""

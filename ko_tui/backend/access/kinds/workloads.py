@@ -32,7 +32,6 @@ class Affinity(Part, frozen=True):
 
 class TemplateSpec(Part, frozen=True):
     containers: list[Container] = []
-    node_name: str = ""
     node_selector: dict[str, str] = {}
     affinity: Affinity = Affinity()
     tolerations: list[Toleration] = []
@@ -50,16 +49,11 @@ class UpdateStrategy(Part, frozen=True):
     type: str = ""
 
 
-class Ordinals(Part, frozen=True):
-    start: int = 0
-
-
 class WorkloadSpec(Part, frozen=True):
     replicas: int | None = None
     selector: WorkloadSelector = WorkloadSelector()
     template: PodTemplate = PodTemplate()
     update_strategy: UpdateStrategy = UpdateStrategy()
-    ordinals: Ordinals = Ordinals()
 
 
 class WorkloadStatus(Part, frozen=True):

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import re
-import shutil
 import threading
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cached_property, lru_cache
 from itertools import islice
 from pathlib import Path
-from typing import IO, Any, NoReturn, Unpack
+from typing import Any, NoReturn, Unpack
 
 import msgspec
 from msgspec.structs import replace
@@ -49,7 +48,6 @@ from ko_tui.ovn.output.dump_flows import parse_dump
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import DEMO, load, read
 from ko_tui.ovn.ovsdb.query import normalize_name
-from ko_tui.ovn.ovsdb.writer import standalone_file
 from ko_tui.texts.i18n import tr
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.regex import regex
@@ -179,15 +177,6 @@ class SnapshotSource:
                 tr("Name one file of each database: --snapshot NB_FILE --snapshot SB_FILE"),
             )
         return self.files.get(name)
-
-    def copy_database(self, name: DatabaseName, target: IO[bytes]) -> None:
-        """Write a database as a file that ovsdb-server(1) serves. Raises NotInSnapshotError."""
-        database = self.database(name)  # raises an error with the reason if it is missing
-        if self.archive is None:
-            target.writelines(standalone_file(database))
-            return
-        with self.archive.open(f"db/{name}.db") as stream:
-            shutil.copyfileobj(stream, target)
 
     def _read_database(self, name: DatabaseName) -> Database:
         if file := self.database_file(name):
@@ -364,7 +353,7 @@ class SnapshotSource:
     def _read_only(self, *_: Any, **__: Any) -> NoReturn:
         raise UsageError(tr("A snapshot cannot be changed."), tr("Open the live cluster."))
 
-    create = patch = check = delete = _read_only
+    create = patch = delete = _read_only
 
     def may(self, verb: str, resource: Resource, *, subresource: str = "", **_: Any) -> bool:
         """Allow only reading."""

@@ -65,8 +65,6 @@ class PreflightResult(Result, frozen=True):
 class Preflight(Query[PreflightResult], frozen=True):
     """Check what your user is allowed to do, and whether the cluster limits it to read-only commands."""
 
-    reads_past: ClassVar = False
-
     judges_network: ClassVar = False
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> PreflightResult:

@@ -27,7 +27,7 @@ class Rbac(Query[TextResult], frozen=True):
         False
     )
     operator: Annotated[
-        bool, option("also restart, kick, restore, perf and diagnose with probes", exclusive=True)
+        bool, option("also restart, kick, restore, and diagnose with probes", exclusive=True)
     ] = False
     explain: Annotated[bool, option("list the commands that may run read-only")] = False
     group: Annotated[str, option("the group to bind (default: ko-tui:PROFILE)")] = ""

@@ -8,10 +8,8 @@ from typing import Annotated, ClassVar, Self
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.progress import counted
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.change_entries import ChangeEntry, change_entry, log_findings
-from ko_tui.backend.commands.changes.effect import change_effect
+from ko_tui.backend.commands.changes.entries import ChangeEntry, change_entry, log_findings
 from ko_tui.backend.commands.query import (
     Frontend,
     Query,
@@ -27,7 +25,7 @@ from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.backend.model.names.printed_names import unshortened_key
 from ko_tui.backend.model.names.syntax import from_dns_name, parse_resource
 from ko_tui.ovn.explain.changes.northbound import ChangeSet
-from ko_tui.texts.i18n import N_, tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.arguments import OUTPUT
 from ko_tui.util.escaping import utc_time
 from ko_tui.util.short_names import is_shortened
@@ -70,10 +68,6 @@ class Changes(Query[ChangesResult], frozen=True):
             group=OUTPUT,
         ),
     ] = False
-    effects: Annotated[
-        bool,
-        option("also show which connections each change broke or allowed; takes a few seconds per change"),
-    ] = False
     namespace: str | None = None  # in place of -n
 
     cluster_options = ("--namespace", "--large")
@@ -90,19 +84,12 @@ class Changes(Query[ChangesResult], frozen=True):
             changes = replace(changes, listed=in_namespace(changes.listed, namespace))
             if self.object and not changes.listed:
                 _check_name(cluster, self.object, frontend)
-            if self.effects:
-                entries = [
-                    change_entry(change, change_effect(cluster, change, cancel=cancel))
-                    for change in counted(changes.listed, N_("Change {done:,} of {count:,}"))
-                ]
-            else:
-                entries = [change_entry(change) for change in changes.listed]
         return ChangesResult(
             since=utc_time(log.history.since),
             pod=log.pod,
             pods_created=changes.pods_added,
             pods_deleted=changes.pods_removed,
-            changes=entries,
+            changes=[change_entry(change) for change in changes.listed],
             change_set=changes,
             log=log,
             now=cluster_now(cluster),

@@ -315,12 +315,6 @@ def _read_nodes(
 
 
 def _no_counters_error(cluster: Cluster) -> NotInSnapshotError:
-    if cluster.is_past:
-        return NotInSnapshotError(
-            tr("Only OVN's databases are recorded for an earlier time."),
-            tr("Type :at to return to now."),
-            title=tr("Not recorded"),
-        )
     return NotInSnapshotError(
         tr("This snapshot has no OpenFlow flows, so no drop counters."),
         tr(

@@ -36,8 +36,10 @@ def _is_remote(target: ErrorTarget) -> bool:
 
 def _finding(options: SessionOptions, target: ErrorTarget) -> Finding:
     title = tr("The destination is {host}.", host=target.host)
-    command = options.command_line(
-        "reach", target.host, *((target.protocol, target.port) if target.port else ())
-    )
-    advice = tr("See which pods can connect, and why others cannot: {command}", command=command)
+    if target.port:
+        command = options.command_line("why", target.host, target.protocol, target.port)
+        advice = tr("See which pods can connect, and why others cannot: {command}", command=command)
+    else:
+        command = options.command_line("trace", "POD", target.host)
+        advice = tr("To trace a connection: {command}", command=command)
     return Finding(Severity.INFO, DESTINATION, title, next_step=advice, facts=target._asdict())

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.source import Cancel, ExecCancelledError
 from ko_tui.backend.commands.explain.log_files import READ_ERRORS, BundledFile, list_files
 from ko_tui.backend.commands.explain.result import ExplainResult
-from ko_tui.backend.commands.explain.text import CHECK_CLUSTER, SKIPPED
+from ko_tui.backend.commands.explain.text import SKIPPED
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.logs.messages import LogMessage, parse_messages, seconds_of
@@ -126,7 +126,7 @@ class _Bundle:
                 count=len(self._skipped),
                 names=first_names(self._skipped),
             )
-            yield join(". ", (files, tr(CHECK_CLUSTER)))
+            yield join(". ", (files, tr("To check nodes and objects, run ko-tui status or ko-tui why POD.")))
         if len({bool(_DATED.match(message.first)) for _, message in self._firsts if message.first}) > 1:
             yield tr("Kube-OVN logs in local time and OVN in UTC. The order assumes that the nodes use UTC.")
 

@@ -31,14 +31,14 @@ _TRACES = N_("traces")
 
 
 class Explain(Query[ExplainResult], frozen=True):
-    """Explain an OVN term, or the traces, flows, lists and logs of Kube-OVN, OVN and Open vSwitch. Also explains
-    Kubernetes events, errors, and the output of conntrack. Works offline. With --context or a snapshot, a table,
-    register, field or action is explained for that cluster's release."""
+    """Explain an OVN term, or the traces, flows and logs of Kube-OVN, OVN and Open vSwitch. Also explains
+    Kubernetes events and errors. Works offline. With --context or a snapshot, a table, register, field or action is
+    explained for that cluster's release."""
 
     file: Annotated[
         str,
         argument(
-            "a term such as reg0[2], a match or action, a log, a log folder or archive, saved output, "
+            "a term such as reg0[2], a match or action, a log, a log folder or archive, a saved trace or flows, "
             "or a quoted message (default: standard input)",
             metavar="FILE|TERM",
         ),

@@ -39,12 +39,11 @@ from ko_tui.ovn.output.sections import (
 from ko_tui.ovn.ovs_flow import read_flow
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
-from ko_tui.texts.i18n import N_, tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 DISAGREEMENT = "explain.disagreement"
 SKIPPED = "explain.skipped"
-CHECK_CLUSTER = N_("To check nodes and objects, run ko-tui status or ko-tui why POD.")
 LONG_LOG = 1_000_000  # characters from which a log is not searched for other outputs
 _REFUSED_FLOW = regex(r"Error OFP\w+ for: .*")
 _FLOW_LINE = "), action=("  # in each flow of lflow-list
@@ -139,12 +138,12 @@ def kind_of(section: Section) -> OutputKind | None:
     """Return the kind of an output, or None."""
     text = section.text
     if section.kind in UNSUPPORTED:
-        return None
+        return "flows" if section.kind == "records" and holds_records(text) else None
     if section.kind in STATES:
         return "state"
     if (_FLOW_LINE in text and "table=" in text) or holds_records(text):
         return "flows"
-    if section.kind == "records" or kind_of_free_text(text):
+    if kind_of_free_text(text):
         return "state"
     if ovn_trace.is_trace(text):
         return "trace"
@@ -212,7 +211,15 @@ def _skipped_text(kind: OutputKind | None, section: Section, content: SectionCon
     title = tr("Not explained: {line!r} ...", line=line)
     if section.kind in UNSUPPORTED:
         facts = {"line": line, "kind": section.kind}
-        return [Finding(Severity.UNKNOWN, SKIPPED, title, next_step=tr(CHECK_CLUSTER), facts=facts)]
+        return [
+            Finding(
+                Severity.UNKNOWN,
+                SKIPPED,
+                title,
+                next_step=tr("Listings are not explained. Run ko-tui status or ko-tui why POD."),
+                facts=facts,
+            )
+        ]
     return [Finding(Severity.UNKNOWN, SKIPPED, title, facts={"line": line})] if line else []
 
 

@@ -37,7 +37,7 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.texts.i18n import N_, join, tr
 
 _SERIOUS = (Severity.CRITICAL, Severity.WARNING)
-_WITHOUT_PORT = (RowState.STARTING.key, RowState.OTHER_CNI.key, RowState.PORT_ABSENT.key)
+_WITHOUT_PORT = (RowState.STARTING.key, RowState.OTHER_CNI.key)
 _NO_TARGET = {
     "gateway": N_("It has no gateway."),
     "dns": N_("It uses no DNS Service in its VPC."),
@@ -152,8 +152,7 @@ class _CellMaker:
         return row if row.state is state else PodCells(state, row.cells)
 
     def _cells(self, end: Endpoint, state: Finding) -> dict[str, Cell]:
-        is_starting = end.phase == "Pending" and not self._checks.is_past
-        if is_starting or state.key in _WITHOUT_PORT or not has_own_port(end):
+        if end.phase == "Pending" or state.key in _WITHOUT_PORT or not has_own_port(end):
             return {}
         paths = [self._path(end, target) for target in TARGET_NAMES]
         port = self._port(end, paths[0])

@@ -85,7 +85,7 @@ class FewEndpoints:
             of_servers = [Nic.of(server) for server in servers if needs_port(server)]
             if cluster.live:
                 model.set_budget(self._budget(model, subjects, servers[:MAX_SERVERS]))
-            rows = () if cluster.is_past else self._row_subjects(model)
+            rows = self._row_subjects(model)
             return EndpointChecks(
                 check_subjects(model, chain(subjects, of_servers, rows)),
                 model.namespace,
@@ -96,7 +96,6 @@ class FewEndpoints:
                 },
                 entered_pods(model, filter(has_own_netns, self._selected)),
                 is_saved=not cluster.live,
-                is_past=cluster.is_past,
             )
 
     def _budget(self, model: Model, subjects: Sequence[Subject], servers: Sequence[Endpoint]) -> Budget:
@@ -151,7 +150,7 @@ class FewEndpoints:
         blamed = [
             failure.cause for failure in connections.failures() if failure.cause and failure.is_intended
         ]
-        if not blamed or self._cluster.is_past:
+        if not blamed:
             return result
         with closing(Model(self._cluster, is_narrow=True, budget=Budget())) as model:
             problems = check_subjects(model, map(subject_of, blamed)).problems

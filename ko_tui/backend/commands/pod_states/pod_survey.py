@@ -149,7 +149,7 @@ class PodSurvey:
         endpoints = self._endpoints
         missing = {item.subject.name for item in self.checks.result.problems if isinstance(item, Missing)}
         waiting = (nic for nic in endpoints if nic.phase == "Pending" or (missing and nic.key in missing))
-        steps = {} if cluster.is_past else missing_steps(cluster, filter(self._is_needed, waiting))
+        steps = missing_steps(cluster, filter(self._is_needed, waiting))
         if steps != self._steps:
             self._steps = steps
             on_change()
@@ -162,14 +162,12 @@ class PodSurvey:
         nics = (nic for nic in endpoints if needs_port(nic) and (self._is_needed(nic) or nic.kind == "node"))
         with closing(Model(cluster, budget=Budget())) as model:
             result = check_subjects(model, map(Nic.of, nics))
-        self.checks = EndpointChecks(result, is_past=cluster.is_past, is_preliminary=not cluster.is_past)
+        self.checks = EndpointChecks(result, is_preliminary=True)
 
     def read_findings(
         self, cluster: Cluster, cancel: Cancel | None = None, on_change: OnChange = _ignore
     ) -> None:
-        """Run the checks of the status. An earlier time has none. After an error, earlier results stay."""
-        if cluster.is_past:
-            return
+        """Run the checks of the status. After an error, earlier results stay."""
         try:
             health = self._read_health(cluster, cancel)
         except KoError as error:

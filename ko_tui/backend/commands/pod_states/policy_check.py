@@ -1,4 +1,4 @@
-"""Name the policies that limit the traffic of each endpoint. ``reach`` finds out whom they block."""
+"""Name the policies that limit the traffic of each endpoint. ``why POD:PORT`` finds out whom they block."""
 
 from __future__ import annotations
 
@@ -108,9 +108,9 @@ def _distinct(policies: Iterable[ObjectRef]) -> tuple[ObjectRef, ...]:
 
 def _note(nic: Endpoint, policies: Sequence[ObjectRef], direction: str) -> Finding:
     names = [item.path if item.kind in POLICY_KINDS else f"{item.kind} {item.path}" for item in policies]
-    advice = N_("See which sources can connect: ko-tui reach {pod}")
+    advice = N_("See which sources can connect: ko-tui why {pod}:PORT")
     if direction == "egress":
-        advice = N_("See what it can connect to: ko-tui reach --from {pod}")
+        advice = N_("Check a connection: ko-tui trace {pod} DESTINATION:PORT")
     return Finding(
         Severity.INFO,
         "connection.blocked",

@@ -52,7 +52,6 @@ class EndpointChecks(Struct, frozen=True, dict=True):
     unqueried_nodes: Collection[str] = ()
     entered_pods: Collection[str] = ()
     is_saved: bool = False
-    is_past: bool = False  # only OVN's databases are known
     is_preliminary: bool = False  # only the ports were checked so far
 
     @cached_property
@@ -221,7 +220,7 @@ def endpoint_state(
 def with_reports(endpoint: Endpoint, state: Finding, checks: EndpointChecks) -> Finding:
     """Return the state of a network, unless a report about its pod is worse, or the pod is not ready."""
     others = checks.reports.get(endpoint.key, ())
-    if endpoint.is_unready and not checks.is_past:
+    if endpoint.is_unready:
         return _worst([state, *others, RowState.NOT_READY.finding()])
     return _worst([state, *others]) if others else state
 
@@ -233,7 +232,7 @@ def endpoint_findings(endpoint: Endpoint, checks: EndpointChecks, traces: Endpoi
     findings = checks.findings(endpoint)
     if endpoint.kind == "service":
         return findings or list(filter(None, [checks.unread_services]))
-    if reason := _why_no_port(endpoint, findings, is_past=checks.is_past):
+    if reason := _why_no_port(endpoint, findings):
         return [reason]
     losses = traces.findings(endpoint)
     if findings and is_of_problem(findings[0]):  # a cause is as serious as its effect, as in the status
@@ -244,14 +243,13 @@ def endpoint_findings(endpoint: Endpoint, checks: EndpointChecks, traces: Endpoi
     return findings
 
 
-def _why_no_port(endpoint: Endpoint, findings: Sequence[Finding], *, is_past: bool) -> Finding | None:
-    if endpoint.phase == "Pending" and not is_past:
+def _why_no_port(endpoint: Endpoint, findings: Sequence[Finding]) -> Finding | None:
+    if endpoint.phase == "Pending":
         return RowState.STARTING.finding()
     has_no_port = not (endpoint.lsp or endpoint.host_network)
     if has_no_port and endpoint.ips:
         return RowState.OTHER_CNI.finding()
-    missing = findings[0] if findings and findings[0].key == Missing.key else None
-    return RowState.PORT_ABSENT.finding() if is_past and (missing or has_no_port) else missing
+    return findings[0] if findings and findings[0].key == Missing.key else None
 
 
 def _state_without_problem(endpoint: Endpoint, checks: EndpointChecks, traces: EndpointTraces) -> Finding:
@@ -259,14 +257,11 @@ def _state_without_problem(endpoint: Endpoint, checks: EndpointChecks, traces: E
         return unknown
     if foreign := checks.foreign_drops.get(endpoint.node):
         return replace(finding_of(foreign[0], checks.namespace), severity=Severity.UNKNOWN)
-    incomplete = None if checks.is_past else traces.incomplete_state(endpoint)
-    return incomplete or port_coverage(endpoint, checks)
+    return traces.incomplete_state(endpoint) or port_coverage(endpoint, checks)
 
 
 def port_coverage(endpoint: Endpoint, checks: EndpointChecks) -> Finding:
     """Return how far a port was checked, if no read has failed."""
-    if checks.is_past:
-        return RowState.UNRECORDED.finding()
     if endpoint.node in checks.unqueried_nodes:
         return RowState.NODE_UNQUERIED.finding()
     if endpoint.vm:

@@ -31,7 +31,6 @@ class RowState(Enum):
     CHECKING = "network.checking", "ok", N_("checking connections")
     UNTRACED = "network.untraced", "unknown", N_("port is up; connections not checked")
     UNRECORDED = "network.unrecorded", "ok", N_("port is bound; its node was not recorded")
-    PORT_ABSENT = "network.port.absent", "info", N_("no port at that time")
     INSIDE_UNREAD = (
         "network.inside_unread",
         "unknown",

@@ -411,14 +411,11 @@ class _Saver(Struct):
         )
 
     def _save_definitions(self) -> None:
-        """Save the CRDs from which what-if takes the fields of objects. It also works without them."""
+        """Save the names of the CRDs, which ``diagnose`` checks. A snapshot is complete without them."""
         with suppress(ClusterError):
             listing = self.cluster.source.list(CRDS, cancel=self.cancel)
-            items = [
-                KubeObject(Metadata(item.name), spec=_without_descriptions(item.spec))
-                for item in listing.items
-                if item.name.partition(".")[2] in CUSTOM_GROUPS
-            ]
+            names = (item.name for item in listing.items)
+            items = [KubeObject(Metadata(name)) for name in names if name.partition(".")[2] in CUSTOM_GROUPS]
             self._write_objects(CRDS, lambda _: replace(listing, items=items))
 
     def _event_to_save(self, event: KubeObject) -> KubeObject:
@@ -472,8 +469,6 @@ class _Saver(Struct):
 
 def _to_save(kind: Resource, item: KubeObject) -> KubeObject:
     """Return an object without secrets. The Deployment of kube-ovn-controller keeps the flags that ko-tui reads."""
-    if kind is CRDS:
-        return item
     saved = without_secrets(item)
     if kind in (SERVICES, NETWORK_POLICIES) or kind.group in CUSTOM_GROUPS:
         return _with_applied_fields(saved, item.annotations.get(LAST_APPLIED, ""))
@@ -495,7 +490,7 @@ def _main_container(workload: KubeObject) -> JsonObject:
 
 
 def _with_applied_fields(item: KubeObject, last_applied: str) -> KubeObject:
-    """Return an object with a record of what ``kubectl apply`` has set, from which what-if learns what it removes."""
+    """Return an object with a record of what ``kubectl apply`` has set."""
     try:
         applied = json_decoder(KubeObject).decode(last_applied)
     except msgspec.MsgspecError:
@@ -516,16 +511,6 @@ def _with_messages(value: Any, rewrite: Callable[[str], str]) -> Any:
             for key, child in value.items()
         }
     return [_with_messages(child, rewrite) for child in value] if isinstance(value, list) else value
-
-
-def _without_descriptions(value: Any) -> Any:
-    if isinstance(value, dict):
-        return {
-            key: _without_descriptions(child)
-            for key, child in value.items()
-            if key != "description" or isinstance(child, dict)
-        }
-    return [_without_descriptions(child) for child in value] if isinstance(value, list) else value
 
 
 def without_secrets(item: KubeObject) -> KubeObject:

@@ -2,19 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.temporary.leftovers import find_leftovers, remove_leftovers
 from ko_tui.backend.model.unread import read_or
 from ko_tui.texts.i18n import tr
-
-
-def note_left(leftovers: Iterable[str], frontend: Frontend) -> None:
-    """Show what a command could not remove from the cluster."""
-    for left in leftovers:
-        frontend.note(tr("left in the cluster: {left}; ko-tui --allow-write cleanup removes it", left=left))
 
 
 def offer_cleanup(cluster: Cluster, frontend: Frontend) -> None:

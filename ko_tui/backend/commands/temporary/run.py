@@ -1,7 +1,7 @@
 """Create objects for the duration of a ``with`` block.
 
-``with TemporaryObjects(cluster, "perf") as objects`` undoes everything at the end, even after an error. If the process
-is killed, ``leftovers.py`` finds what remains.
+``with TemporaryObjects(cluster, "diagnose") as objects`` undoes everything at the end, even after an error. If the
+process is killed, ``leftovers.py`` finds what remains.
 """
 
 from __future__ import annotations

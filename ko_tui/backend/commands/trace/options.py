@@ -86,7 +86,7 @@ class TraceOptions(Query[AnyTraceReport], frozen=True):
         option("file with one JSON request per line; - is standard input", metavar="FILE", group=_OFFLINE),
     ] = ""
 
-    cluster_options: ClassVar[tuple[ClusterOption, ...]] = ("--namespace", "--at")
+    cluster_options: ClassVar[tuple[ClusterOption, ...]] = ("--namespace",)
     external_tool: ClassVar[str] = "ovn-trace"
     removed_options: ClassVar = {
         **{

@@ -24,8 +24,6 @@ UNMET_SETTING = "setting"
 
 def with_unmet_settings(cluster: Cluster, result: Connection, *, ovn_only: bool) -> Connection:
     """Return a connection with a note for each such field of its pods, Subnets, Service and gateways."""
-    if cluster.is_past:
-        return result
     model = Model(cluster, is_narrow=True, budget=Budget()) if ovn_only else current_model(cluster)
     plans = [leg.plan for leg in result.path.all_legs]
     ends = {

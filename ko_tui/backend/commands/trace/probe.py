@@ -52,8 +52,6 @@ def with_probe(cluster: Cluster, result: Connection, cancel: Cancel, on_failure:
     """Return the trace of a whole connection with the verdict of real attempts. Raises UsageError."""
     plan = result.plan
     result = replace(result, offers_probe=False)
-    if cluster.is_past:
-        raise UsageError(tr("A probe cannot run in the past."), tr("Omit --at."))
     if not plan.can_be_probed:
         raise UsageError(
             tr("A probe cannot send this packet: {line}", line=plan.request.line()),

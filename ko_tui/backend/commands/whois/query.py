@@ -34,7 +34,7 @@ from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.model.names.lookup import find_subject
-from ko_tui.backend.model.names.syntax import WORKLOADS, kind_of, parse_resource, split_destination
+from ko_tui.backend.model.names.syntax import WORKLOADS, kinds_named, parse_resource, split_destination
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.model.vms.stopped import find_stopped_vm
 from ko_tui.errors import KoError, UsageError
@@ -96,8 +96,8 @@ class WhoisResult(Result, frozen=True):
 class Whois(Query[WhoisResult], frozen=True):
     """Find the owner of an address: a pod, node, Service, load balancer, gateway, router port, EIP, NAT rule or
     VIP. If there is none, show whether the address is free in a subnet, or which route leads to it. You can also
-    search by name, or list a kind, such as svc or netpol. Exit status 0: found; 1: no owner; 3: not all objects
-    could be read."""
+    search by name, or list a kind, such as subnets, vpcs, eips or netpol. Exit status 0: found; 1: no owner;
+    3: not all objects could be read."""
 
     text: Annotated[str, argument("an IPv4, IPv6 or MAC address, a name, or KIND[/NAME]", metavar="ADDRESS")]
 
@@ -139,20 +139,20 @@ def _underlay_of(cluster: Cluster, owner: Owner) -> str:
 def _objects_of_kind(cluster: Cluster, text: str, cancel: Cancel) -> WhoisResult | None:
     """Return the objects for ``KIND[/NAME]``, within ``-n``; None for an endpoint's name and any other text."""
     alias, _, name = text.partition("/")
-    kind = kind_of(alias)
-    if kind not in KINDS or kind in (*WORKLOADS, "Namespace", "IP") or parse_resource(text, ""):
+    kinds = [kind for kind in kinds_named(alias) if kind in KINDS.keys() - {*WORKLOADS, "Namespace", "IP"}]
+    if not kinds or parse_resource(text, ""):
         return None
-    if kind in LISTED_KINDS:
+    if LISTED_KINDS.keys() >= set(kinds):
         index = read_index(cluster)
     else:
-        index = build_index(cluster, cluster.inventory(cancel=cancel), [kind], cancel)
+        index = build_index(cluster, cluster.inventory(cancel=cancel), kinds, cancel)
     if any(text in (owner.name, owner.object_name) for owner in index.owners):
         return None
     namespace = cluster.options.namespace
     owners = [
         owner
         for owner in index.owners
-        if owner.kind == kind
+        if owner.kind in kinds
         and name in ("", owner.name, owner.object_name)
         and (not namespace or owner.namespace in ("", namespace))
     ]

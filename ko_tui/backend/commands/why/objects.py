@@ -13,7 +13,6 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.pod_states.pod_network import passed_step
-from ko_tui.backend.commands.reach.query import ReachResult
 from ko_tui.backend.commands.report_result import ReportResult, report_result
 from ko_tui.backend.commands.status.connection_cache import current_traces
 from ko_tui.backend.commands.status.connections import STEP_NAMES, describe_counts
@@ -25,6 +24,7 @@ from ko_tui.backend.commands.status.consequences import (
     why_unfinished,
     with_problems,
 )
+from ko_tui.backend.commands.why.sources import SourcesResult
 from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.logged_errors import quoted
@@ -62,7 +62,7 @@ class ObjectReport(ReportResult, frozen=True, kw_only=True):
     view: ObjectView
 
 
-class ServiceReport(ReachResult, frozen=True, kw_only=True):
+class ServiceReport(SourcesResult, frozen=True, kw_only=True):
     """The sources that can connect to a Service, and the facts about it."""
 
     view: ObjectView
@@ -103,7 +103,7 @@ def check_object(model: Model, item: TypedObject, cancel: Cancel) -> Report:
         subjects += map(NatGatewayPod.of, read_or((), running_gateway_pods, model, item.name))
     result = check_subjects(model, subjects)
     checks = [*cluster_findings(result.problems, result.causes, model.namespace), *result.crashes]
-    if item.kind == "Vpc" and not model.cluster.is_past:
+    if item.kind == "Vpc":
         checks += _connection_checks(model.cluster, item.name, result, checks, cancel)
     checks = causes_first(checks)
     for error in result.errors:
@@ -150,7 +150,7 @@ def _description(item: TypedObject) -> Iterator[Finding]:
 
 
 def with_view(
-    model: Model, item: TypedObject, result: ReportResult | ReachResult
+    model: Model, item: TypedObject, result: ReportResult | SourcesResult
 ) -> ObjectReport | ServiceReport:
     """Return a result with the view of its object. A field that differs, a lasting error and a failed read count."""
     view = read_view(model, item)

@@ -49,7 +49,7 @@ _DHCP_PORTS = {4: 67, 6: 547}
 
 def with_guest(cluster: Cluster, nic: Endpoint, report: Report) -> Report:
     """Return the report on a running virt-launcher pod with what its guest gets; any other as it is."""
-    if not nic.vm or nic.phase != "Running" or cluster.is_past:
+    if not nic.vm or nic.phase != "Running":
         return report
     model = current_model(cluster)
     parts = (_lifecycle_findings, _guest_findings, _problem_findings)

@@ -1,4 +1,4 @@
-"""The logs of OVN's databases: their download, their changes, and the cluster at an earlier time.
+"""The logs of OVN's databases: their download and their changes.
 
 May import ``model`` and the layers below it.
 """

@@ -20,16 +20,12 @@ from ko_tui.backend.model.database_log.consistency import is_far_from_saved
 from ko_tui.backend.model.database_log.files import NoHistory, fetch_log, log_cache_key, prefer_longest_log
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.unread import read_or
-from ko_tui.ovn.explain.northbound import HINT_LENGTH
-from ko_tui.ovn.ovsdb.history import MAX_CLOCK_SKEW, History, read_history
+from ko_tui.ovn.ovsdb.history import History, read_history
 from ko_tui.texts.i18n import tr
-from ko_tui.util.regex import regex
 
 MAX_AGE = 60.0  # seconds for which the log of a live cluster is cached
 PROPAGATION_SECONDS = 10.0
 """How long Kube-OVN may take to bring the change of an object into OVN's databases."""
-_WRITTEN_ROW = regex(rb'"([\da-f]{8})-[\da-f-]{27}": ?{')
-_STAGE_HINT = regex(rb'"stage-hint", ?"([\da-f]{8})"')
 
 
 class DatabaseLog(Struct, frozen=True):
@@ -37,7 +33,6 @@ class DatabaseLog(Struct, frozen=True):
 
     history: History
     pod: str = ""  # "" for a local file
-    skew: float = 0.0  # of a southbound log: the seconds by which its clock was ahead of the northbound one
     unverified: bool = False  # it is not known to end with the database
     size: int = 0  # of the member's file, in bytes
 
@@ -68,25 +63,6 @@ def read_database_log(
             ("longest log", database), partial(prefer_longest_log, cluster, database), max_age=MAX_AGE
         )
     return cluster.cache.get(log_cache_key(database), read, max_age=MAX_AGE if cluster.live else inf).value
-
-
-def read_database_logs(cluster: Cluster, *, cancel: Cancel | None = None) -> tuple[DatabaseLog, DatabaseLog]:
-    """Return the northbound and the southbound log, read in parallel. All times are by the northbound clock."""
-    reading_north = cluster.pool.submit(read_database_log, cluster, "nb", cancel=cancel)
-    south = read_database_log(cluster, "sb", cancel=cancel)
-    north = reading_north.result()
-    if skew := _clock_skew(north.history, south.history):
-        transactions = [
-            replace(transaction, time=transaction.time - skew) for transaction in south.history.transactions
-        ]
-        history = replace(south.history, since=south.history.since - skew, transactions=transactions)
-        south = replace(south, history=history, skew=skew)
-    return north, south
-
-
-def use_log(cluster: Cluster, database: DatabaseName, log: DatabaseLog) -> None:
-    """Give a copy of a cluster the log of its original."""
-    cluster.cache.put(log_cache_key(database), log)
 
 
 def unread_seconds(cluster: Cluster, database: DatabaseName) -> float:
@@ -156,33 +132,3 @@ def _verified(cluster: Cluster, database: DatabaseName, log: DatabaseLog) -> Dat
             tr("Check the members with ko-tui status, then run the command again."),
         )
     return replace(log, unverified=differs is None)
-
-
-def _clock_skew(north: History, south: History) -> float:
-    """Return the seconds by which the southbound clock is ahead; 0 if the clocks agree or there is too little evidence.
-
-    The estimate is the shortest delay from a new northbound row to its flows, if the three shortest agree.
-    """
-    delays = sorted(_flow_delays(north, south))
-    if (
-        len(delays) < 3
-        or delays[2] - delays[0] >= MAX_CLOCK_SKEW
-        or -MAX_CLOCK_SKEW < delays[0] < PROPAGATION_SECONDS
-    ):
-        return 0.0
-    return delays[0] - MAX_CLOCK_SKEW / 10  # the margin keeps flows after their rows
-
-
-def _flow_delays(north: History, south: History) -> list[float]:
-    """Return, for each southbound transaction with the first flows of northbound rows, the time since those rows."""
-    created = {uuid[:HINT_LENGTH].encode(): 0.0 for table in north.begin.tables.values() for uuid in table}
-    for transaction in north.transactions:
-        for hint in _WRITTEN_ROW.findall(transaction.data):
-            created.setdefault(hint, transaction.time)
-    delays = []
-    for transaction in south.transactions:
-        if newest := max(
-            (created.pop(hint, 0.0) for hint in _STAGE_HINT.findall(transaction.data)), default=0.0
-        ):
-            delays.append(transaction.time - newest)
-    return delays

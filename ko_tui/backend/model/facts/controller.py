@@ -81,8 +81,3 @@ def predates(cluster: Cluster, kind: type[TypedObject]) -> bool:
         if kind.first_release and (release := controller_release(cluster)):
             return release < kind.first_release
     return False
-
-
-def use_flags(cluster: Cluster, flags: ControllerFlags) -> None:
-    """Give a copy of a cluster the flags of its original."""
-    cluster.cache.put("controller flags", flags)

@@ -13,9 +13,9 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.object_cache import whole_object
 from ko_tui.backend.access.kinds.registry import KINDS
-from ko_tui.backend.access.objects import KubeObject, Metadata
+from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import VMIS, JsonObject, NotFoundError
-from ko_tui.backend.model.names.kinds import LAST_APPLIED, PORT_SETTINGS, kubernetes_owner
+from ko_tui.backend.model.names.kinds import LAST_APPLIED, kubernetes_owner
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.texts.i18n import tr
@@ -101,10 +101,8 @@ def as_yaml(content: Mapping[str, Any]) -> str:
     )
 
 
-def manifest_of(kind: str, item: KubeObject, *, to_apply: bool = False) -> JsonObject:
-    """Return an object in the form of the API. With ``to_apply``, return only what belongs in ``kubectl apply``."""
-    if to_apply:
-        item = _to_apply(kind, item)
+def manifest_of(kind: str, item: KubeObject) -> JsonObject:
+    """Return an object in the form of the API."""
     resource = KINDS[kind].resource
     metadata = {
         "name": item.name,
@@ -122,26 +120,6 @@ def manifest_of(kind: str, item: KubeObject, *, to_apply: bool = False) -> JsonO
         "status": item.status,
     }
     return _without_empty(manifest)
-
-
-def _to_apply(kind: str, item: KubeObject) -> KubeObject:
-    """Return an object without the fields that only the server writes.
-
-    Of a pod, only the labels and port settings remain, and whatever was last applied: kubectl apply would remove that.
-    """
-    spec = item.spec
-    annotations = {key: value for key, value in item.annotations.items() if key != LAST_APPLIED}
-    if kind == "Pod":
-        last = applied_manifest(item)
-        spec = item.spec if last.spec else {}
-        annotations = {
-            key: value
-            for key, value in item.annotations.items()
-            if key.endswith(PORT_SETTINGS) or key in last.annotations
-        }
-    return KubeObject(
-        Metadata(item.name, item.namespace, labels=item.labels, annotations=annotations), spec=spec
-    )
 
 
 def applied_manifest(item: KubeObject) -> KubeObject:

@@ -305,8 +305,6 @@ def all_node_names(model: Model) -> Sequence[str]:
 @fact("Node")
 def node_state(model: Model, name: str) -> NodeState | None:
     """Return the state of a Kubernetes node; None if it does not exist."""
-    if model.cluster.is_past:
-        raise SkippedError
     node = model.object(Node, name)
     if node is None:
         return None

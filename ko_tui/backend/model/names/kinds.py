@@ -13,8 +13,6 @@ from ko_tui.ovn.object_ref import ObjectRef
 CUSTOM_GROUPS = ("kubeovn.io", "policy.networking.k8s.io")
 """The API groups whose fields are defined by CRDs, and differ between releases."""
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
-PORT_SETTINGS = ("/security_groups", "/port_security", "/port_vips")
-"""The suffixes of the annotations that can be changed while a pod runs."""
 
 
 def list_optional(cluster: Cluster, kind: type[ObjectT], namespace: str | None = None) -> list[ObjectT]:

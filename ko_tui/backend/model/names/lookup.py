@@ -28,7 +28,6 @@ from ko_tui.backend.access.source import (
 from ko_tui.backend.model.facts.controller import service_ranges
 from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.model.names.name_suggestions import LOOK_UP_IN_POD, node_not_found, suggest_service
-from ko_tui.backend.model.names.past_pods import nics_at_the_time
 from ko_tui.backend.model.names.pod_lookup import (
     ambiguous_prefix,
     pod_by_name,
@@ -538,7 +537,7 @@ def _nics_with_pod_ip(cluster: Cluster, address: str) -> list[Endpoint]:
     inventory = cluster.known_inventory()
     if inventory is None or not _has_inventory(cluster):
         pods = read_or((), cluster.objects, PODS, field_selector=f"status.podIP={address}")
-        return [nic for pod in pods for nic in nics_at_the_time(cluster, pod)]
+        return [nic for pod in pods for nic in pod_endpoints(pod)]
 
     def by_pod_ip() -> dict[str, list[Endpoint]]:
         owners: dict[str, list[Endpoint]] = {}

@@ -6,13 +6,12 @@ from collections.abc import Sequence
 from typing import TypeVar
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.endpoints import Endpoint, workload_of
+from ko_tui.backend.access.cluster.endpoints import Endpoint, pod_endpoints, workload_of
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.vms import VirtualMachine
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import PODS, VMIS, NotFoundError, UnknownNameError
 from ko_tui.backend.model.names.name_suggestions import suggest_pod
-from ko_tui.backend.model.names.past_pods import nics_at_the_time
 from ko_tui.backend.model.names.syntax import WORKLOADS, ResourceName, is_abbreviation, parse_resource
 from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import UsageError
@@ -27,7 +26,7 @@ def pod_by_name(cluster: Cluster, namespace: str, text: str) -> Endpoint | None:
     """Return the NIC for ``NAME[@PROVIDER]``, where NAME is that of a pod or a VM; None if there is neither."""
     name, _, provider = text.partition("@")
     try:
-        nics = nics_at_the_time(cluster, cluster.source.get(PODS, namespace, name))
+        nics = pod_endpoints(cluster.source.get(PODS, namespace, name))
     except NotFoundError:
         nics = _pod_of_vm(cluster, namespace, name)
     return _select_nic(nics, provider) if nics else None
@@ -43,7 +42,7 @@ def pod_by_prefix(cluster: Cluster, namespace: str, text: str) -> Endpoint | Non
     pods = [pod for pod in pods if not _has_ended(pod)] or pods
     if len(pods) > 1:
         raise ambiguous_prefix(f"{namespace}/{prefix}", pods)
-    return _select_nic(nics_at_the_time(cluster, pods[0]), provider) if pods else None
+    return _select_nic(pod_endpoints(pods[0]), provider) if pods else None
 
 
 def with_prefix(prefix: str, pods: Sequence[_PodT]) -> list[_PodT]:
@@ -69,7 +68,7 @@ def workload_pods(cluster: Cluster, text: str, namespace: str) -> list[Endpoint]
             _suggest_unowned(listed, workload) or suggest_pod(cluster, workload.namespace, workload.name),
         )
     pods = [pod for pod in pods if not _has_ended(pod)] or pods
-    nics = (_select_nic(nics_at_the_time(cluster, pod), provider) for pod in pods)
+    nics = (_select_nic(pod_endpoints(pod), provider) for pod in pods)
     return sorted(nics, key=lambda nic: (bool(nic.why_untraceable), not nic.ready, nic.name))
 
 
@@ -166,5 +165,5 @@ def _pod_of_vm(cluster: Cluster, namespace: str, name: str) -> list[Endpoint]:
             instance = read_or(None, cluster.source.get, VMIS, namespace, name) if pods[1:] else None
             node = VirtualMachine(instance).status.node_name if instance else ""
             current = max(pods, key=lambda pod: (pod.is_running, pod.node == node))
-            return nics_at_the_time(cluster, current.raw)
+            return pod_endpoints(current.raw)
     return []

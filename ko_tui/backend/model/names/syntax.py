@@ -33,6 +33,12 @@ KINDS_BY_ALIAS = {
 }
 VM_KINDS = ("VirtualMachine", "VirtualMachineInstance")
 WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Job")
+_NAT_KINDS = {
+    "eip": ("OvnEip", "IptablesEIP"),
+    "fip": ("OvnFip", "IptablesFIPRule"),
+    "snat": ("OvnSnatRule", "IptablesSnatRule"),
+    "dnat": ("OvnDnatRule", "IptablesDnatRule"),
+}
 
 _DEFAULT_PORTS = {
     "http": 80,
@@ -92,6 +98,12 @@ def _all_kinds_by_alias() -> dict[str, str]:
 def kind_of(word: str) -> str:
     """Return the kind for a word of kubectl, such as ``netpol`` or ``subnets.kubeovn.io``; "" for any other word."""
     return _all_kinds_by_alias().get(_API_GROUP.sub("", word.lower()).replace("-", ""), "")
+
+
+def kinds_named(word: str) -> tuple[str, ...]:
+    """Return the kind for a word of kubectl, or the kinds of OVN and of NAT gateways for one such as ``eips``."""
+    kind = kind_of(word)
+    return _NAT_KINDS.get(word.lower().removesuffix("s"), (kind,) if kind else ())
 
 
 def describing_command(alias: str, name: str) -> list[str]:

@@ -136,7 +136,7 @@ class Guest(Struct, frozen=True):
 
 def read_guest(model: Model, nic: Endpoint) -> Guest | None:
     """Return the guest in the pod of a NIC; None if none runs there, or it is not available. Raises UnreadError."""
-    if not nic.vm or nic.phase != "Running" or model.cluster.is_past:
+    if not nic.vm or nic.phase != "Running":
         return None
     vm = _kubevirt_object(model, VirtualMachine, nic.vm_key)
     pod = model.object(Pod, nic.pod_key) if vm else None

@@ -111,7 +111,7 @@ def _unchecked_in(model: Model, central: Central, pod: Pod) -> Sequence[Problem]
 def _may_use_tls(model: Model) -> bool:
     """A snapshot lacks the setting, and has the dates only if TLS was on."""
     if not model.cluster.live:
-        return not model.cluster.is_past
+        return True
     addresses = (member.status.address for members in known_members(model).values() for member in members)
     if any(address.startswith("ssl:") for address in addresses):
         return True

@@ -43,7 +43,7 @@ def check_central_errors(model: Model, subject: Components) -> Sequence[Problem]
 def _logged_problems(model: Model, subject: Components, daemon: str, names: set[str]) -> Iterator[Problem]:
     """Yield the lasting errors of each named pod that is ready. Logs are optional."""
     cluster = model.cluster
-    if cluster.is_past or not cluster.options.log_seconds or not names:
+    if not cluster.options.log_seconds or not names:
         return
     # A snapshot keeps one log of a pod, and that of the controller is also searched for pods.
     tail = LOG_LINES if daemon == CONTROLLER and not cluster.runner.reads_selectively else TAIL

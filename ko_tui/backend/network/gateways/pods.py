@@ -113,7 +113,7 @@ def read_gateway_pass(cluster: Cluster, kind: str, pod: KubeObject, flow: Kernel
         interface=interface,
         forwards=forwards.result(),
         is_read=is_readable(cluster, pod),
-        is_unsaved=_is_unsaved(cluster, pod),
+        is_unsaved=not cluster.live and not is_readable(cluster, pod),
         missing_address=missing_address(cluster, pod, snat.to[0]) if snat and snat.to else "",
     )
 
@@ -134,12 +134,7 @@ def is_readable(cluster: Cluster, pod: KubeObject) -> bool:
 def unsaved_gateway(cluster: Cluster, port: str) -> str:
     """Return the key of the gateway pod behind a port if its state cannot be read; otherwise ""."""
     gateway = None if cluster.live else gateway_behind(cluster, port)
-    return gateway[1].key if gateway and _is_unsaved(cluster, gateway[1]) else ""
-
-
-def _is_unsaved(cluster: Cluster, pod: KubeObject) -> bool:
-    """Return whether a recorded state lacks a gateway's pod. A copy for what-if predicts its rules from the objects."""
-    return bool(cluster.info.taken_at) and not is_readable(cluster, pod)
+    return gateway[1].key if gateway and not is_readable(cluster, gateway[1]) else ""
 
 
 def gateway_pods(cluster: Cluster, kind: str) -> list[KubeObject]:

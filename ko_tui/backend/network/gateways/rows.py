@@ -22,14 +22,11 @@ from ko_tui.backend.model.row_subjects import ObjectRows, TableRow
 from ko_tui.backend.network.difference import Difference, last_change
 from ko_tui.backend.network.subnets.rows.differences import EgressRows
 from ko_tui.backend.network.subnets.rows.effects import rewrite_advice
-from ko_tui.backend.network.subnets.rows.expected import (
-    expected_rows,
-    is_managed_vpc,
-    stable_objects,
-)
+from ko_tui.backend.network.subnets.rows.expected import expected_rows, is_managed_vpc
 from ko_tui.backend.network.subnets.rows.keys import PORT_GROUP, router_of
 from ko_tui.backend.network.subnets.rows.unowned import TRANSIT_SWITCH_KEY
 from ko_tui.backend.network.writers.egress_gateways import egress_group_name
+from ko_tui.backend.network.writers.stable_objects import stable_objects
 from ko_tui.backend.network.writers.topology_rows import ROUTE, ROUTER_PORT, SWITCH, SWITCH_PORT
 from ko_tui.ovn.addresses import canonical_text, split_addresses
 from ko_tui.ovn.object_ref import ObjectRef

@@ -73,7 +73,7 @@ def _is_any_ready(model: Model, nodes: list[str]) -> bool:
 
 
 def is_in_service(model: Model, subnet: Subnet) -> bool:
-    """Return whether the spec of a subnet is in effect. Of an earlier time, that is not known."""
-    if model.cluster.is_past or subnet.is_terminating or subnet.failed_condition:
+    """Return whether the spec of a subnet is in effect."""
+    if subnet.is_terminating or subnet.failed_condition:
         return False
     return not is_being_applied(model, subnet.metadata.creation_timestamp)

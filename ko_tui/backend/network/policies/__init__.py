@@ -1,4 +1,4 @@
-"""Network policies of all kinds, and security groups: their rules, rows, explanations and repairs.
+"""Network policies of all kinds, and security groups: their rules, rows and explanations.
 
 May import ``network`` and the layers below it.
 """

@@ -220,7 +220,6 @@ class _GroupRule(_Fields, frozen=True):
             ip_version=6 if self.ip_version == "ipv6" else 4,
             local_address=self.local_address,
             source_ports=(self.source_port_range_min, self.source_port_range_max),
-            unknown_protocol="" if ports or self.protocol == "all" else self.protocol,
         )
 
     def _ports(self) -> list[PolicyPort]:

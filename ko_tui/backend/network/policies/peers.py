@@ -17,7 +17,7 @@ from msgspec import Struct, field
 from ko_tui.backend.access.cluster.label_selectors import LabelSelector, format_selector, selector_matches
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.ovn.addresses import in_networks, parse_networks
+from ko_tui.ovn.addresses import in_networks
 from ko_tui.texts.i18n import tr
 
 NAMESPACE_NAME = "kubernetes.io/metadata.name"  # every namespace has its name in this label
@@ -38,7 +38,6 @@ class Peer(Struct, frozen=True):
     namespace_labels: Mapping[str, str] = field(default_factory=dict)
     protocol: str = ""
     port: str = ""
-    source_port: str = ""
 
 
 class Pods(Struct, frozen=True):
@@ -56,12 +55,6 @@ class Pods(Struct, frozen=True):
     def selects(self, pod: KubeObject, labels_of: NamespaceLabels) -> bool:
         """Return whether it selects a pod."""
         return selector_matches(self.selector, pod.labels) and self.covers_namespace(pod.namespace, labels_of)
-
-    @property
-    def selector_texts(self) -> list[str]:
-        """The selectors of pods and of namespaces as kubectl prints them, unless they are empty."""
-        namespaces = "" if isinstance(self.namespaces, str) else format_selector(self.namespaces)
-        return [text for text in (format_selector(self.selector), namespaces) if text]
 
 
 class Network(Struct, frozen=True):
@@ -128,20 +121,6 @@ def pods_behind(entry: PolicyPeer) -> Pods | None:
             return entry
         case Network() | Nodes() | Domains() | GroupMembers():
             return None
-        case _:
-            assert_never(entry)
-
-
-def is_one_workload(entry: PolicyPeer) -> bool:
-    """Return whether a peer is a single address, or the pods with certain labels in certain namespaces."""
-    match entry:
-        case Pods():
-            is_limited = isinstance(entry.namespaces, str) or bool(format_selector(entry.namespaces))
-            return is_limited and bool(entry.selector.get("matchLabels"))
-        case Network():
-            return all(network.num_addresses == 1 for network in parse_networks(entry.cidr))
-        case Nodes() | Domains() | GroupMembers():
-            return False
         case _:
             assert_never(entry)
 

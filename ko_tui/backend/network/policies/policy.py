@@ -79,7 +79,6 @@ class Rule(Struct, frozen=True):
     ip_version: int = 4
     local_address: str = ""
     source_ports: tuple[int, int] = (0, 0)
-    unknown_protocol: str = ""  # Kube-OVN applies such a rule to all protocols
 
     @property
     def number(self) -> int:

@@ -16,7 +16,7 @@ from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.unread import SkippedError, UnreadError, read_or
+from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.model.vms.guest import other_launchers
 from ko_tui.backend.network.nodes.conditions import NOT_STARTED
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
@@ -252,8 +252,6 @@ def _has_followed_vm(model: Model, nic: Nic, port: PortBinding) -> bool:
     vm = nic.endpoint
     if not vm.vm:
         return False
-    if model.cluster.is_past:  # where the VM ran then is not recorded
-        raise SkippedError
     status = vm_status(model, vm.namespace, vm.vm)
     if status and status.node_name:
         is_with_vm = is_bound_to(model, port, status.node_name)

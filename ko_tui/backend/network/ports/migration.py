@@ -248,7 +248,7 @@ def check_target(model: Model, nic: Nic) -> Iterator[Problem]:
 def check_second_pod(model: Model, nic: Nic) -> Iterator[Problem]:
     """Check that the other pod of a running VM has the same addresses, and cannot claim its port."""
     own = nic.endpoint
-    if not own.vm or own.phase != "Running" or model.cluster.is_past:
+    if not own.vm or own.phase != "Running":
         return
     for pod in other_launchers(model, own):
         other = next((port for port in allocated_ports(pod) if port.provider == own.provider), None)
@@ -278,7 +278,7 @@ def _keeps_addresses(model: Model, port: Endpoint) -> bool:
 @Port.check
 def check_released(model: Model, subject: Port) -> Iterator[Problem]:
     """Check that any node may bind the port of a stopped VM."""
-    port = None if isinstance(subject, Nic) or model.cluster.is_past else binding(model, subject.port)
+    port = None if isinstance(subject, Nic) else binding(model, subject.port)
     if port is None or port.type or port.bound or not port.hosts:
         return
     ip = model.object(IP, port.name)

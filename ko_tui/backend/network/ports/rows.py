@@ -97,9 +97,7 @@ class Disabled(PortProblem, frozen=True):
     command: str
 
     def affects(self, path: PacketPath) -> bool:
-        # In a past state, the northbound database may be ahead of the flows.
-        is_delivered = bool(path.receivers) and path.passes(self.subject.port)
-        return not (path.is_filtered or (is_delivered and path.model.cluster.is_past))
+        return not path.is_filtered
 
 
 class NicDisabled(Disabled, frozen=True):

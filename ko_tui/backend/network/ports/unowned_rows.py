@@ -19,7 +19,7 @@ from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.row_subjects import TableRow
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.ports.pod_rows import PODS_OF_PORT, PORTS, SWITCH_OF_PORT
-from ko_tui.backend.network.writers.northbound import VENDOR_IDS
+from ko_tui.backend.network.writers.reconciliation import VENDOR_IDS
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.texts.i18n import N_, tr

@@ -7,19 +7,18 @@ from typing import NamedTuple
 
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import Vpc
-from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.releases import always_shares_balancers
 from ko_tui.backend.network.subnets.rows.expected import (
-    Expectation,
     expected_rows,
     is_managed_vpc,
     needs_balancers,
-    stable_objects,
+    start_reconciliation,
 )
 from ko_tui.backend.network.subnets.rows.keys import attached_balancers, switches_with
 from ko_tui.backend.network.writers.load_balancers import BALANCER, has_affinity, protocol_of, shared_names
 from ko_tui.backend.network.writers.services import ServiceVip
+from ko_tui.backend.network.writers.stable_objects import stable_objects
 from ko_tui.backend.network.writers.topology_rows import SWITCH, SWITCH_PORT
 from ko_tui.ovn.addresses import canonical_text
 from ko_tui.ovn.ovsdb.rows import Row
@@ -52,14 +51,14 @@ _VARIABLES = Index("Chassis_Template_Var", _variable_entries, ("variables",))
 
 def balanced_vpcs(model: Model) -> Sequence[str]:
     """Return the Vpcs whose Services OVN should balance; none with ``--enable-lb=false``."""
-    if not Expectation(model, Vpc(KubeObject())).flags.enable_lb:
+    if not start_reconciliation(model).flags.enable_lb:
         return ()
     return [vpc.name for vpc in model.objects(Vpc) if is_managed_vpc(model, vpc.name)]
 
 
 def shared_balancers(model: Model) -> Mapping[str, str]:
     """Return the Vpc of each name that a load balancer for all of its Services can have."""
-    work = Expectation(model, Vpc(KubeObject()))
+    work = start_reconciliation(model)
     return {name: vpc for vpc in model.shared(balanced_vpcs) for name in shared_names(work, vpc)}
 
 

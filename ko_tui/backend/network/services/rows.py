@@ -36,11 +36,11 @@ from ko_tui.backend.network.services.balancers import (
     written_vips,
 )
 from ko_tui.backend.network.subnets.rows.effects import restart_advice, resync_advice, row_title
-from ko_tui.backend.network.subnets.rows.expected import Expectation
+from ko_tui.backend.network.subnets.rows.expected import start_reconciliation
 from ko_tui.backend.network.subnets.rows.keys import NetworkRowKey, pods_in, switches_with
 from ko_tui.backend.network.writers.load_balancers import BALANCER, balancer_name, protocol_of
-from ko_tui.backend.network.writers.northbound import VENDOR_IDS
 from ko_tui.backend.network.writers.northbound_draft import has_ids
+from ko_tui.backend.network.writers.reconciliation import VENDOR_IDS, Reconciliation
 from ko_tui.backend.network.writers.service_backends import listed_backends
 from ko_tui.backend.network.writers.services import ServiceVip, owned_addresses, service_vips
 from ko_tui.backend.network.writers.topology_rows import SWITCH
@@ -145,7 +145,7 @@ def check_service(model: Model, _: Subject, service: Service) -> Iterator[Differ
         return
     if service.name in _CENTRAL_SERVICES and not is_recorded(model.image_release):
         return
-    work = Expectation(model, service)
+    work = start_reconciliation(model)
     slices = indexed_slices(model, service)
     differences: list[Difference] = []
     has_template = False
@@ -177,7 +177,7 @@ def indexed_slices(model: Model, service: Service) -> list[KubeObject]:
     ]
 
 
-def _missing_vip(work: Expectation, service: Service, entry: ServiceVip) -> Iterator[Difference]:
+def _missing_vip(work: Reconciliation, service: Service, entry: ServiceVip) -> Iterator[Difference]:
     """Yield an address that is in no load balancer, unless its Vpc reports that the load balancer is missing."""
     model = work.model
     vpc = service.ovn_annotation("vpc") or model.flags.cluster_router

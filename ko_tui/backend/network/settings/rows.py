@@ -34,7 +34,7 @@ from ko_tui.backend.network.services.balancers import written_vips
 from ko_tui.backend.network.services.rows import indexed_slices
 from ko_tui.backend.network.settings.fields import FieldEffect, Found, SetField, words_of
 from ko_tui.backend.network.subnets.rows.effects import row_title
-from ko_tui.backend.network.subnets.rows.expected import NETWORK_KINDS, Expectation, written_rows
+from ko_tui.backend.network.subnets.rows.expected import NETWORK_KINDS, start_reconciliation, written_rows
 from ko_tui.backend.network.subnets.rows.keys import (
     PORT_GROUP,
     NetworkRowKey,
@@ -191,7 +191,7 @@ def _policy_rows(model: Model, item: TypedObject) -> Iterator[tuple[str, bool]]:
 
 
 def _vips(model: Model, service: Service) -> Iterator[tuple[str, bool]]:
-    work = Expectation(model, service)
+    work = start_reconciliation(model)
     affinity = service.has_session_affinity
     for entry in service_vips(work, service, listed_backends(work, service, indexed_slices(model, service))):
         if entry.targets and work.flags.enable_lb:

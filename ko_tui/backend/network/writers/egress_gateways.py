@@ -8,10 +8,9 @@ from hashlib import sha256
 from ko_tui.backend.access.kinds.vpcs import VpcEgressGateway
 from ko_tui.backend.access.objects import HasMetadata
 from ko_tui.backend.network.writers.node_policies import node_pods_match
-from ko_tui.backend.network.writers.northbound import VENDOR_IDS, without_host_bits
-from ko_tui.backend.network.writers.reconciliation import Reconciliation
+from ko_tui.backend.network.writers.reconciliation import VENDOR_IDS, Reconciliation
 from ko_tui.backend.network.writers.topology_rows import RouterPolicy, put_policy
-from ko_tui.ovn.addresses import ip_field, parse_networks, split_addresses
+from ko_tui.ovn.addresses import ip_field, parse_network, parse_networks, split_addresses
 from ko_tui.ovn.ovsdb.rows import Row
 
 EGRESS_GATEWAY_ID = "vpc-egress-gateway"
@@ -49,7 +48,7 @@ def put_egress_gateway(work: Reconciliation, gateway: VpcEgressGateway, router: 
             continue
         group = work.draft.ensure("Port_Group", egress_group_name(gateway), external_ids=ids)["name"]
         addresses = tuple(
-            without_host_bits(source)
+            str(parse_network(source) or source) if "/" in source else source
             for source in sources
             if parse_networks(source) and ip_field(source) == ip
         )

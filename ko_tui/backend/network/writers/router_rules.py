@@ -8,24 +8,21 @@ from ko_tui.backend.access.kinds.ovn_nat import OvnDnatRule, OvnEip
 from ko_tui.backend.access.kinds.services import RouterLBRule
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.writers.load_balancers import vpc_balancers
-from ko_tui.backend.network.writers.northbound_draft import link, unlink
+from ko_tui.backend.network.writers.northbound_draft import link
 from ko_tui.backend.network.writers.reconciliation import Reconciliation
+from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.texts.i18n import tr
 
 
-def why_rejected(model: Model, rule: RouterLBRule, *, has_router_port: bool = False) -> str:
-    """Return why the controller does not apply a rule whose OvnEip exists, or "". Raises UnreadError.
-
-    With ``has_router_port``, the Vpc counts as connected although the OvnEip of its port is not created yet.
-    """
+def why_rejected(model: Model, rule: RouterLBRule) -> str:
+    """Return why the controller does not apply a rule whose OvnEip exists, or "". Raises UnreadError."""
     eip = model.object(OvnEip, rule.spec.ovn_eip)
     if eip is None:
         return ""
     if eip.spec.type == "lsp" or not eip.subnet:
         return tr("OvnEip {name} needs an externalSubnet and a type other than lsp", name=eip.name)
     port = model.object(OvnEip, f"{rule.vpc}-{eip.subnet}")
-    is_connected = port.spec.type == "lrp" and port.is_ready if port else has_router_port
-    if not is_connected:
+    if not (port and port.spec.type == "lrp" and port.is_ready):
         return tr(
             "Vpc {vpc} is not connected to the external Subnet {subnet}", vpc=rule.vpc, subnet=eip.subnet
         )
@@ -51,9 +48,8 @@ def _ports_of_others(model: Model, rule: RouterLBRule) -> Iterator[tuple[str, st
             yield str(dnat.spec.external_port), f"{dnat.kind} {dnat.name}"
 
 
-def put_router_balancers(work: Reconciliation, vpc: str, rules: Iterable[RouterLBRule]) -> None:
-    """Attach all load balancers of a Vpc to its router if one of the rules is in it, and otherwise detach them."""
-    change = link if any(rule.vpc == vpc for rule in rules) else unlink
-    if router := work.draft.named("Logical_Router", vpc):
-        for balancer in vpc_balancers(work, vpc):
-            change(router, "load_balancer", balancer)
+def put_router_balancers(work: Reconciliation, router: Row, rules: Iterable[RouterLBRule]) -> None:
+    """Attach all load balancers of a Vpc to its router if one of the rules is in it."""
+    if any(rule.vpc == router["name"] for rule in rules):
+        for balancer in vpc_balancers(work, router["name"]):
+            link(router, "load_balancer", balancer)

@@ -8,8 +8,6 @@ from typing import Any
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.network.policies.acls import FIRST_TIERED_RELEASE, AclSpec
 from ko_tui.backend.network.policies.subnets import custom_acls, private_acls
-from ko_tui.backend.network.writers.northbound_draft import has_values
-from ko_tui.backend.network.writers.notes import invalid_match_notes
 from ko_tui.backend.network.writers.reconciliation import Reconciliation
 from ko_tui.ovn.ovsdb.rows import Row
 
@@ -17,19 +15,9 @@ _MAX_NAME_LENGTH = 63
 
 
 def put_subnet_acls(work: Reconciliation, subnet: Subnet, switch: Row) -> None:
-    """Replace the ACLs that Kube-OVN has written for a switch. Those that were added by hand stay."""
-    stale = [
-        row
-        for row in work.draft.children(switch, "acls", "ACL")
-        if row["external_ids"].get("parent") == subnet.name
-    ]
+    """Write the ACLs of ``spec.private`` and ``spec.acls``."""
     for columns in _wanted_rows(work, subnet):
-        if existing := next((row for row in stale if has_values(row, columns)), None):
-            stale.remove(existing)
-        else:
-            work.draft.add_child(switch, "acls", "ACL", **columns)
-    for row in stale:
-        work.draft.drop_child(switch, "acls", row)
+        work.draft.add_child(switch, "acls", "ACL", **columns)
 
 
 def _wanted_rows(work: Reconciliation, subnet: Subnet) -> Iterator[dict[str, Any]]:
@@ -39,8 +27,6 @@ def _wanted_rows(work: Reconciliation, subnet: Subnet) -> Iterator[dict[str, Any
     for acl in private:
         logging = {"name": subnet.name[:_MAX_NAME_LENGTH], "log": True, "severity": "warning"}
         yield _columns(work, subnet, acl) | (logging if acl.action == "drop" else {})
-    for index, entry in enumerate(subnet.spec.acls):
-        work.notes += invalid_match_notes(f"spec.acls[{index}]", entry.match)
     for acl in custom_acls(subnet, private):
         columns = _columns(work, subnet, acl)
         columns["external_ids"]["subnet"] = subnet.name

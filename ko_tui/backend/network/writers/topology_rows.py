@@ -5,11 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ko_tui.backend.access.kinds.base import DEFAULT_VPC
 from ko_tui.backend.access.kinds.subnets import Subnet
-from ko_tui.backend.network.writers.northbound import VENDOR_IDS
-from ko_tui.backend.network.writers.northbound_draft import NorthboundDraft, has_ids, has_values
-from ko_tui.backend.network.writers.reconciliation import stand_in_mac
+from ko_tui.backend.network.writers.northbound_draft import NorthboundDraft
+from ko_tui.backend.network.writers.reconciliation import VENDOR_IDS, stand_in_mac
 from ko_tui.ovn.addresses import ip_field
 from ko_tui.ovn.ovsdb.rows import Row
 
@@ -49,24 +47,11 @@ def with_prefix_lengths(addresses: Sequence[str], cidrs: Sequence[str]) -> tuple
     )
 
 
-def add_switch_port(draft: NorthboundDraft, switch_name: str, name: str, **columns: Any) -> Row | None:
-    """Return the port with a name, which is created if it does not exist; None if the switch does not exist."""
-    switch = draft.named(SWITCH, switch_name)
-    port = draft.named(SWITCH_PORT, name)
-    if port is None and switch is not None:
+def add_switch_port(draft: NorthboundDraft, switch_name: str, name: str, **columns: Any) -> None:
+    """Add a port to a switch, unless the port exists."""
+    if draft.named(SWITCH_PORT, name) is None:
         columns["external_ids"] = {**VENDOR_IDS, "ls": switch_name, **columns.get("external_ids", {})}
-        return draft.add_child(switch, "ports", SWITCH_PORT, name=name, **columns)
-    return port
-
-
-def add_address_port(
-    draft: NorthboundDraft, switch: str, name: str, addresses: Sequence[str], owner: str, vpc: str = ""
-) -> Row | None:
-    """Add a port like that of a pod. ``addresses`` start with the MAC. ``owner`` is ``namespace/name``."""
-    external_ids = {} if owner.startswith("/") else {"pod": owner}
-    if vpc not in ("", DEFAULT_VPC):  # here the controller ignores --cluster-router
-        external_ids["associated_sg_default-securitygroup"] = "false"
-    return add_switch_port(draft, switch, name, addresses=(" ".join(addresses),), external_ids=external_ids)
+        draft.add_child(draft.ensure(SWITCH, switch_name), "ports", SWITCH_PORT, name=name, **columns)
 
 
 def add_router_port(draft: NorthboundDraft, router: Row, name: str, **columns: Any) -> Row:
@@ -78,15 +63,6 @@ def add_router_port(draft: NorthboundDraft, router: Row, name: str, **columns: A
     )
 
 
-def remove_port(draft: NorthboundDraft, table: str, name: str) -> None:
-    """Remove a port of a switch (SWITCH_PORT) or router (ROUTER_PORT), if it exists."""
-    port = draft.named(table, name)
-    if port is not None:
-        for parent in draft.find(SWITCH if table == SWITCH_PORT else ROUTER):
-            if port["_uuid"] in parent["ports"]:
-                draft.drop_child(parent, "ports", port)
-
-
 def connect(draft: NorthboundDraft, switch: str, router: Row, networks: Sequence[str], mac: str = "") -> Row:
     """Connect a switch to a router, unless they are connected. Return the router's port."""
     name = f"{router['name']}-{switch}"
@@ -95,44 +71,12 @@ def connect(draft: NorthboundDraft, switch: str, router: Row, networks: Sequence
     return add_router_port(draft, router, name, networks=tuple(networks), mac=mac)
 
 
-def disconnect(draft: NorthboundDraft, switch: str, router: str) -> None:
-    """Remove both ports between a switch and a router."""
-    remove_port(draft, SWITCH_PORT, f"{switch}-{router}")
-    remove_port(draft, ROUTER_PORT, f"{router}-{switch}")
-
-
-def policies_of(
-    draft: NorthboundDraft, router: Row, external_ids: Mapping[str, str] | None = None, **columns: Any
-) -> list[Row]:
-    """Return the policies of a router that have these external IDs and values."""
-    rows = draft.children(router, "policies", POLICY)
-    return [row for row in rows if has_ids(row, external_ids or {}) and has_values(row, columns)]
-
-
-def policy_of(row: Row) -> RouterPolicy:
-    return RouterPolicy(row["priority"], row["match"], row["action"], tuple(sorted(row["nexthops"])))
-
-
 def put_policy(
     draft: NorthboundDraft, router: Row, policy: RouterPolicy, external_ids: Mapping[str, str]
 ) -> None:
     """Add a policy. It replaces those with the same priority and match."""
-    columns = {"priority": policy.priority, "match": policy.match}
-    rows = [
-        row
-        for row in draft.lookup(POLICY, "match", policy.match)
-        if row["priority"] == policy.priority and row["_uuid"] in router["policies"]
-    ]
-    effect = {"action": policy.action, "nexthops": policy.next_hops}
-    kept = next((row for row in rows if has_values(row, effect)), None)
-    remove_policies(draft, router, [row for row in rows if row is not kept])
-    row = kept or draft.add_child(router, "policies", POLICY, **columns, **effect)
-    row["external_ids"] = {**VENDOR_IDS, **external_ids}
-
-
-def remove_policies(draft: NorthboundDraft, router: Row, rows: Iterable[Row]) -> None:
-    for row in rows:
-        draft.drop_child(router, "policies", row)
+    row = draft.keyed_child(router, "policies", POLICY, priority=policy.priority, match=policy.match)
+    row.update(action=policy.action, nexthops=policy.next_hops, external_ids={**VENDOR_IDS, **external_ids})
 
 
 def routes_of(draft: NorthboundDraft, router: Row) -> list[tuple[StaticRoute, Row]]:
@@ -155,7 +99,7 @@ def put_route(
     existing = routes_of(draft, router)
     for other, row in existing:
         if other != route and other._replace(next_hop=route.next_hop) == route:
-            draft.drop_child(router, "static_routes", row)
+            draft.drop_child(router, "static_routes", ROUTE, row)
     if all(other != route for other, _ in existing):
         add_route(draft, router, route, external_ids)
 
@@ -178,7 +122,7 @@ def add_route(
 def remove_route(draft: NorthboundDraft, router: Row, route: StaticRoute) -> None:
     for other, row in routes_of(draft, router):
         if other == route:
-            draft.drop_child(router, "static_routes", row)
+            draft.drop_child(router, "static_routes", ROUTE, row)
 
 
 def is_ovn_subnet(subnet: Subnet) -> bool:

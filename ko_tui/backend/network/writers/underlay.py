@@ -9,8 +9,7 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from ko_tui.backend.access.kinds.services import ServiceCIDR, ready_cidrs
 from ko_tui.backend.access.kinds.subnets import Subnet, Vlan
-from ko_tui.backend.network.writers.northbound import VENDOR_IDS
-from ko_tui.backend.network.writers.reconciliation import Reconciliation
+from ko_tui.backend.network.writers.reconciliation import VENDOR_IDS, Reconciliation
 from ko_tui.backend.network.writers.subnet_gateways import (
     GATEWAY_PRIORITY,
     SUBNET_PRIORITY,
@@ -22,9 +21,7 @@ from ko_tui.backend.network.writers.topology_rows import (
     RouterPolicy,
     add_switch_port,
     of_family,
-    policies_of,
     put_policy,
-    remove_policies,
 )
 from ko_tui.ovn.addresses import ip_field
 from ko_tui.ovn.ovsdb.rows import Row
@@ -40,24 +37,20 @@ _FAMILIES = ("ip4", "ip6")
 
 
 def put_localnet_port(work: Reconciliation, subnet: Subnet) -> None:
-    """Write the port that leads to the physical network.
-
-    An existing one gets its tag from the update of the Vlan, which only follows if ``status.subnets`` lacks the Subnet.
-    A Vlan keeps listing a Subnet that left it, so a Subnet that returns keeps the tag of the other Vlan.
-    """
+    """Write the port that leads to the physical network."""
     vlan = work.object(Vlan, subnet.spec.vlan)
     if vlan is None:
         return
-    options = {"network_name": vlan.spec.provider}
-    columns = {"type": "localnet", "addresses": ("unknown",), "tag": vlan.tag, "options": options}
-    port = add_switch_port(work.draft, subnet.name, f"localnet.{subnet.name}", **columns)
-    if port is not None:
-        networks = {f"ipv{ip_field(cidr)[-1]}_network": cidr for cidr in subnet.cidrs}
-        port["external_ids"] = {**VENDOR_IDS, "ls": subnet.name, **networks}
-        if work.release >= (1, 15):
-            port["options"] = options
-        if subnet.name not in vlan.status.subnets:
-            port["tag"] = vlan.tag
+    add_switch_port(
+        work.draft,
+        subnet.name,
+        f"localnet.{subnet.name}",
+        type="localnet",
+        addresses=("unknown",),
+        tag=vlan.tag,
+        options={"network_name": vlan.spec.provider},
+        external_ids={f"ipv{ip_field(cidr)[-1]}_network": cidr for cidr in subnet.cidrs},
+    )
 
 
 def put_overlay_sets(work: Reconciliation, vpc: str) -> None:
@@ -85,18 +78,9 @@ def put_u2o_policies(work: Reconciliation, subnet: Subnet, router: Row) -> None:
     )
     if routes_overlay_only(subnet):
         put_overlay_sets(work, subnet.vpc)
-    wanted = set()
     for cidr in subnet.cidrs:
         for policy, extra_ids in _u2o_policies(work, subnet, cidr):
             put_policy(work.draft, router, policy, {**ids, **extra_ids})
-            wanted.add((policy.priority, policy.match))
-    stale = [
-        row
-        for row in policies_of(work.draft, router, ids)
-        if (row["priority"], row["match"]) not in wanted
-        and not _SERVICE_IDS.keys() & row["external_ids"].keys()
-    ]
-    remove_policies(work.draft, router, stale if work.release >= (1, 15) else ())
 
 
 def _u2o_policies(
@@ -121,26 +105,11 @@ def _u2o_policies(
     yield RouterPolicy(GATEWAY_PRIORITY, source, "reroute", gateway), {}
 
 
-def remove_u2o_policies(work: Reconciliation, subnet: Subnet, router: Row) -> None:
-    """Remove all U2O policies of a Subnet, and their address sets."""
-    if rows := policies_of(work.draft, router, {"subnet": subnet.name, **U2O_IDS}):
-        remove_policies(work.draft, router, rows)
-        for ip in _FAMILIES:
-            work.draft.delete(
-                work.draft.named("Address_Set", match_name(f"{subnet.name}.u2o_exclude_ip.{ip}"))
-            )
-
-
 def put_service_policies(work: Reconciliation, subnet: Subnet, router: Row) -> None:
-    """Send the traffic for Services to each pod's node, if a U2O Subnet has no load balancers. Otherwise undo that."""
+    """Send the traffic for Services to each pod's node, if a U2O Subnet has no load balancers."""
     group_ids = {"lr": subnet.vpc, "ls": subnet.name, "u2o": "true"}
-    has_balancers = work.flags.enable_lb is not False and subnet.spec.enable_lb
+    has_balancers = work.flags.enable_lb and subnet.spec.enable_lb
     if has_balancers or not subnet.spec.u2o_interconnection:
-        remove_policies(
-            work.draft, router, policies_of(work.draft, router, {"subnet": subnet.name, **_SERVICE_IDS})
-        )
-        for group in work.draft.find("Port_Group", group_ids):
-            work.draft.delete(group)
         return
     service_cidrs = _service_cidrs(work)
     put_node_groups(work, subnet, lambda _: {**work.vendor_ids_since_1_15, **group_ids})

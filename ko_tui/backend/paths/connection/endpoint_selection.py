@@ -36,7 +36,7 @@ def selection_notes(cluster: Cluster, result: Connection, cancel: Cancel | None)
     leg = result.leg
     if leg.plan.proxied:
         return
-    if result.works and not cluster.is_past:
+    if result.works:
         yield from _omitted_endpoints(cluster, leg)
     fields = (
         (_fields_in_flows(leg) or _fields_on_node(cluster, leg, cancel))

@@ -13,7 +13,6 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.progress import check_cancelled
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.names.lookup import NotResolvedError, find_source
-from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.connection.external_arp import check_external_arp
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.recording import checked_replay
@@ -65,15 +64,6 @@ def read_whole_path(cluster: Cluster, trace: Connection, cancel: Cancel | None) 
 
 def _with_reentry(trace: Connection) -> Connection:
     return replace(trace, paths=tuple(map(walk_reentry, trace.paths)))
-
-
-def recorded_failure(cluster: Cluster, request: TraceRequest) -> Connection | None:
-    """Return the replay of a connection whose path or packets failed when it was saved; None for any other."""
-    plan = None if cluster.live else read_or(None, make_plan, cluster, request)
-    recording = recorded_connection(cluster, plan) if plan else None
-    if not (plan and recording and recording.has_failed):
-        return None
-    return complete_connection(cluster, trace_whole_path(cluster, plan), cancel=None)
 
 
 @stage_texts(are_needed=False)

@@ -66,7 +66,7 @@ class _Passage(NamedTuple):
 def policy_difference(trace: TracedPacket, model: Model) -> Finding | None:
     """Return the difference that makes the ACLs give a new connection the wrong verdict, or None."""
     is_request = trace.packet.protocol in IP_PROTOCOLS and trace.is_new_connection
-    if not is_request or model.cluster.is_past or trace.outcome is None:
+    if not is_request or trace.outcome is None:
         return None
 
     return next(filter(None, map(partial(_check, trace, model), _passages(trace, model))), None)

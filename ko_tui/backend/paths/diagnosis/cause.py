@@ -80,31 +80,16 @@ class CauseDetail(Enum):
     OBJECT = auto()  # the title is not shown, so no labels are read
 
 
-class Blocker(Struct, frozen=True):
-    """The object that stops a packet, as the search for a repair needs it.
+class _Refused(Struct, frozen=True):
+    """A packet that rules refuse.
 
-    If its rules refuse the packet, ``direction`` is that of the rules, ``peer`` the other end of the connection, and
-    ``target`` the packet's destination address at that point.
+    ``direction`` is that of the rules, ``peer`` the other end of the connection, and ``target`` the packet's
+    destination address at that point.
     """
 
-    object: ObjectRef | None = None
-    peer: Peer = Peer()
-    direction: str = ""
-    target: str = ""
-    route_match: str = ""  # of the route that chose the next hop
-
-    @classmethod
-    def from_cause(cls, cause: Finding | None) -> Blocker:
-        if cause is None:
-            return cls()
-        facts = cause.facts
-        return cls(
-            cause.cause,
-            Peer(**facts.get("peer", {})),
-            facts.get("direction", ""),
-            facts.get("target", ""),
-            facts.get("route_match", ""),
-        )
+    peer: Peer
+    direction: str
+    target: str
 
 
 def find_cause(trace: TracedPacket, model: Model, detail: CauseDetail = CauseDetail.PEER) -> Finding | None:
@@ -173,13 +158,13 @@ class _CauseSearch(Struct, frozen=True):
         return _cause("unused_route", text, ObjectRef("Vpc", router)) if text else None
 
     def _refusing_rule(self, stage: Stage) -> Finding | None:
-        """Return the router policy or ACL that drops the packet, with the facts of a :class:`Blocker`."""
+        """Return the router policy or ACL that drops the packet, with the fields of :class:`_Refused` as facts."""
         if stage.name != "lr_in_policy" and "_acl" not in stage.name:
             return None
         direction = "egress" if stage.name.startswith("ls_in") else "ingress"
         packet = with_first_backend(packet_at(self.outcome, self.trace.flows.stages), self.trace)
         target = packet.get(f"ip{self.trace.packet.family}.dst", "")
-        refused = Blocker(None, self._peer(packet, direction), direction, target)
+        refused = _Refused(self._peer(packet, direction), direction, target)
         cause = self._router_policy(stage) if stage.name == "lr_in_policy" else self._acl(stage, refused)
         if cause is None:
             return None
@@ -193,7 +178,7 @@ class _CauseSearch(Struct, frozen=True):
         text = explain_policy_route(Vpc(_get(self.cluster, vpc)), stage)
         return _cause("router_policy", text, self._route_object(stage, vpc.name) or vpc)
 
-    def _acl(self, stage: Stage, refused: Blocker) -> Finding | None:
+    def _acl(self, stage: Stage, refused: _Refused) -> Finding | None:
         """Return the policy, security group or subnet behind an ACL."""
         use = acl_use(stage)
         if use in ("acl_sg_deny_all", "acl_sg_rule"):
@@ -208,7 +193,7 @@ class _CauseSearch(Struct, frozen=True):
                 return self._network_policies([policy, *self._other_policies(stage, refused, names)], refused)
         return self._other_acl(stage, refused, is_of_switch=group is None)
 
-    def _security_groups(self, stage: Stage, refused: Blocker) -> Finding | None:
+    def _security_groups(self, stage: Stage, refused: _Refused) -> Finding | None:
         pod = self.trace.destination if refused.direction == "ingress" else self.trace.source
         if not pod.lsp:  # a Service or a floating IP
             pod = endpoint_of_port(self.cluster, self.trace.egress_port) or pod
@@ -230,7 +215,7 @@ class _CauseSearch(Struct, frozen=True):
         )
         return _cause("security_group", text, groups[0])
 
-    def _private_subnet(self, refused: Blocker) -> Finding | None:
+    def _private_subnet(self, refused: _Refused) -> Finding | None:
         reference = ObjectRef("Subnet", self.outcome.datapath)
         subnet = Subnet(_get(self.cluster, reference))
         if not subnet.spec.private:
@@ -239,7 +224,7 @@ class _CauseSearch(Struct, frozen=True):
         text = explain_private_subnet(subnet, refused.peer, target, mention_peer=self._mentions_peer)
         return _cause("private_subnet", text, reference)
 
-    def _other_policies(self, stage: Stage, refused: Blocker, names: ObjectNames) -> list[ObjectRef]:
+    def _other_policies(self, stage: Stage, refused: _Refused, names: ObjectNames) -> list[ObjectRef]:
         """Return the other NetworkPolicies that isolate the same pod. This alone does not load the database."""
         if not self._mentions_peer or not southbound_is_cached(self.cluster):
             return []
@@ -248,7 +233,7 @@ class _CauseSearch(Struct, frozen=True):
         owners = map(names.known_port_group, shared.port_groups(shared.of_port(stage.uuid, port, {})))
         return [owner for owner in owners if owner and owner.kind == "NetworkPolicy"]
 
-    def _network_policies(self, policies: Sequence[ObjectRef], refused: Blocker) -> Finding:
+    def _network_policies(self, policies: Sequence[ObjectRef], refused: _Refused) -> Finding:
         """Return why none of the policies allows the packet. Several are listed in the fact ``policies``."""
         causes = {policy.path: self._network_policy(policy, refused) for policy in policies}
         first = min(causes.values(), key=lambda cause: cause.cause is None)  # one that still exists
@@ -261,7 +246,7 @@ class _CauseSearch(Struct, frozen=True):
         )
         return replace(first, title=join(" ", titles), facts={"policies": sorted(causes)})
 
-    def _network_policy(self, policy: ObjectRef, refused: Blocker) -> Finding:
+    def _network_policy(self, policy: ObjectRef, refused: _Refused) -> Finding:
         direction = refused.direction
         try:
             decoded = _policy(self.cluster, policy)
@@ -291,7 +276,7 @@ class _CauseSearch(Struct, frozen=True):
         name = f"{group}.{direction}.except.IPv{self.trace.packet.family}.{number - 1}"
         return address_set(self.model, name) or ()
 
-    def _other_acl(self, stage: Stage, refused: Blocker, *, is_of_switch: bool) -> Finding | None:
+    def _other_acl(self, stage: Stage, refused: _Refused, *, is_of_switch: bool) -> Finding | None:
         """Return the ACL of a subnet, or the cluster-wide policy, by the northbound row behind a flow."""
         reference = ObjectRef("Subnet", self.outcome.datapath)
         row = flow_objects(self.cluster, [stage.uuid], required="ACL").get(stage.uuid) if stage.uuid else None
@@ -320,7 +305,7 @@ class _CauseSearch(Struct, frozen=True):
         acls = northbound_rows(self.model, "ACL", "priority", "match")
         return any(is_flow_of(stage, acl["priority"], acl["match"]) for acl in acls)
 
-    def _cluster_policy(self, row: ObjectRef, refused: Blocker) -> Finding | None:
+    def _cluster_policy(self, row: ObjectRef, refused: _Refused) -> Finding | None:
         policy = kubernetes_owner(row)
         if policy is None or policy.kind not in CLUSTER_POLICY_KINDS:
             return None
@@ -347,7 +332,6 @@ class _CauseSearch(Struct, frozen=True):
             address,
             protocol=protocol.upper(),
             port=packet.get(f"{protocol}.dst", ""),
-            source_port=packet.get(f"{protocol}.src", ""),
         )
         return peer if owner is None else _with_labels(self.cluster, peer, owner, self.detail)
 
@@ -369,7 +353,7 @@ class _CauseSearch(Struct, frozen=True):
                 text = self._describe_route(stage, step.datapath, chosen, is_misrouted=not hop)
             if not text:
                 return None
-            return _cause("route", text, self._route_object(stage, step.datapath), route_match=stage.match)
+            return _cause("route", text, self._route_object(stage, step.datapath))
         return None
 
     def _describe_route(self, stage: Stage, router: str, hop: str, *, is_misrouted: bool) -> str:
@@ -488,8 +472,8 @@ def with_first_backend(packet: Mapping[str, str], trace: TracedPacket) -> Mappin
     return {**packet, address_field: host_of(backends[0]), f"{trace.packet.protocol}.dst": port}
 
 
-def _cause(key: str, title: str, culprit: ObjectRef | None, **facts: str) -> Finding:
-    return Finding(Severity.CRITICAL, key, title, cause=culprit, facts=facts)
+def _cause(key: str, title: str, culprit: ObjectRef | None) -> Finding:
+    return Finding(Severity.CRITICAL, key, title, cause=culprit)
 
 
 def _get(cluster: Cluster, reference: ObjectRef) -> KubeObject:

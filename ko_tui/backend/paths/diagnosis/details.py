@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Sequence
 
 from msgspec.structs import replace
@@ -28,19 +27,16 @@ from ko_tui.backend.paths.hops import Hop, NextStep
 from ko_tui.ovn.explain.model import Basis, Effect
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.verdict import Verdict
-from ko_tui.texts.i18n import N_, join, tr
+from ko_tui.texts.i18n import N_, tr
 
 TUNNEL_NOT_SHOWN = "gateway"  # the key of the note that the tunnel to a gateway node is missing in a trace
 _LISTINGS = frozenset({"acl", "own_hop", "policy", "private_subnet", "route"})  # the keys of next steps
 
 
 def diagnose_in_detail(
-    trace: TracedPacket, model: Model, decision: Diagnosis, fix_args: Sequence[str] = ()
+    trace: TracedPacket, model: Model, decision: Diagnosis
 ) -> tuple[Diagnosis, Finding | None]:
-    """Return a diagnosis with cause and next steps, and the note on a wrong row that changes the packet's way.
-
-    ``fix_args`` are the arguments of ``ko-tui fix`` for this packet; without them, that command is not suggested.
-    """
+    """Return a diagnosis with cause and next steps, and the note on a wrong row that changes the packet's way."""
     unread = _shown_notes(trace, decision.notes)
     cause = drift = difference = None
     route_notes: list[Finding] = []
@@ -63,8 +59,8 @@ def diagnose_in_detail(
     if drift is not None and decision.is_by_flows and not decision.arrives:
         cause = drift
         drift = None
-    elif cause is not None and cause.cause is not None:
-        steps = _with_object_step(steps, trace, cause.cause, fix_args)
+    elif cause is not None and cause.cause is not None and cause.cause.uuid:
+        steps = _with_row_step(steps, trace, cause.cause)
     if difference is not None:
         steps = [NextStep(difference.key, difference.next_step), *steps]
     stale = () if decision.deciding.key == STALE else doubts(model.cluster)
@@ -182,13 +178,7 @@ def _with_refusing_pod(trace: TracedPacket, model: Model) -> TracedPacket:
     return replace(trace, destination=endpoint_of_port(model.cluster, trace.egress_port) or trace.destination)
 
 
-def _with_object_step(
-    steps: list[NextStep], trace: TracedPacket, culprit: ObjectRef, fix_args: Sequence[str]
-) -> list[NextStep]:
-    """Return the steps with one that shows, or repairs, the object behind the cause."""
-    if culprit.uuid:  # a northbound row that no Kubernetes object describes
-        show = next_step("row", table=culprit.kind, uuid=culprit.uuid)
-        return [*steps, show] if trace.destination.kind in ("address", "node") else [show, *steps]
-    if fix_args and trace.flows.verdict is Verdict.DROPPED:
-        return [*steps, next_step("fix", words=join(" ", map(shlex.quote, fix_args)))]
-    return steps
+def _with_row_step(steps: list[NextStep], trace: TracedPacket, row: ObjectRef) -> list[NextStep]:
+    """Return the steps with one that shows a northbound row which no Kubernetes object describes."""
+    show = next_step("row", table=row.kind, uuid=row.uuid)
+    return [*steps, show] if trace.destination.kind in ("address", "node") else [show, *steps]

@@ -34,7 +34,7 @@ def field_to_change(
 ) -> Finding | None:
     """Return a finding with the object as its ``cause``, the fact ``field``, and a next step. Raises KoError."""
     key = decision.of_packet.key
-    if model.cluster.is_past or (key == "unowned_address" and decision.of_packet.cause):
+    if key == "unowned_address" and decision.of_packet.cause:
         return None
     if key == "not_balanced" and decision.verdict is Verdict.DROPPED:
         return None if cause else _missing_balancer(trace, model)

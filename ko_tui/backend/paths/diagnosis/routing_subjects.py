@@ -34,7 +34,7 @@ _CAUSES_FIRST = {"Vpc": -3, "Subnet": -2, "Node": -1}
 
 def routing_difference(trace: TracedPacket, model: Model, decision: Diagnosis) -> Finding | None:
     """Return the first difference that changes the way of a packet, as a warning with one line of text; or None."""
-    if model.cluster.is_past or decision.of_packet.key in _EXPLAINED or not trace.flows.stages:
+    if decision.of_packet.key in _EXPLAINED or not trace.flows.stages:
         return None
     routing = _routing(trace, decision)
     suspects = list(_suspects(trace, model, routing))

@@ -46,7 +46,7 @@ def stale_endpoint(trace: TracedPacket, model: Model) -> Finding | None:
     address = trace.last_address()
     backends = load_balancer_backends(trace.flows.trace)
     chosen = next((backend for backend in backends if host_of(backend) == address), trace.backend)
-    if not chosen or model.cluster.is_past:  # past slices are not known
+    if not chosen:
         return None
     if not stale_endpoints(model.cluster, service.namespace, service.name, [chosen]):
         return None

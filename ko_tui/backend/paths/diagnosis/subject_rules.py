@@ -58,7 +58,7 @@ def problems_beyond_flows(trace: TracedPacket, model: Model) -> Finding | None:
 def outdated_node(trace: TracedPacket, model: Model) -> Finding | None:
     """Report that a node on the path of a lost packet may have other flows than were traced."""
     nodes = nodes_passed(trace, model)
-    if not nodes or model.cluster.is_past:
+    if not nodes:
         return None
     result = check_path(trace, model)
     problems = [problem for problem in result.problems if problem.subject.node in nodes]

@@ -21,7 +21,7 @@ def balancer_cause(trace: TracedPacket, model: Model, decision: Diagnosis) -> Fi
     key = decision.of_packet.key
     if key not in ("not_balanced", "no_backend") or decision.verdict is not Verdict.DROPPED:
         return None
-    if model.cluster.is_past or not trace.is_service_request or model.flags.enable_lb is False:
+    if not trace.is_service_request or model.flags.enable_lb is False:
         return None
     # These load most writers.
     from ko_tui.backend.network.services.balancers import balancers_with, unmapped_backends

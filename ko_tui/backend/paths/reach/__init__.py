@@ -1,4 +1,4 @@
-"""Evaluate many connections at once, and compare them between two states.
+"""Evaluate many connections at once.
 
 May import ``paths`` and the layers below it.
 """

@@ -164,7 +164,7 @@ class Examples:
     def _selected_alike(self, cluster: Cluster, cause: Finding, end: Endpoint) -> int:
         """Return the senders that the same rules select as a peer, unless the address sets are known to show that."""
         peer = cause.facts.get("peer", {})
-        if peer.get("name") != end.key or not (cluster.is_past or failed_comparison(cluster)):
+        if peer.get("name") != end.key or not failed_comparison(cluster):
             return -1
         key = cause.cause and (cause.cause.kind, cause.cause.path), cause.facts["direction"]
         if key not in self._by_rules:

@@ -9,7 +9,6 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import warning_note
 from ko_tui.backend.model.rows import northbound_rows
 from ko_tui.backend.model.unread import UnreadError, read_if_available, read_or
-from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.packet import Protocol
 from ko_tui.texts.i18n import abbreviate, tr
@@ -49,11 +48,6 @@ def unread_meters(model: Model) -> list[Finding]:
     return [warning_note("meters_unread", title, matches=matches)] if matches else []
 
 
-def changes_for_later_packets(before: Database, after: Database) -> list[Finding]:
-    """Return a finding if such a rule, or a rate limit, differs between two northbound databases."""
-    return _findings(match for match, _ in _rules_in(before) ^ _rules_in(after))
-
-
 def _qos_rules(model: Model) -> Iterable[Row]:
     return read_if_available((), northbound_rows, model, "QoS", "match", "bandwidth")
 
@@ -61,14 +55,6 @@ def _qos_rules(model: Model) -> Iterable[Row]:
 def _unread_rules(error: UnreadError) -> Finding:
     title = tr("Not checked: the later packets of a connection. {why}", why=error.reason)
     return Finding(Severity.UNKNOWN, "later_packets", title)
-
-
-def _rules_in(northbound: Database) -> set[tuple[str, str]]:
-    rules = (rule for table in _TABLES for rule in northbound.table(table).rows(_COLUMNS))
-    limits = northbound.table("QoS").rows(("match", "bandwidth"))
-    return {(rule["match"], rule["action"]) for rule in rules if _may_stop_later(rule, None)} | {
-        (rule["match"], str(rule["bandwidth"])) for rule in limits if rule["bandwidth"]
-    }
 
 
 def _may_stop_later(rule: Row, protocol: Protocol | None) -> bool:

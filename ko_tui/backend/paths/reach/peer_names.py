@@ -32,17 +32,15 @@ _Group = tuple[str, str, str]  # a key of _GROUPS, a name, and a namespace
 
 
 class PeerNames:
-    """Names masks of a roster. A group may include the ``subject``, whose peers they are. Raises ClusterError."""
+    """Names masks of a roster. Raises ClusterError."""
 
-    def __init__(self, cluster: Cluster, roster: Roster, subject: Endpoint | None = None) -> None:
+    def __init__(self, cluster: Cluster, roster: Roster) -> None:
         self._roster = roster
-        self._own_node = subject.node if subject else ""
         self._labels: PodLabels = read_or({}, pod_labels, cluster)
         self._policy_labels: set[str] = read_or(set(), _peer_labels, cluster)
         groups = merge_masks(
             (group, 1 << number)
             for number, sender in enumerate(roster.senders)
-            if subject is None or sender.key != subject.key
             for group in self._groups_of(sender)
         )
         order = list(_GROUPS)
@@ -59,7 +57,7 @@ class PeerNames:
             return
         yield "pods", "", ""
         yield "namespace", sender.namespace, ""
-        yield "workload", workload_key(sender), ""
+        yield "workload", _workload_key(sender), ""
         yield from ((kind, name, "") for kind, name in (("vpc", sender.vpc), ("node", sender.node)) if name)
         labels = self._labels.get((sender.namespace, sender.name, sender.uid), {})
         for key in sorted(labels.keys() - _GENERATED_LABELS):
@@ -90,17 +88,10 @@ class PeerNames:
             if members & mask == members and (members & rest).bit_count() >= fewest:
                 names.append(_title(group))
                 rest &= ~members
-        return [*names, *map(self._name, self._roster.members(rest))]
-
-    def _name(self, endpoint: Endpoint) -> str:
-        return (
-            tr("its node")
-            if (endpoint.kind, endpoint.name) == ("node", self._own_node)
-            else endpoint.display_key
-        )
+        return [*names, *(endpoint.display_key for endpoint in self._roster.members(rest))]
 
 
-def workload_key(pod: Endpoint) -> str:
+def _workload_key(pod: Endpoint) -> str:
     """Return ``NAMESPACE/WORKLOAD``; for a VM or a pod without a workload, with its own name."""
     workload = "" if pod.kind == "vm" else pod.workload
     return f"{pod.namespace}/{workload or pod.short_name}"

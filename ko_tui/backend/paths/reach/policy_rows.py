@@ -44,8 +44,6 @@ class _LastComparison(Struct):
 @question()
 def read_policy_differences(cluster: Cluster) -> PolicyDifferences:
     """Return the differences of all policies, also those in progress. They are checked once for each question."""
-    if cluster.is_past:
-        return {}
     with whole_model(
         cluster, is_repeated=cluster.options.is_long_lived, update=Model.update_objects
     ) as model:
@@ -65,17 +63,6 @@ def _ends(difference: PolicyDifference) -> Sequence[str]:
     if "/" in peer:
         return [_ANY_PEER]
     return [peer] if peer else difference.affected
-
-
-def policy_findings(cluster: Cluster, endpoint: Endpoint) -> list[Finding]:
-    """Return a finding for each policy that is out of sync and selects an endpoint, or has it as a peer."""
-    findings = (
-        difference.connection_finding()
-        for end, differences in read_policy_differences(cluster).items()
-        for difference in differences
-        if end in endpoint.ips or endpoint.pod_key in difference.affected
-    )
-    return list({finding.title: finding for finding in findings}.values())
 
 
 def failed_comparison(cluster: Cluster) -> list[Finding]:

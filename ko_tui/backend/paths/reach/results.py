@@ -1,17 +1,16 @@
-"""The results of many sources for one destination. A grid has too many to keep an object for each."""
+"""The results of many sources for one destination. A large cluster has too many to keep an object for each."""
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
-from functools import cached_property, reduce
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import reduce
 from typing import NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.paths.reach.result import Reach, ReachState, for_sources, renamed, service_reach
+from ko_tui.backend.paths.reach.result import Reach, for_sources, renamed, service_reach
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.texts.i18n import english
 from ko_tui.util.bit_masks import lowest_bit, overlay
@@ -19,7 +18,7 @@ from ko_tui.util.bit_masks import lowest_bit, overlay
 _WORST_FIRST = {False: 0, None: 1, True: 2}
 
 
-class Example(Struct, frozen=True, eq=False, dict=True):
+class Example(Struct, frozen=True, eq=False):
     """The result of a traced connection, which may stand for others.
 
     ``backend`` is the pod or address behind a Service if the result is for that alone.
@@ -28,16 +27,6 @@ class Example(Struct, frozen=True, eq=False, dict=True):
     reach: Reach
     destination: Endpoint
     backend: Endpoint | None = None
-
-    @cached_property
-    def state(self) -> Hashable:
-        """A value that is equal for examples that differ only in their reasons."""
-        return self.reach.state, self.reach.reached, self.reach.partly, self.backend is None
-
-    @cached_property
-    def is_named(self) -> bool:
-        """Whether its reason names one of its ends."""
-        return any(map(self.reach.names, filter(None, (self.reach.source, self.destination, self.backend))))
 
     def between(self, source: Endpoint, destination: Endpoint, receiver: Endpoint) -> Reach:
         """Return the result for other ends."""
@@ -57,7 +46,7 @@ class Leg(NamedTuple):
     parts: Sequence[Part]
 
 
-class Results(Struct, frozen=True, dict=True):
+class Results(Struct, frozen=True):
     """``pools`` has the legs for each mask of sources. Iteration yields a result for each source, the worst first.
 
     Only the sources in the mask ``checked`` are known to have working nodes: see ``Reach.only_ovn``.
@@ -99,38 +88,7 @@ class Results(Struct, frozen=True, dict=True):
             for reach in self.only(original)
         )
 
-    def reasons(self) -> Counter[tuple[ReachState, str]]:
-        """Return how many of the sources that cannot connect have each state and reason."""
-        counts = Counter[tuple[ReachState, str]]()
-        for sources, result in self.by_state:
-            if result.reached:
-                continue
-            for why, count in self.only(sources)._reasons(result):
-                counts[result.state, why] += count
-        return counts
-
-    def _reasons(self, result: Reach) -> Iterator[tuple[str, int]]:
-        """Yield the reasons of sources that have the same state, by the backend that their results show."""
-        shown = (*result.missed, *result.unknown, "")[0]
-        for sources, legs in self.pools:
-            leg = next((leg for leg in legs if leg.backend == shown), legs[0])
-            for mask, example in leg.parts:
-                if mask & sources and not example.is_named:
-                    yield example.reach.why, (mask & sources).bit_count()
-                elif mask & sources:
-                    members = list(self.roster.members(mask & sources))
-                    first = example.between(members[0], self.destination, leg.receiver)
-                    yield from Counter(reach.why for reach in for_sources(first, members)).items()
-
-    @cached_property
-    def by_state(self) -> Sequence[tuple[int, Reach]]:
-        """Masks of sources, each with a result that has their state and verdict, but not their reason."""
-        pools = [
-            (mask, [leg._replace(parts=_by_state(leg.parts)) for leg in legs]) for mask, legs in self.pools
-        ]
-        return list(replace(self, pools=pools)._blocks(is_named=False))
-
-    def _blocks(self, *, is_named: bool = True) -> Iterator[tuple[int, Reach]]:
+    def _blocks(self) -> Iterator[tuple[int, Reach]]:
         for sources, legs in self.pools:
             parts = [
                 (mask & sources, (position, example))
@@ -140,22 +98,18 @@ class Results(Struct, frozen=True, dict=True):
             connecting = sources & ~reduce(int.__or__, (mask for mask, _ in parts), 0)
             for mask, examples in overlay(parts) + ([(connecting, ())] if connecting else []):
                 source = self.roster.senders[lowest_bit(mask)]
-                reach = self._reach(
-                    source, legs, dict(sorted(examples, key=lambda pair: pair[0])), is_named=is_named
-                )
+                reach = self._reach(source, legs, dict(sorted(examples, key=lambda pair: pair[0])))
                 unchecked = mask & ~self.checked if reach.reached else 0
                 if mask != unchecked:
                     yield mask ^ unchecked, reach
                 if unchecked:
                     yield unchecked, replace(reach, only_ovn=True)
 
-    def _reach(
-        self, source: Endpoint, legs: Sequence[Leg], examples: Mapping[int, Example], *, is_named: bool
-    ) -> Reach:
+    def _reach(self, source: Endpoint, legs: Sequence[Leg], examples: Mapping[int, Example]) -> Reach:
         by_backend = {}
         for position, example in examples.items():
             leg = legs[position]
-            reach = example.between(source, self.destination, leg.receiver) if is_named else example.reach
+            reach = example.between(source, self.destination, leg.receiver)
             if example.backend is None:
                 return reach
             by_backend[leg.backend] = reach
@@ -164,11 +118,3 @@ class Results(Struct, frozen=True, dict=True):
 
 def _order(result: Reach) -> tuple[int, bool, str, str]:
     return _WORST_FIRST[result.reached], result.partly, english(result.why), result.source.key
-
-
-def _by_state(parts: Iterable[Part]) -> list[Part]:
-    merged: dict[Hashable, Part] = {}
-    for mask, example in parts:
-        state = example.state
-        merged[state] = (merged[state][0] | mask if state in merged else mask), example
-    return list(merged.values())

@@ -95,7 +95,7 @@ def find_rule_use(cluster: Cluster, datapath: DatapathInfo, flows: Sequence[lflo
     replies = _Ends()
     shadows: list[Flow] = []
     is_complete = True
-    for ports in each_family(cluster, roster, roster.all):
+    for ports in each_family(cluster, roster):
         with ports.space.bounded():
             own = flows_of_rule(ports.sets.network, table, tuple(flow.uuid for flow in flows))
             if not own:

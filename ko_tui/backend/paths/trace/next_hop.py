@@ -346,7 +346,7 @@ def _check_router_port(cluster: Cluster, subnet: str, router_port: str) -> None:
     def is_wrong(item: object) -> bool:
         return isinstance(item, Difference) and (item.row, item.column) == (router_port, "networks")
 
-    subnets = () if cluster.is_past else [ObjectRef("Subnet", subnet)]
+    subnets = [ObjectRef("Subnet", subnet)]
     wrong = filter(is_wrong, check_rows_of(current_model(cluster), subnets, is_wrong).problems)
     for finding in cluster_findings(wrong, {}, cluster.namespace):
         raise WrongGatewayError(

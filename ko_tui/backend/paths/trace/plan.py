@@ -417,8 +417,6 @@ class _Planner:
         protocol = self.request.protocol
         destination = self.destination
         if destination.kind == "service":
-            if self.cluster.is_past and protocol in PORT_PROTOCOLS:
-                return True  # it may have had other ports then
             return any(
                 (port.number, port.protocol) == (number, protocol) for port in service_ports(destination)
             )

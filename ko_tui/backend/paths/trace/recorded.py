@@ -30,7 +30,7 @@ def recorded_connections(cluster: Cluster) -> list[RecordedConnection]:
 
 
 def recorded_connection(cluster: Cluster, plan: TracePlan) -> RecordedConnection | None:
-    """Return the recording of a connection. A live cluster, an earlier time and a changed copy have none."""
+    """Return the recording of a connection. A live cluster has none."""
     connections: Mapping[ConnectionKey, RecordedConnection] = getattr(cluster.source, "recorded", {})
     key = connection_key(plan)
     if plan.gateway_addresses and key not in connections:  # 0.3.0 saved an EIP under the target of its DNAT

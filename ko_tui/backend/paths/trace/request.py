@@ -82,12 +82,6 @@ class TraceRequest(Struct, frozen=True):
     hostname: str = ""  # if the destination was given as a DNS name or a URL
 
     @property
-    def is_for_all_ports(self) -> bool:
-        """Whether it specifies no more of a packet than its ends and IP family, and does not name a Service."""
-        is_custom = any(setting.text(self) for setting in SETTINGS if setting.name != "family")
-        return self.any_protocol and not (is_custom or self.port_name or self.destination.startswith("svc/"))
-
-    @property
     def is_ordinary(self) -> bool:
         """Whether a socket sends such a packet to open a connection."""
         is_custom = self.ct or self.src_ip or self.src_mac or self.dst_mac or self.select_id

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
-
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -23,7 +21,6 @@ from ko_tui.backend.paths.trace.local import simulate_verdict
 from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.backend.paths.trace.neighbour import resumed_after_reply
 from ko_tui.backend.paths.trace.plan import prefetch_path
-from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.single_packet import trace_packet
 from ko_tui.ovn.simulate.conntrack import Tracker
 from ko_tui.ovn.verdict import Verdict
@@ -62,7 +59,7 @@ def _detailed(cluster: Cluster, leg: Leg) -> Leg:
     """Return a leg with the nodes on its path, and the cause of its end."""
     flows = place_on_nodes(leg.traced, leg.model)
     trace = leg.plan.traced(flows, leg.observed)
-    details = run_check(diagnose_in_detail, trace, leg.model, leg.diagnosis, _fix_args(leg.plan.request))
+    details = run_check(diagnose_in_detail, trace, leg.model, leg.diagnosis)
     if isinstance(details, Crash):
         return replace(leg, flows=flows)
     diagnosis, difference = details
@@ -72,8 +69,3 @@ def _detailed(cluster: Cluster, leg: Leg) -> Leg:
         hops = (doubt, *hops)
         notes = [note for note in notes if note.key != doubt.statement.key]
     return replace(leg, flows=flows, hops=hops, notes=tuple(notes), difference=difference)
-
-
-def _fix_args(request: TraceRequest) -> list[str]:
-    """Return the arguments of ``ko-tui fix`` for a request; none for a packet of an existing connection."""
-    return [] if request.ct else [word for word in shlex.split(request.line()) if word != "->"]

@@ -61,7 +61,7 @@ def sender_port_error(cluster: Cluster, plan: TracePlan) -> NotTraceableError:
     if source.lsp != plan.packet.inport:
         return missing_port(plan.packet.inport)
     model = current_model(cluster)
-    is_current = needs_port(source) and not (cluster.is_past or may_differ_from_nodes(cluster))
+    is_current = needs_port(source) and not may_differ_from_nodes(cluster)
     problems = check_subjects(model, [Nic.of(source)]).problems if is_current else ()
     for problem in problems:
         if isinstance(problem, Missing):

@@ -26,7 +26,6 @@ class Delta(Struct):
     balance: Counter[RowFact] = field(default_factory=Counter)  # how many more rows have each fact; never 0
     rows: set[str] = field(default_factory=set)
     transactions: list[Transaction] = field(default_factory=list)
-    is_undone: bool = False  # it is a part of a rewrite that ended with the same facts as before
     details: Counter[RowFact] = field(default_factory=Counter)  # plain columns, listed if no fact changed
     detail_rows: set[str] = field(default_factory=set)
 
@@ -78,53 +77,32 @@ class Delta(Struct):
         )
 
 
-def merge(deltas: Iterable[Delta], *, with_undone: bool = False) -> list[Delta]:
+def merge(deltas: Iterable[Delta]) -> list[Delta]:
     """Return one delta for each change of an object, from those of single transactions in the order of the log.
 
-    Steps that cancel out are dropped; ``with_undone`` returns them too, as the removal and the addition.
+    Steps that cancel out are dropped.
     """
-    runs: list[_Run] = []
-    latest: dict[tuple[str, str], _Run] = {}
+    runs: list[Delta] = []
+    latest: dict[tuple[str, str], Delta] = {}
     for delta in deltas:
         key = (delta.object.kind, delta.object.path)
         run = latest.get(key)
-        if run is None or not run.is_continued_by(delta):
-            run = latest[key] = _Run(Delta(delta.object))
+        if run is None or not _is_next_step(run, delta):
+            run = latest[key] = Delta(delta.object)
             runs.append(run)
         run.add(delta)
-    undone = [phase for run in runs if with_undone and not run.total.balance for phase in _phases(run.steps)]
-    totals = [run.total for run in runs if run.total.balance or any(run.total.details.values())]
-    return [*_join_continuations(totals), *undone]
+    return list(_join_continuations([run for run in runs if run.balance or any(run.details.values())]))
 
 
-class _Run(Struct):
-    """Transactions for one object that follow closely, of which none undoes what an earlier one added.
+def _is_next_step(run: Delta, step: Delta) -> bool:
+    """Return whether a transaction closely follows those of ``run``, and does not undo what they added.
 
     The controller rewrites an object by removing rows and then adding rows. So the reverse order is a second change.
     """
-
-    total: Delta
-    steps: list[Delta] = field(default_factory=list)
-
-    def add(self, step: Delta) -> None:
-        self.total.add(step)
-        self.steps.append(step)
-
-    def is_continued_by(self, step: Delta) -> bool:
-        if not self.total.can_merge(step):
-            return False
-        seconds = UNFINISHED_SECONDS if _lacks_rules(self.total) else MERGE_SECONDS
-        return bool(self.total.balance) and _gap(self.total, step) <= seconds and not step.undoes(self.total)
-
-
-def _phases(steps: Sequence[Delta]) -> list[Delta]:
-    """Merge steps that cancel out, up to each one that reverses what came before it."""
-    phases: list[Delta] = []
-    for step in steps:
-        if not phases or _reverses(step, phases[-1]):
-            phases.append(Delta(step.object, is_undone=True))
-        phases[-1].add(step)
-    return phases
+    if not run.can_merge(step):
+        return False
+    seconds = UNFINISHED_SECONDS if _lacks_rules(run) else MERGE_SECONDS
+    return bool(run.balance) and _gap(run, step) <= seconds and not step.undoes(run)
 
 
 def _reverses(later: Delta, earlier: Delta) -> bool:

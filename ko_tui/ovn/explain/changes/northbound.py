@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from math import inf
 from sys import intern
@@ -11,11 +11,9 @@ from typing import NamedTuple, TypeVar
 
 import msgspec
 from msgspec import Struct, field
-from msgspec.structs import asdict
 
 from ko_tui.ovn.explain.changes.deltas import NBCTL, Delta, merge
 from ko_tui.ovn.explain.changes.history_rows import HistoryRows, RuleLookup, no_rules
-from ko_tui.ovn.explain.changes.pod_selection import PodSelection, find_selection, pod_of
 from ko_tui.ovn.explain.changes.row_details import DetailReader
 from ko_tui.ovn.explain.changes.row_facts import STATUS_COLUMNS, FactReader, RowFact, existence
 from ko_tui.ovn.explain.northbound import HINT_LENGTH, NbRow
@@ -71,19 +69,6 @@ class ObjectChange(Struct):
     def caveats(self) -> list[str]:
         """The phrases to show with the change if it may not have taken effect."""
         return [tr("may be uncommitted")] if self.maybe_uncommitted else []
-
-
-class PossibleCause(ObjectChange):
-    """A change, with what it means for the ports of one connection."""
-
-    selection: PodSelection | None = None
-    is_undone: bool = False  # see Delta
-    removed_vips: frozenset[str] = frozenset()  # each with its port
-    removed_backends: frozenset[str] = frozenset()  # the pods, as ``namespace/name``
-    adds_backends: bool = False
-    adds_port: bool = False  # of a pod that existed before
-    members: frozenset[str] = frozenset()  # the pods that a group gained or lost, if that is all that changed
-    security_groups: frozenset[str] = frozenset()  # that a pod joined or left
 
 
 class ChangeSet(Struct):
@@ -176,30 +161,6 @@ class _Log:
                 delta.detail_rows.update(_row_keys(row, details[0]))
         return deltas.values()
 
-    def possible_cause(self, delta: Delta, ports: Container[str]) -> PossibleCause:
-        """Return the change of a delta, for a connection with these port names and addresses."""
-        change = _to_change(delta)
-        own = [
-            fact
-            for fact, count in delta.balance.items()
-            if fact.port in ports and not self._is_routine(fact, count, delta.transactions[0])
-        ]
-        removed = [fact for fact, count in delta.balance.items() if count < 0]
-        backends = (pod_of(fact, self.rows) for fact in removed if fact.form == "endpoint")
-        return PossibleCause(
-            **asdict(change),
-            is_undone=delta.is_undone,
-            selection=None if change.commands else find_selection(delta, own, self.rows),
-            removed_vips=frozenset(
-                fact.about.partition(" ")[0] for fact in removed if fact.form == "service"
-            ),
-            removed_backends=frozenset(pod.path for pod in backends if pod),
-            adds_backends=any(fact.form == "endpoint" and count > 0 for fact, count in delta.balance.items()),
-            adds_port=any(fact.form == "port" and count > 0 for fact, count in delta.balance.items()),
-            members=_changed_members(delta),
-            security_groups=frozenset(fact.value for fact in delta.balance if fact.form == "security_group"),
-        )
-
     def _is_routine(self, fact: RowFact, count: int, transaction: Transaction) -> bool:
         """Return whether a fact only follows from another change, above all from a port that came or went."""
         if fact.form in _DERIVED_FORMS:
@@ -243,18 +204,6 @@ def find_changes(
     return ChangeSet(_newest_first(map(_to_change, deltas)), len(added), len(removed), quiet)
 
 
-def find_possible_causes(
-    history: History, services: Mapping[str, ObjectRef], rules: RuleLookup, ports: Container[str]
-) -> list[PossibleCause]:
-    """Return the changes that may have affected ports with these names or addresses, newest first.
-
-    Unlike ``find_changes``, it also returns the steps of a change that was undone at once.
-    """
-    log = _Log(history, services, rules)
-    deltas = log.deltas(lambda fact: not fact.port or fact.port in ports)
-    return _newest_first(log.possible_cause(delta, ports) for delta in merge(deltas, with_undone=True))
-
-
 def _newest_first(changes: Iterable[ChangeT]) -> list[ChangeT]:
     listed = (change for change in changes if change.parts)
     return sorted(listed, key=lambda change: (-change.number, change.object.kind, change.object.path))
@@ -276,12 +225,6 @@ def _to_change(delta: Delta) -> ObjectChange:
         existence=existence(delta.balance),
         maybe_uncommitted=delta.maybe_uncommitted,
     )
-
-
-def _changed_members(delta: Delta) -> frozenset[str]:
-    facts = [fact for fact in delta.balance if not fact.is_implied]
-    has_only_members = all(fact.form == "member" for fact in facts)
-    return frozenset(fact.value for fact in facts if has_only_members)
 
 
 def _deletion_note(delta: Delta) -> Iterator[str]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Container, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby
 from math import inf
 from typing import NamedTuple
@@ -12,7 +12,7 @@ from ko_tui.ovn.explain.changes.northbound import ObjectChange
 from ko_tui.ovn.explain.objects import port_object
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import Database
-from ko_tui.ovn.ovsdb.history import History, Transaction
+from ko_tui.ovn.ovsdb.history import History
 from ko_tui.texts.i18n import tr
 
 _HANDOVER_SECONDS = 10.0  # between the release of a port and its claim by another node
@@ -49,22 +49,6 @@ def find_binding_changes(south: History, port: str = "") -> list[ObjectChange]:
     )
     together = groupby(sorted(rebindings, reverse=True), key=lambda rebinding: rebinding[:3])
     return [change for _, group in together for change in _describe_together(list(group))]
-
-
-def find_released_ports(
-    transaction: Transaction, before: Database, after: Database, ports: Container[str]
-) -> Iterator[ObjectChange]:
-    """Yield a change for each of ``ports`` that one transaction takes from its node."""
-    for table, uuid, _ in transaction.rows(only=("Port_Binding",)):
-        old, new = (state.table(table).get(uuid, ("logical_port", "chassis")) for state in (before, after))
-        if old and new and old["logical_port"] in ports and old["chassis"] not in (None, new["chassis"]):
-            nodes = _node_of(before, old["chassis"]), _node_of(after, new["chassis"])
-            yield from _describe_together([_Rebinding(transaction.time, *nodes, old["logical_port"])])
-
-
-def _node_of(database: Database, uuid: str | None) -> str:
-    chassis = database.table("Chassis").get(uuid, ("name", "hostname")) if uuid else None
-    return str(chassis["hostname"] or chassis["name"]) if chassis else ""
 
 
 def _bindings_by_port(south: History) -> dict[str, list[_Binding]]:

@@ -8,10 +8,9 @@ from msgspec import Struct, field
 
 
 class ToolOutput(Struct, frozen=True):
-    """The text that one command printed. If ``is_partial``, it was filtered, so a missing row is not a problem."""
+    """The text that a command printed."""
 
     text: str
-    is_partial: bool = False
     command: str = ""
 
 

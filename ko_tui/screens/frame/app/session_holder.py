@@ -27,9 +27,7 @@ class SessionHolder:
         self._open_session = open_session
         self._confirm_large_log = confirm_large_log
         self._lock = threading.Lock()
-        self.present: Cluster | None = None  # the cluster as it is now
-        self.earlier: Cluster | None = None  # set while an earlier time is shown
-        self.opened: Cluster | None = None  # the one of the two that the screens use
+        self.opened: Cluster | None = None
         self.open_failed = False
         self.running: set[BackgroundTask] = set()
 
@@ -38,20 +36,13 @@ class SessionHolder:
         with self._lock:
             if self.opened is None:
                 try:
-                    self.opened = self.present = self._open_session()
+                    self.opened = self._open_session()
                     self.opened.confirm_large_read = self._confirm_large_log
                 except BaseException:
                     self.open_failed = True
                     raise
                 self.open_failed = False
             return self.opened
-
-    def switch_time(self, earlier: Cluster | None) -> None:
-        """Use a session on an earlier state of the cluster; with None, the present one again."""
-        if self.earlier is not None:
-            self.earlier.close()
-        self.earlier = earlier
-        self.opened = earlier or self.present
 
     def stop_tasks(self, seconds: float = STOP_SECONDS) -> bool:
         """Cancel all tasks, so that they clean up in the cluster. Return whether all ended within ``seconds``."""
@@ -62,10 +53,8 @@ class SessionHolder:
         return all(task.done.wait(max(0.0, deadline - time.monotonic())) for task in tasks)
 
     def close(self) -> None:
-        """Close both sessions."""
-        self.switch_time(None)
+        """Close the session."""
         session = self.opened
         self.opened = None
-        self.present = None
         if session is not None:
             session.close()

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.options import SessionOptions
 
 _SHELL_ONLY = regex(
-    r"(?:reload|perf|log|cleanup|snapshot|mcp|completion|options|version|[ns]b (?:backup|kick|restore))(?![\w-])"
+    r"(?:reload|log|cleanup|snapshot|mcp|completion|options|version|[ns]b (?:backup|kick|restore))(?![\w-])"
 )
 _COMMAND = regex(
     r"(?<![\w-])ko-tui(?P<options>(?: --demo| --no-cache| --[\w-]+ (?:'[^']*'|[^\s'-]\S*))*?) "

@@ -16,6 +16,7 @@ from ko_tui.command_line.global_options import COMMON_OPTIONS
 from ko_tui.command_line.plugin_aliases import expand_alias
 from ko_tui.command_line.queries import QUERIES
 from ko_tui.command_line.query_parser import CommandLineParser, ParsedCommand
+from ko_tui.command_line.removed import refuse_removed
 from ko_tui.errors import UsageError
 from ko_tui.render.folding import FRAME
 from ko_tui.screens.frame.demo_guide import GuidedScreen
@@ -63,6 +64,7 @@ class CommandHost(GuidedScreen, Protocol):
 
 def run_typed(screen: CommandHost, typed: TypedCommand) -> None:
     """Run a line that was typed on a screen. Raises UsageError for words that its command does not take."""
+    refuse_removed([*typed.before, typed.name, *typed.args.split()])
     line = _without_alias(typed)
     if line:
         screen.run_line(line)
@@ -156,7 +158,7 @@ def _run_query(screen: CommandHost, typed: TypedCommand, name: str) -> None:
             tr("Pipes and redirections need a shell."), tr("Omit them. To write a file, use :save.")
         )
     command = CommandLineParser(name).parse_command(typed.before, words, _NoticeFrontend(screen))
-    session = screen.ko.session_holder.present or screen.session
+    session = screen.session
     if _writes(command):
         _show_shell_line(screen, typed)
     elif session is None and session_options_in(command):
@@ -217,8 +219,6 @@ def _open(screen: CommandHost, typed: TypedCommand, command: ParsedCommand, filt
         _visit(screen, typed, mode, f"{args}{separator}{filter_text}".strip())
     elif filter_text or KINDS_BY_NAME.get(typed.name, "pod") != "pod":
         raise UsageError(tr(":{command} does not take {option}.", command=typed.name, option=typed.args))
-    elif command.name == "reach" and _has_reach_screen(command, query):
-        _open_reach(screen, replace(query, namespace=command.namespace))
     elif command.name == "explain":
         _explain(screen, command, query)
     elif command.name == "why" and not query.prints_json:
@@ -240,26 +240,9 @@ def _explain(screen: CommandHost, command: ParsedCommand, query: Any) -> None:
         screen.app.push_screen(make_screen("output", screen.mode, command))
 
 
-def _has_reach_screen(command: ParsedCommand, query: Any) -> bool:
-    return bool(query.words or query.sources) and command.sets_only(
-        "namespace", "words", "sources", "selector", "all", "all_nodes"
-    )
-
-
-def _open_reach(screen: CommandHost, query: Any) -> None:
-    if not query.words:
-        screen.app.push_screen(make_screen("open ports", None, given=query))
-        return
-    default = screen.session.default_namespace if screen.session is not None else "default"
-    request = replace(query.typed_request(), namespace=query.namespace or default)
-    screen.app.push_screen(
-        make_screen("open ports" if request.is_for_all_ports else "reached", request, given=query)
-    )
-
-
 def _show_shell_line(screen: CommandHost, typed: TypedCommand) -> None:
     """Show a line for a shell with the options of the open cluster, which may not be the current context."""
-    cluster = screen.ko.session_holder.present or screen.session
+    cluster = screen.session
     if cluster is not None and cluster.live:
         line = " ".join(filter(None, ["ko-tui", shlex.join(typed.before), typed.name, typed.args]))
         text = tr(

@@ -12,6 +12,7 @@ from ko_tui.backend.model.names.syntax import (
     WORKLOADS,
     describing_command,
     kind_of,
+    kinds_named,
     parse_resource,
 )
 from ko_tui.command_line.queries import QUERIES
@@ -52,7 +53,7 @@ def _pods(command: ParsedCommand, query: Any) -> Route:
 
 
 def _changes(command: ParsedCommand, query: Any) -> Route:
-    is_honoured = command.sets_only("namespace", "object", "since", "all", "effects")
+    is_honoured = command.sets_only("namespace", "object", "since", "all")
     return ("changes", command.arguments) if is_honoured else None
 
 
@@ -118,12 +119,13 @@ def query_name(name: str, command: Command | None) -> str:
 
 
 def line_for_kind(word: str, args: str) -> str:
-    """Return the line that shows the objects of a kind, such as ``map`` for ``subnets``; "" for any other word."""
+    """Return the line that shows the objects of a kind, such as ``whois subnets``; "" for any other word."""
     kind = kind_of(word)
     has_name = bool(args) and not args.startswith(("-", "/"))
     if not kind:
-        view = next((name for name in ("map", "changes") if word in QUERIES[name].synonyms), "")
-        return f"whois {args}" if view == "map" and has_name else view and f"{view} {args}"
+        if kinds_named(word):
+            return f"whois {args if has_name else word}"
+        return f"changes {args}" if word in QUERIES["changes"].synonyms else ""
     if view := next((name for command in EVERYWHERE for name in command.colon if kind_of(name) == kind), ""):
         return f"{view} {args}"
     return " ".join(describing_command(word, args)) if has_name else f"{listing_command(word)} {args}"

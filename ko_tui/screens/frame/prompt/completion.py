@@ -8,14 +8,11 @@ from typing import TYPE_CHECKING
 
 from ko_tui.backend.access.cluster.tool_calls import TOOLS
 from ko_tui.backend.commands.query_fields import query_fields
-from ko_tui.backend.model.names.lookup import service_ports
-from ko_tui.backend.paths.trace.default_port import NAMED_PORTS
 from ko_tui.backend.paths.trace.request import SETTINGS
 from ko_tui.command_line.global_options import COMMON_OPTIONS
 from ko_tui.command_line.queries import QUERIES
 from ko_tui.command_line.query_parser import CommandLineParser
 from ko_tui.ovn.explain.glossary import term_names
-from ko_tui.ovn.packet import TRANSPORTS
 from ko_tui.screens.console.completion import Suggestion, complete_tool_call
 from ko_tui.screens.frame.prompt.advice import needs_shell
 from ko_tui.screens.frame.prompt.command_routes import query_name
@@ -35,13 +32,7 @@ if TYPE_CHECKING:
 MAX_NAMES = 200
 PROTOCOLS = ("tcp", "udp", "icmp", "sctp", "arp request", "nd")
 _FILE_FOLLOWS = regex(r"(?:capture|tcpdump) (?:.* )?-w")
-_UNESCAPED_SPACE = regex(r"(?<!\\) ")
-_SHELL_SPECIAL = regex(r"""[ '"\\]""")
 _LEAD_IN = regex(r".*(?:: |：)")  # "Go to Pods: " would repeat the name beside it
-_WITHOUT_SCREEN = (
-    Command("query.reach", None, "", colon=("reach",), complete="endpoint"),
-    Command("query.what-if", None, "", colon=("what-if",), complete="file"),
-)
 
 
 def completer(screen: WorkerScreen, file_suffixes: Sequence[str] = ()) -> Completer:
@@ -56,7 +47,7 @@ def _complete(
     name, space, args = text.lstrip().partition(" ")
     if not space:
         return [*_screen_commands(commands, name), *_query_commands(name)]
-    command = by_colon(name, [*commands, *_WITHOUT_SCREEN])
+    command = by_colon(name, commands)
     before, _, last = text.rpartition(" ")
     if options := _options(name, command, last):
         return [(f"{before} {option} ", "option") for option in options]
@@ -114,10 +105,6 @@ def _terms(command: Command, typed: str) -> list[str]:
 
 def _files(command: Command, args: str, suffixes: Sequence[str]) -> list[str]:
     """Return the arguments of a command that takes a file, with the file name completed."""
-    if "what-if" in command.colon:  # it also takes options, and splits its arguments as a shell does
-        last = _UNESCAPED_SPACE.split(args)[-1]
-        paths = [] if "nbctl " in args else complete_path(last.replace("\\", ""))
-        return [args.removesuffix(last) + _SHELL_SPECIAL.sub(r"\\\g<0>", path) for path in paths]
     paths = complete_path(args)
     if "save" in command.colon and paths in ([], [args]):
         return _other_formats(args, suffixes)
@@ -150,10 +137,8 @@ def _next_words(screen: WorkerScreen, command: Command, before: str, last: str) 
     words = before.split()
     if command.complete == "trace":
         return _trace_words(names.get("endpoint", []), words, last)
-    if before in ("", "--from"):
+    if not before:
         return [(name, command.complete) for name in match_names(names.get(command.complete, []), last)]
-    if "reach" in command.colon:
-        return _reach_words(screen, words, last)
     if command.complete == "datapath" and len(words) == 1 and not last.startswith("/"):
         # Until the datapath is opened, the stages of every release are offered.
         stages = names.get(f"stage {before}") or list(read_texts("ovn/stages"))
@@ -169,7 +154,7 @@ def _trace_words(endpoints: Sequence[str], words: Sequence[str], last: str) -> l
         return _setting_values(last)
     settings = [(f"{setting.option}=", "setting") for setting in SETTINGS if setting.option.startswith(last)]
     if set(words[2:]).isdisjoint(PROTOCOLS):
-        return _protocols(PROTOCOLS, last) + settings
+        return [(protocol, "protocol") for protocol in PROTOCOLS if protocol.startswith(last)] + settings
     return settings
 
 
@@ -180,31 +165,6 @@ def _setting_values(typed: str) -> list[Suggestion]:
     return [
         (f"{name}={choice}", "setting") for choice in choices if choice.startswith(value) and choice != "auto"
     ]
-
-
-def _reach_words(screen: WorkerScreen, words: Sequence[str], last: str) -> list[Suggestion]:
-    """Complete the protocol and the port after a destination."""
-    if len(words) < 2:
-        return _protocols(TRANSPORTS, last)
-    ports = _ports(screen, destination=words[0], protocol=words[1])
-    return [(str(number), name) for number, name in ports.items() if str(number).startswith(last)]
-
-
-def _protocols(protocols: Sequence[str], typed: str) -> list[Suggestion]:
-    return [(protocol, "protocol") for protocol in protocols if protocol.startswith(typed)]
-
-
-def _ports(screen: WorkerScreen, destination: str, protocol: str) -> dict[int, str]:
-    """Return the names of the ports that a destination serves; unless it is a Service, also of the common ports."""
-    inventory = screen.session.known_inventory() if screen.session is not None else None
-    endpoints = inventory.value.endpoints if inventory is not None else ()
-    ports: dict[int, str] = {}
-    for endpoint in endpoints:
-        if endpoint.key == destination:
-            ports |= {port.number: port.name for port in service_ports(endpoint) if port.protocol == protocol}
-    if ports and destination.startswith("svc/"):
-        return ports
-    return ports | {number: name for name, number in NAMED_PORTS.items() if number not in ports}
 
 
 def match_names(names: Sequence[str], typed: str) -> list[str]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from contextlib import closing, nullcontext
 from functools import partial
 from typing import Any
 
@@ -12,7 +11,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import read_only_view
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.query import Frontend, Live, Query, Result
+from ko_tui.backend.commands.query import Frontend, Result
 from ko_tui.backend.commands.report_result import ReportResult
 from ko_tui.command_line.global_options import NAMESPACE_OPTIONS, add_global_options, optional_options
 from ko_tui.command_line.queries import QUERIES
@@ -29,23 +28,18 @@ from ko_tui.texts.i18n import tr
 MAX_STREAM_LINES = 2000
 
 
-def run_inline(output: LineCollector, present: Cluster, cluster: Cluster, cancel: Cancel) -> list[Line]:
+def run_inline(output: LineCollector, cluster: Cluster, cancel: Cancel) -> list[Line]:
     """Run the command of ``output``, and return its lines. Raises KoError.
 
-    ``cluster`` is the one on the screen, which may be of an earlier time; ``present`` is that of now. Nothing is
-    written to either, even with ``--allow-write``.
+    Nothing is written to the cluster, even with ``--allow-write``.
     """
     command = output.command
     query = command.query
     if command.namespace and "--namespace" not in query.cluster_options:
         output.note(tr("-n has no effect on {word}.", word=command.name))
-    if cluster.is_past and _needs_present(query):
-        output.note(tr("This command shows the cluster as it is now, not at the earlier time."))
-        cluster = present
-    view = _view(present if command.at else cluster, command)
+    view = _view(cluster, command)
     output.options = view.options
-    with closing(_open_past(view, output)) if command.at else nullcontext(view) as chosen:
-        result = query.run(chosen, cancel, output)
+    result = query.run(view, cancel, output)
     if not query.streams:
         output.emit(result)
     return output.lines
@@ -60,12 +54,6 @@ def _view(cluster: Cluster, command: ParsedCommand) -> Cluster:
     return view
 
 
-def _open_past(cluster: Cluster, output: LineCollector) -> Cluster:
-    from ko_tui.past import open_past  # loads the readers of database logs
-
-    return open_past(cluster, output.command.at, output)
-
-
 def help_lines(name: str, columns: int) -> list[Line]:
     """Return the help of a command."""
     query_type = load_query(QUERIES[name])
@@ -75,10 +63,6 @@ def help_lines(name: str, columns: int) -> list[Line]:
         add_global_options(parser, NAMESPACE_OPTIONS)
     add_global_options(parser, optional_options(query_type.cluster_options))
     return verbatim_lines(parser.format_help())
-
-
-def _needs_present(query: Query[Result]) -> bool:
-    return not query.reads_past or any(isinstance(need, Live) for need in query.needs())
 
 
 class LineCollector(Frontend):

@@ -18,10 +18,10 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from ko_tui.backend.commands.what_if.ovn_copy import _listens
 from ko_tui.ovn.language import action_forms, arguments
 from ko_tui.ovn.versions import OvnVersion, nearest
 from tests.support.lab.places import until
+from tests.support.ovn_copy import listens
 
 SCHEMAS = ("/usr/share/ovn/ovn-sb.ovsschema", "/usr/local/share/ovn/ovn-sb.ovsschema")
 ADDRESS_SETS = {"addresses4": ["10.0.0.1", "10.1.0.0/16"], "addresses6": ["fd00::1", "fd00:1::/64"]}
@@ -130,7 +130,7 @@ def _server(folder: Path) -> Iterator[Path]:
         stderr=subprocess.PIPE,
     )
     try:
-        until(lambda: _listens(socket) or process.poll() is not None, "ovsdb-server", step=0.01)
+        until(lambda: listens(socket) or process.poll() is not None, "ovsdb-server", step=0.01)
         assert process.poll() is None, f"ovsdb-server did not start: {process.communicate()[1]!r}"
         yield socket
     finally:

@@ -608,4 +608,3 @@ def test_the_reason_of_a_recorded_election_is_read(release: int) -> None:
         member.status.role: member.status for member in recorded_members(release, "-no-quorum-25s", "nb")
     }
     assert statuses["candidate"].election_reason == "timeout"
-    assert statuses["candidate"].election_started_ms is not None

@@ -19,7 +19,7 @@ from ko_tui.ovn.object_ref import ObjectRef
 from tests.support.recorded_objects import ObjectSource, check_objects, cluster_of, object_findings
 from tests.support.recordings import Recording, load_recordings
 from tests.support.replay.drift import compare
-from tests.support.replay.steps import settled_states
+from tests.support.replay.states import settled_states
 
 
 def recorded(file: str, case: str, release: str = "1.17") -> Recording:
@@ -48,7 +48,7 @@ def test_a_rejected_object_has_its_cause(file: str, case: str, key: str, named: 
 def test_the_rows_of_a_router_rule_are_compared() -> None:
     before, after = settled_states(recorded("router-lb-rules", "rlr-new"))
     assert compare(after) == []
-    unwritten = compare(after._replace(before=before.before))
+    unwritten = compare(after._replace(northbound=before.northbound))
     columns = {outcome.column for outcome in unwritten if isinstance(outcome, Difference)}
     assert columns == {"load_balancer", "vips:203.0.113.21:80"}
     assert "RouterLBRule" in {outcome.owner.kind for outcome in unwritten if isinstance(outcome, Difference)}

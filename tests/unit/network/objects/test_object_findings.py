@@ -10,8 +10,6 @@ from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.access.snapshot.source import SnapshotSource
 from ko_tui.backend.access.source import Listing, Resource
 from ko_tui.backend.commands.ko.diagnose.checks import diagnose
-from ko_tui.backend.commands.map.entry import is_serious
-from ko_tui.backend.commands.map.query import network_map
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.checks import check_all
@@ -153,33 +151,30 @@ def test_an_object_without_a_row_is_missing(table: str, row: str, kind: str, nam
 
 
 @pytest.mark.parametrize(
-    ("table", "record", "columns", "evidence", "entry"),
+    ("table", "record", "columns", "evidence"),
     [
         (
             "Logical_Switch_Port",
             "localnet.vlan100",
             {"tag": 200},
             "switch port localnet.vlan100 has tag=200, expected 100",
-            "vlan100",
         ),
         (
             "Logical_Switch_Port",
             "dhcp-net-ovn-cluster",
             GONE,
             "switch port dhcp-net-ovn-cluster is missing",
-            "dhcp-net",
         ),
         (
             "Logical_Router_Static_Route",
             "100.64.0.1",
             {"nexthop": "100.10.0.1"},
             "0.0.0.0/0 → 100.10.0.1: no network of the router contains the next hop",
-            "ovn-cluster",
         ),
     ],
 )
-def test_the_status_and_the_map_name_what_connects_no_subnet(
-    table: str, record: str, columns: dict[str, Any], evidence: str, entry: str
+def test_the_status_names_what_connects_no_subnet(
+    table: str, record: str, columns: dict[str, Any], evidence: str
 ) -> None:
     session = changed_model()
     if table == "Logical_Router_Static_Route":
@@ -188,15 +183,6 @@ def test_the_status_and_the_map_name_what_connects_no_subnet(
     session = changed_model(("nb", table, record, columns))
     (finding,) = collect_health(session).findings
     assert finding.evidence == evidence
-    (problem,) = (
-        one.title
-        for top in network_map(session)
-        for place in top.walk()
-        if place.name == entry
-        for one in place.problems
-        if is_serious(one)
-    )
-    assert problem == evidence
 
 
 def test_nat_rules_without_their_row() -> None:

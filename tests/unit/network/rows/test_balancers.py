@@ -3,18 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any
 
 import pytest
-from msgspec.structs import replace
 
-from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.commands.pod_states.pod_checks import FewEndpoints
-from ko_tui.backend.commands.what_if.writers import WRITERS
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model import model, releases
-from ko_tui.backend.network.writers.manifests import ObjectManifest, UnsupportedChangeError
-from ko_tui.backend.network.writers.northbound import NorthboundTransaction
 from ko_tui.ovn.packet import split_port
 from tests.support.changed_rows import ChangedCluster
 from tests.support.differences import check_all_rows, row_differences
@@ -124,30 +118,3 @@ def test_template_is_not_checked(cluster: ChangedCluster) -> None:
     with_vip(OWN, "^vip:80", lambda _: ["^backends"])(cluster)
     assert not differences(cluster)
     assert "shop/web" in {subject.name for subject in check_all_rows(cluster.session).unread}
-
-
-def apply(cluster: ChangedCluster, kind: str, namespace: str, name: str, **spec: Any) -> None:
-    old = cluster.session.source.get(KINDS[kind].resource, namespace, name)
-    manifest = replace(ObjectManifest.of(kind, replace(old, spec=old.spec | spec)), old=old)
-    transaction = NorthboundTransaction(cluster.database, (1, 17))
-    WRITERS[kind].put(cluster.session, manifest, transaction)
-    cluster.transact(*transaction.operations)
-
-
-def test_what_if_changes_the_balancer_of_the_service(cluster: ChangedCluster) -> None:
-    apply(cluster, "Service", "shop", "web", ports=[{"port": 801, "targetPort": 80, "protocol": "TCP"}])
-    vips = {vip for name in (OWN, "tcp-fd00:10:96::4c4d") for vip in cluster.row(BALANCER, name)["vips"]}
-    assert vips == {f"{WEB}1", "[fd00:10:96::4c4d]:801"}
-
-
-def test_what_if_does_not_guess_a_new_balancer(cluster: ChangedCluster) -> None:
-    with pytest.raises(UnsupportedChangeError):
-        apply(cluster, "Service", "shop", "web", sessionAffinity="ClientIP")
-
-
-@pytest.mark.parametrize("enabled", [False, True])
-def test_what_if_follows_enable_lb(cluster: ChangedCluster, enabled: bool) -> None:
-    detached(SWITCH, "priv-net", OWN)(cluster)
-    apply(cluster, "Subnet", "", "priv-net", enableLb=enabled)
-    expected = cluster.row(SWITCH, "ovn-default")["load_balancer"] if enabled else ()
-    assert set(cluster.row(SWITCH, "priv-net")["load_balancer"]) == set(expected)

@@ -35,7 +35,6 @@ from ko_tui.backend.commands.snapshot.redaction.connections import redact_connec
 from ko_tui.backend.commands.snapshot.redaction.databases import redact_database
 from ko_tui.backend.commands.snapshot.redaction.objects import (
     DEFAULT_SERVICE_RANGE,
-    redact_definition,
     redact_object,
 )
 from ko_tui.backend.commands.snapshot.redaction.outputs import (
@@ -173,12 +172,13 @@ class _Copier:
                     self._redactor.words.assign(*hashes)
 
     def _redact_objects(self, kind: SavedObjects, content: BinaryIO) -> Iterator[bytes]:
-        redact = redact_definition if kind.plural == CRDS.plural else redact_object
         yield b"["
         for number, encoded in enumerate(_raw_objects.decode(content.read())):
             check_cancelled()
             item = msgspec.json.decode(encoded)
-            yield (b",\n" if number else b"") + msgspec.json.encode(redact(self._redactor, item))
+            if kind.plural == CRDS.plural:  # a snapshot of ko-tui 0.4 also has their schemas
+                item.pop("spec", None)
+            yield (b",\n" if number else b"") + msgspec.json.encode(redact_object(self._redactor, item))
             if kind.plural not in (CRDS.plural, EVENTS.plural):
                 key = convert(item, KubeObject).key
                 self._names[key] = self._redactor.text(key)

@@ -17,7 +17,6 @@ _LABEL_MAPS = ("labels", "matchLabels", "selector", "nodeSelector", "activePods"
 _KNOWN_ANNOTATION = regex(
     r"(?:[^/]+\.(?:kubernetes\.io|cni\.cncf\.io|multus-cni\.io)|meta\.helm\.sh|argocd\.argoproj\.io|ko-tui)/"
 )
-_UNUSED_IN_SCHEMAS = ("pattern", "x-kubernetes-validations", "additionalPrinterColumns", "conversion")
 _SERVICE_RANGE_FLAG = "--service-cluster-ip-range="
 DEFAULT_SERVICE_RANGE = f"{_SERVICE_RANGE_FLAG}{ControllerFlags().service_cluster_ip_range}"
 
@@ -74,13 +73,3 @@ def _with_service_range(arguments: list[Any]) -> list[Any]:
     """Return the flags of kube-ovn-controller with the default Service range made explicit, since it is replaced."""
     is_set = any(str(argument).startswith(_SERVICE_RANGE_FLAG) for argument in arguments)
     return arguments if is_set else [*arguments, DEFAULT_SERVICE_RANGE]
-
-
-def redact_definition(redactor: TextRedactor, value: Any) -> Any:
-    """Return a redacted copy of a CustomResourceDefinition, or of a part of one."""
-    if isinstance(value, dict):
-        used = (key for key in value if key not in _UNUSED_IN_SCHEMAS)
-        return {redactor.text(key): redact_definition(redactor, value[key]) for key in used}
-    if isinstance(value, list):
-        return [redact_definition(redactor, item) for item in value]
-    return redactor.text(shareable_value(redactor, "", value)) if isinstance(value, str) else value

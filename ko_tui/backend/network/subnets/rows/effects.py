@@ -28,9 +28,9 @@ from ko_tui.backend.network.subnets.rows.differences import (
     VpcRouter,
     VpcRows,
 )
-from ko_tui.backend.network.subnets.rows.expected import stable_objects
 from ko_tui.backend.network.subnets.rows.keys import ADDRESS_SET, NAT, PORT_GROUP, NetworkRowKey, pods_in
 from ko_tui.backend.network.writers.load_balancers import BALANCER
+from ko_tui.backend.network.writers.stable_objects import stable_objects
 from ko_tui.backend.network.writers.subnet_gateways import GATEWAY_PRIORITY, node_group_name
 from ko_tui.backend.network.writers.subnet_options import DHCP
 from ko_tui.backend.network.writers.topology_rows import (

@@ -2,25 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from functools import partial
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 import msgspec
 
-from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.access.kinds.base import ObjectT, TypedObject
+from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.ovn_nat import OvnNatRule
-from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KINDS, OVN_NAT_KINDS
 from ko_tui.backend.access.kinds.services import RouterLBRule
 from ko_tui.backend.access.kinds.subnets import Subnet, Vlan
 from ko_tui.backend.access.kinds.vpcs import Vpc, VpcEgressGateway
-from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.model.fact import derived
-from ko_tui.backend.model.model import Index, Model
-from ko_tui.backend.model.releases import NEWEST_RELEASE, OLDEST_RECORDED, is_recorded
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.releases import is_recorded
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.subnets.rows.keys import (
     COMPARED_TABLES,
@@ -32,13 +28,12 @@ from ko_tui.backend.network.subnets.rows.keys import (
 from ko_tui.backend.network.writers.egress_gateways import put_egress_gateway
 from ko_tui.backend.network.writers.load_balancers import BALANCER, balancer_name, create_vpc_balancers
 from ko_tui.backend.network.writers.logical_switches import put_switch, route_table, source_routes
-from ko_tui.backend.network.writers.manifest_fields import InvalidFieldError
-from ko_tui.backend.network.writers.manifests import ObjectManifest
 from ko_tui.backend.network.writers.nat_rules import put_recorded_rule
 from ko_tui.backend.network.writers.node_policies import put_node_policies
 from ko_tui.backend.network.writers.northbound_draft import NorthboundDraft
-from ko_tui.backend.network.writers.reconciliation import Reconciliation
+from ko_tui.backend.network.writers.reconciliation import Reconciliation, ReconciliationError
 from ko_tui.backend.network.writers.router_rules import put_router_balancers
+from ko_tui.backend.network.writers.stable_objects import stable_object
 from ko_tui.backend.network.writers.topology_rows import (
     ROUTER,
     SWITCH,
@@ -50,108 +45,21 @@ from ko_tui.backend.network.writers.topology_rows import (
 from ko_tui.backend.network.writers.vpc_external import put_bfd_port, put_wanted_ports
 from ko_tui.backend.network.writers.vpcs import own_routes, put_router
 from ko_tui.ovn.canonical_rows import canonical_row
-from ko_tui.ovn.ovsdb.database import Database, Table
 from ko_tui.ovn.ovsdb.rows import Row
-from ko_tui.util.decoders import json_decoder
 
 _EXTERNAL_VPC_LABEL = (
     "ovn.kubernetes.io/vpc_external"  # its router belongs to another system, such as OpenStack
 )
-_COUNTERS = (
-    "v4availableIP",
-    "v6availableIP",
-    "v4usingIP",
-    "v6usingIP",
-)  # prefixes of fields in a Subnet's status
-_NODE_STATUS = ("addresses",)
 
 
-def _essentials(item: TypedObject, *, is_node: bool) -> Iterator[tuple[str, bytes]]:
-    """Yield a Subnet or Node as JSON, without what changes with each pod or heartbeat, under "" and its name."""
-    status = {
-        name: value
-        for name, value in item.raw.status.items()
-        if (name in _NODE_STATUS if is_node else not name.startswith(_COUNTERS))
-    }
-    status["conditions"] = [
-        {"type": condition.type, "status": condition.status}
-        for condition in item.conditions
-        if condition.type in ("Ready", "Validated")
-    ]
-    annotations = {key: value for key, value in item.annotations.items() if key.startswith("ovn.")}
-    metadata = Metadata(
-        item.name,
-        deletion_timestamp=item.metadata.deletion_timestamp,
-        labels=item.labels,
-        annotations=annotations,
-    )
-    text = msgspec.json.encode(KubeObject(metadata, spec={} if is_node else item.raw.spec, status=status))
-    yield from (("", text), (item.name, text))
-
-
-_ESSENTIALS: Mapping[str, Index[bytes]] = {
-    kind: Index(kind, partial(_essentials, is_node=kind == "Node")) for kind in ("Node", "Subnet")
-}
-
-
-def _decode_essentials(model: Model, kind: type[ObjectT], name: str) -> list[ObjectT]:
-    items = (
-        kind(json_decoder(KubeObject).decode(text)) for text in model.lookup(_ESSENTIALS[kind.kind], name)
-    )
-    return sorted(items, key=lambda item: item.name)
-
-
-def stable_objects(model: Model, kind: type[ObjectT]) -> Sequence[ObjectT]:
-    """Return the objects of a kind. The counters of a Subnet and the heartbeats of a Node do not repeat the caller."""
-    return (
-        model.shared(_decode_essentials, kind, "") if kind.kind in _ESSENTIALS else list(model.objects(kind))
-    )
-
-
-def stable_object(model: Model, kind: type[ObjectT], key: str) -> ObjectT | None:
-    """Return one of :func:`stable_objects`, or None."""
-    if kind.kind not in _ESSENTIALS or not key:
-        return model.object(kind, key)
-    return next(iter(model.shared(_decode_essentials, kind, key)), None)
-
-
-def _empty_database(model: Model) -> Database:
-    database = model.database
-    tables = {name: Table(name, table.columns) for name, table in database.tables.items()}
-    return Database(database.name, database.version, tables)
-
-
-class Expectation(Reconciliation):
-    """A reconciliation that starts without rows, and reads the objects of a comparison. Port groups stay empty."""
-
-    def __init__(self, model: Model, item: TypedObject) -> None:
-        self.model = model
-        self.cluster = model.cluster
-        self.manifest = ObjectManifest(item.kind, item.name, item.namespace, item.raw.spec, old=item.raw)
-        self.release = max(model.image_release or NEWEST_RELEASE, OLDEST_RECORDED)
-        self.flags = model.flags
-        self.draft = NorthboundDraft(model.shared(_empty_database))
-        self.notes = []
-        self.findings = []
-        if self.flags.enable_lb is None:
-            name = balancer_name(self, self.flags.cluster_router, "tcp", affinity=False)
-            balancers = model.uuid_of(BALANCER, name) or attached_balancers(
-                model, SWITCH, self.flags.default_ls
-            )
-            self.flags = msgspec.structs.replace(self.flags, enable_lb=bool(balancers))
-
-    def objects(self, kind: type[ObjectT]) -> Sequence[ObjectT]:
-        return stable_objects(self.model, kind)
-
-    def object(self, kind: type[ObjectT], name: str) -> ObjectT | None:
-        return stable_object(self.model, kind, name)
-
-    def pods(self, namespace: str) -> list[Pod]:
-        return list(self.model.objects(Pod, namespace))
-
-    @property
-    def endpoints(self) -> Sequence[Endpoint]:
-        return ()
+def start_reconciliation(model: Model) -> Reconciliation:
+    """Return a reconciliation without rows. If the flag --enable-lb is unknown, the load balancers show it."""
+    work = Reconciliation(model)
+    if work.flags.enable_lb is None:
+        name = balancer_name(work, work.flags.cluster_router, "tcp", affinity=False)
+        balancers = model.uuid_of(BALANCER, name) or attached_balancers(model, SWITCH, work.flags.default_ls)
+        work.flags = msgspec.structs.replace(work.flags, enable_lb=bool(balancers))
+    return work
 
 
 class ExpectedRows(NamedTuple):
@@ -177,7 +85,7 @@ def expected_rows(model: Model, kind: str, key: str) -> ExpectedRows | None:
 def written_rows(model: Model, item: TypedObject) -> ExpectedRows | None:
     """Return the rows that the controller would write for an object; None if it has not accepted it."""
     kind = item.kind
-    work = Expectation(model, item)
+    work = start_reconciliation(model)
     name = _router_name(work, item)
     if not is_managed_vpc(model, name):
         return None
@@ -188,7 +96,7 @@ def written_rows(model: Model, item: TypedObject) -> ExpectedRows | None:
     is_complete = True
     try:
         _WRITERS[kind](work, item, router)
-    except InvalidFieldError:
+    except ReconciliationError:
         is_complete = False
     rows = {key: rows for key, rows in _drafted_rows(work.draft).items() if key not in given}
     if kind == "Vpc":  # the switches of its external networks belong to their Subnets
@@ -211,7 +119,7 @@ def is_managed_vpc(model: Model, name: str) -> bool:
     return vpc is not None and vpc.labels.get(_EXTERNAL_VPC_LABEL) != "true"
 
 
-def _router_name(work: Expectation, item: TypedObject) -> str:
+def _router_name(work: Reconciliation, item: TypedObject) -> str:
     """Return the Vpc in which an object should have rows; "" if the controller has not accepted the object."""
     default = work.flags.cluster_router
     if isinstance(item, OvnNatRule):
@@ -223,14 +131,14 @@ def _router_name(work: Expectation, item: TypedObject) -> str:
     return item.name if isinstance(item, Vpc) else item.vpc or default
 
 
-def _is_accepted(work: Expectation, subnet: Subnet) -> bool:
+def _is_accepted(work: Reconciliation, subnet: Subnet) -> bool:
     has_failed = any(condition.status == "False" for condition in subnet.conditions)
     has_vlan = not subnet.spec.vlan or work.object(Vlan, subnet.spec.vlan) is not None
     return is_ovn_subnet(subnet) and has_vlan and not has_failed
 
 
-def _put_vpc(work: Expectation, vpc: Vpc, router: Row) -> None:
-    put_router(work, Vpc(KubeObject()), vpc)
+def _put_vpc(work: Reconciliation, vpc: Vpc, router: Row) -> None:
+    put_router(work, vpc, router)
     for subnet in work.subnets_of(vpc.name):
         _remove_source_routes(work, subnet, router)
     for route in set(own_routes(vpc)) - {route for route, _ in routes_of(work.draft, router)}:
@@ -238,20 +146,20 @@ def _put_vpc(work: Expectation, vpc: Vpc, router: Row) -> None:
     put_wanted_ports(work, vpc, router)
     put_bfd_port(work, vpc, router)
     rules = read_or((), work.objects, RouterLBRule)  # the check of their status reports that
-    put_router_balancers(work, vpc.name, [rule for rule in rules if rule.is_ready])
+    put_router_balancers(work, router, [rule for rule in rules if rule.is_ready])
 
 
-def _put_subnet(work: Expectation, item: Subnet, router: Row) -> None:
+def _put_subnet(work: Reconciliation, item: Subnet, router: Row) -> None:
     subnet = Subnet(msgspec.structs.replace(item.raw, spec={**item.raw.spec, "vpc": router["name"]}))
     if not subnet.spec.gateway:
         work.draft.ensure(SWITCH, subnet.name)
-        raise InvalidFieldError("the controller has not completed the spec")
-    put_switch(work, subnet)
+        raise ReconciliationError("the controller has not completed the spec")
+    put_switch(work, subnet, router)
     if route_table(subnet):  # the Subnet and its Vpc move these routes between two tables
         _remove_source_routes(work, subnet, router)
 
 
-def _remove_source_routes(work: Expectation, subnet: Subnet, router: Row) -> None:
+def _remove_source_routes(work: Reconciliation, subnet: Subnet, router: Row) -> None:
     for route in (*source_routes(subnet, ""), *source_routes(subnet, route_table(subnet))):
         remove_route(work.draft, router, route)
 
@@ -262,13 +170,13 @@ def has_several_addresses(node: Node) -> bool:
     return len({":" in address for address in addresses}) < len(addresses)
 
 
-def _put_node(work: Expectation, node: Node, router: Row) -> None:
+def _put_node(work: Reconciliation, node: Node, router: Row) -> None:
     if has_several_addresses(node):
-        raise InvalidFieldError("several addresses of one family")
+        raise ReconciliationError("several addresses of one family")
     put_node_policies(work, node, router)
 
 
-_WRITERS: Mapping[str, Callable[[Expectation, Any, Row], None]] = {
+_WRITERS: Mapping[str, Callable[[Reconciliation, Any, Row], None]] = {
     "Vpc": _put_vpc,
     "Subnet": _put_subnet,
     "Node": _put_node,
@@ -279,14 +187,14 @@ NETWORK_KINDS = tuple(_WRITERS)
 
 
 def _drafted_rows(draft: NorthboundDraft) -> dict[NetworkRowKey, list[Row]]:
-    parents = {uuid: switch["name"] for switch in draft.added(SWITCH) for uuid in switch["ports"]}
-    for router in draft.added(ROUTER):
+    parents = {uuid: switch["name"] for switch in draft.rows(SWITCH) for uuid in switch["ports"]}
+    for router in draft.rows(ROUTER):
         parents.update(
             (uuid, router["name"]) for column in ROUTER_COLUMNS.values() for uuid in router[column]
         )
     rows: dict[NetworkRowKey, list[Row]] = {}
     for table in COMPARED_TABLES:
-        for row in draft.added(table):
+        for row in draft.rows(table):
             rows.setdefault(
                 NetworkRowKey(table, row_name(table, row), parents.get(row["_uuid"], "")), []
             ).append(canonical_row(table, row))

@@ -23,12 +23,7 @@ from ko_tui.backend.model.row_subjects import TableRow, row_subject
 from ko_tui.backend.network.difference import Difference, last_change, nbctl_command
 from ko_tui.backend.network.ports.rows import SharedAddress
 from ko_tui.backend.network.subnets.rows.effects import row_title
-from ko_tui.backend.network.subnets.rows.expected import (
-    expected_rows,
-    is_managed_vpc,
-    stable_object,
-    stable_objects,
-)
+from ko_tui.backend.network.subnets.rows.expected import expected_rows, is_managed_vpc
 from ko_tui.backend.network.subnets.rows.keys import (
     NAT,
     ROUTER_COLUMNS,
@@ -40,8 +35,9 @@ from ko_tui.backend.network.subnets.rows.keys import (
 )
 from ko_tui.backend.network.writers.egress_gateways import EGRESS_GATEWAY_ID
 from ko_tui.backend.network.writers.load_balancers import BALANCER
-from ko_tui.backend.network.writers.northbound import VENDOR_IDS
 from ko_tui.backend.network.writers.northbound_draft import has_ids
+from ko_tui.backend.network.writers.reconciliation import VENDOR_IDS
+from ko_tui.backend.network.writers.stable_objects import stable_object, stable_objects
 from ko_tui.backend.network.writers.topology_rows import POLICY, ROUTE, ROUTER, ROUTER_PORT, SWITCH
 from ko_tui.ovn.addresses import split_addresses
 from ko_tui.ovn.language.validity import is_invalid_match
