@@ -26,6 +26,8 @@ from ko_tui.backend.network.ports import node_rows, pod_rows, unowned_rows
 from ko_tui.backend.network.ports.pod_rows import PORTS
 from ko_tui.backend.network.services import rows as service_rows
 from ko_tui.backend.network.subnets.rows import objects, unowned
+from ko_tui.backend.network.subnets.rows.keys import NAT
+from ko_tui.backend.network.writers.topology_rows import POLICY, ROUTE, ROUTER, ROUTER_PORT, SWITCH
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.row_names import port_group_of
 
@@ -70,6 +72,11 @@ def filter_subjects(model: Model) -> Iterator[Subject]:
     """Yield the subjects that can have a PolicyDifference."""
     yield from RowBatch.of(model, (*_SELECTING_KINDS, *CLUSTER_POLICY_KINDS, GROUPS))
     yield from AclRows.all(model)
+
+
+def topology_rows(model: Model) -> Iterator[Subject]:
+    """Return the subjects for the single rows of switches and routers, which may belong to a Subnet or Vpc."""
+    return RowBatch.of(model, (SWITCH, ROUTER, ROUTER_PORT, ROUTE, POLICY, NAT))
 
 
 def pod_subjects(model: Model, nics: Sequence[Endpoint]) -> Iterator[Subject]:

@@ -18,7 +18,9 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.nodes.daemons import NoFlows
 from ko_tui.backend.network.nodes.devices import NoBridgeMapping
+from ko_tui.backend.network.objects.subject import CHECKED_KINDS
 from ko_tui.backend.network.services.endpoints import NoEndpoints
+from ko_tui.backend.network.subnets.rows.unowned import OrphanRow
 from tests.support.changed_rows import ChangedCluster
 from tests.support.pod_states import summary, surveyed
 from tests.support.problem_examples import Example, all_examples, subclasses_in_network
@@ -102,6 +104,17 @@ def test_an_endpoint_alone_has_the_state_that_it_has_among_all(
 def examples_of(*packages: str) -> pytest.MarkDecorator:
     chosen = [example for example in EXAMPLES if example.problem.__module__.split(".")[3] in packages]
     return pytest.mark.parametrize("example", chosen, ids=str)
+
+
+@pytest.mark.sample(every=8)
+@examples_of("objects", "subnets", "gateways")
+@pytest.mark.sweep
+def test_why_names_the_problem_of_a_network_object(cluster: ChangedCluster, example: Example) -> None:
+    example.change(cluster)
+    owner = problem_of(example, check_everything(Model(cluster.session), example)).owner
+    if owner and owner.kind in CHECKED_KINDS and not issubclass(example.problem, OrphanRow):
+        why = Why(owner.kind.lower(), (owner.path,)).run(cluster.session)
+        assert example.problem.key in keys(why.findings)
 
 
 @pytest.mark.sample(every=4)

@@ -46,6 +46,7 @@ from ko_tui.backend.network.object_view import ObjectView, read_view
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS, ObjectStatus, Outlier
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy
 from ko_tui.backend.network.policies.summary import describe_subject, summarize_rules
+from ko_tui.backend.network.row_checks import topology_rows
 from ko_tui.backend.network.settings.fields import MAX_LISTED, FieldEffect
 from ko_tui.errors import UsageError
 from ko_tui.texts.i18n import abbreviate, join, tr
@@ -102,11 +103,16 @@ def check_object(model: Model, item: TypedObject, cancel: Cancel) -> Report:
     if item.kind == NAT_GATEWAY:
         subjects += map(NatGatewayPod.of, read_or((), running_gateway_pods, model, item.name))
     result = check_subjects(model, subjects)
-    checks = [*cluster_findings(result.problems, result.causes, model.namespace), *result.crashes]
+    rows = _check_single_rows(model, item)
+    checks = [
+        *cluster_findings([*result.problems, *rows.problems], result.causes, model.namespace),
+        *result.crashes,
+        *rows.crashes,
+    ]
     if item.kind == "Vpc":
         checks += _connection_checks(model.cluster, item.name, result, checks, cancel)
     checks = causes_first(checks)
-    for error in result.errors:
+    for error in (*result.errors, *rows.errors):
         add_unread(checks, error)
     if result.passing or result.expected:
         title = tr("{kind} {name} has just changed", kind=item.kind, name=item.key)
@@ -119,6 +125,19 @@ def check_object(model: Model, item: TypedObject, cancel: Cancel) -> Report:
         worst.title if worst else tr("No check of {kind} {name} has failed.", kind=item.kind, name=item.key)
     )
     return Report(title, [*checks, *_description(item)])
+
+
+def _check_single_rows(model: Model, item: TypedObject) -> CheckResult:
+    """Return the problems of a Vpc or Subnet that only a check of every row finds, such as a leftover route."""
+    if item.kind not in ("Vpc", "Subnet"):
+        return CheckResult()
+    result = check_subjects(model, topology_rows(model))
+    own = [
+        problem
+        for problem in result.problems
+        if problem.owner and (problem.owner.kind, problem.owner.name) == (item.kind, item.name)
+    ]
+    return replace(result, problems=own)
 
 
 def _connection_checks(
