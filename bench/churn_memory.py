@@ -1,56 +1,74 @@
-"""The memory of an open dashboard over ``MINUTES`` (default 60), while a pod comes and one goes every 15 seconds."""
+"""Memory and CPU of a dashboard while 30 pods and a NetworkPolicy are replaced every 10 s, for ``MINUTES`` (20).
+
+The cluster has ``PODS`` other pods (default 100). The commit ``BASELINE`` runs beside it; the goals are for bceb3752b.
+"""
 
 from __future__ import annotations
 
 import os
-import sys
+import tempfile
 import time
-from collections import deque
-from collections.abc import Iterator
+from collections.abc import Mapping
+from contextlib import ExitStack, closing
+from pathlib import Path
 from statistics import median
 
+from bench._builds import ROOT, export_baseline
 from bench._figures import at_most
+from bench._meter import Meter, Program
 from bench._terminal import Pty
-from tests.support.broken_pods import BrokenPod
+from tests.support.lab.big.churn import PODS_AT_ONCE, passing_deployment
+from tests.support.lab.big.lab import BigLab
 from tests.support.lab.cluster import why_unavailable
-from tests.support.lab.running import RunningLab
 
-MINUTES = int(os.environ.get("MINUTES", "60"))
-SECONDS = 15
-COMMAND = [sys.executable, "-m", "ko_tui", "--dashboard"]
+MINUTES = int(os.environ.get("MINUTES", "20"))
+PODS = int(os.environ.get("PODS", "100"))
+SECONDS = 10
+SAME = 1.05  # within the noise
 
 
-def churn(lab: RunningLab, terminal: Pty) -> Iterator[float]:
-    """Yield the resident memory in MB after each new pod."""
-    pods: deque[BrokenPod] = deque()
-    for number in range(MINUTES * 60 // SECONDS):
-        ends = time.monotonic() + SECONDS
-        pods.append(BrokenPod(lab, f"churn-{number}"))
-        pods[-1].start()
-        if len(pods) > 2:
-            pods.popleft().stop()
-        while time.monotonic() < ends:
-            terminal.read(0.5)
-        if number * SECONDS % 60 == 0:
-            print(f"# minute {number * SECONDS // 60}: {terminal.resident():.0f} MB", flush=True)
-        yield terminal.resident()
+def churn(lab: BigLab, terminals: Mapping[str, Pty]) -> list[dict[str, float]]:
+    """Return the resident memory of each dashboard in MB, after each replacement."""
+    samples = []
+    ends = time.monotonic() + 60 * MINUTES
+    while time.monotonic() < ends:
+        with passing_deployment(lab, len(samples)):
+            deleted_at = time.monotonic() + SECONDS
+            while time.monotonic() < deleted_at:
+                for terminal in terminals.values():
+                    terminal.read(0.2)
+        samples.append({name: terminal.resident() for name, terminal in terminals.items()})
+        if len(samples) % 5 == 0:
+            sizes = (
+                f"{name} {size:.0f} MB, {terminals[name].cpu():.0f} s" for name, size in samples[-1].items()
+            )
+            print(f"# {len(samples) * PODS_AT_ONCE} pods:", "; ".join(sizes), flush=True)
+    return samples
 
 
 def main() -> None:
     if reason := why_unavailable():
         print(f"# churn_memory: {reason}")
         return
-    with RunningLab() as lab:
-        home = str(lab.directory / "home")
-        with Pty(
-            COMMAND, size=(160, 48), env=lab.environment(KO_TUI_STATE=home, XDG_CACHE_HOME=home)
-        ) as terminal:
-            samples = list(churn(lab, terminal))
-    quarter = len(samples) // 4
+    with ExitStack() as stack:
+        folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="ko-bench-")))
+        lab = stack.enter_context(BigLab(PODS))
+        meter = stack.enter_context(closing(Meter(lab)))
+        programs = [Program.ko_tui("now", ROOT)]
+        if baseline := export_baseline(folder):
+            programs.append(Program.ko_tui("baseline", baseline))
+        terminals = {}
+        for program in programs:
+            terminal = Pty([*program.argv, "--dashboard"], size=(160, 48), env=meter.environment(program))
+            terminals[program.name] = stack.enter_context(terminal)
+        sizes = [sample["now"] for sample in churn(lab, terminals)]
+        if baseline:
+            at_most("churn_memory.cpu", terminals["now"].cpu() / terminals["baseline"].cpu(), SAME)
+    quarter = len(sizes) // 4
     at_most(
-        "churn_memory.last_to_second_quarter",
-        median(samples[-quarter:]) / median(samples[quarter : 2 * quarter]),
-        1.05,
+        "churn_memory.last_to_third_quarter",
+        median(sizes[-quarter:]) / median(sizes[-2 * quarter : -quarter]),
+        1.02,
     )
 
 

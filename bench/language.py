@@ -10,6 +10,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from ko_tui.ovn.language import action_parser, match_parser
+from ko_tui.ovn.versions import DEFAULT
 
 FLOWS = Path(__file__).parent.parent / "tests" / "fixtures" / "language" / "flows-25.03.tsv"
 REPEATED = 60
@@ -40,8 +41,8 @@ def main() -> None:
     first = _per_second(match_parser.parse, recorded)
     _report("matches_first_per_second", first)
     for match in recorded:
-        match_parser.parse_or_none(match)
-    again = _per_second(match_parser.parse_or_none, recorded * REPEATED)
+        match_parser.parse_or_none(match, DEFAULT)
+    again = _per_second(lambda match: match_parser.parse_or_none(match, DEFAULT), recorded * REPEATED)
     _report("matches_seen_text_speedup", again / first, SPEEDUP)
 
     lists = sorted({action for _, action in rows}) * 10

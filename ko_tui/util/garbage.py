@@ -30,9 +30,12 @@ def gc_paused() -> Iterator[None]:
 
 
 def collect_if_grown() -> None:
-    """Run a full collection if the heap has grown by a third. With pauses and high thresholds, Python rarely does."""
+    """Run a full collection if the heap has grown by a twentieth.
+
+    With pauses and high thresholds, Python rarely does, and resident memory stays at the peak of the garbage.
+    """
     global _live_blocks
-    if 3 * sys.getallocatedblocks() > 4 * _live_blocks:
+    if 20 * sys.getallocatedblocks() > 21 * _live_blocks:
         if _live_blocks:
             gc.collect()
         _live_blocks = sys.getallocatedblocks()

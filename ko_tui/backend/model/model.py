@@ -8,7 +8,6 @@ from contextlib import contextmanager, nullcontext, suppress
 from functools import cached_property, partial
 from itertools import product
 from math import inf
-from sys import intern
 from typing import Any, Generic, TypeVar, cast
 
 from msgspec.structs import replace
@@ -36,6 +35,7 @@ from ko_tui.ovn.ovsdb.database import Database, Table
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import now
+from ko_tui.util.sharing import intern
 
 T = TypeVar("T")
 V = TypeVar("V", bound=Hashable)

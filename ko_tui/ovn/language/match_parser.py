@@ -6,7 +6,6 @@ Sources: ovn-sb(5), Logical_Flow match, and what OVN accepts and refuses (see te
 from __future__ import annotations
 
 from collections.abc import Sequence
-from functools import lru_cache
 from typing import Literal, cast
 
 from ko_tui.ovn.language import lexer, symbols
@@ -27,6 +26,7 @@ from ko_tui.ovn.language.match import (
     Value,
     terms,
 )
+from ko_tui.ovn.language.match_cache import cached_by_match
 from ko_tui.ovn.language.symbols import Symbol
 from ko_tui.ovn.language.token_reader import TokenReader
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
@@ -236,8 +236,8 @@ def parse(text: str, *, version: OvnVersion = DEFAULT) -> Expression:
     return ExpressionReader(text, symbols.table(version)).parse_all()
 
 
-@lru_cache(maxsize=1 << 16)
-def parse_or_none(text: str, version: OvnVersion = DEFAULT) -> Expression | None:
+@cached_by_match(1 << 16)
+def parse_or_none(text: str, version: OvnVersion) -> Expression | None:
     """Return the tree of a match, cached, or None if it is invalid. OVN ignores a flow with an invalid match."""
     try:
         return parse(text, version=version)
@@ -245,8 +245,8 @@ def parse_or_none(text: str, version: OvnVersion = DEFAULT) -> Expression | None
         return None
 
 
-@lru_cache(maxsize=8192)
-def required_values(text: str, version: OvnVersion = DEFAULT) -> RequiredValues:
+@cached_by_match(8192)
+def required_values(text: str, version: OvnVersion) -> RequiredValues:
     """Return the values that a match allows for each field that it fixes; 1 or 0 for a bit or a predicate.
 
     Only top-level terms count, and only the first for each field. The result is empty for an invalid match.

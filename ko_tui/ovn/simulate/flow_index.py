@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Container, Iterable, Mapping, Sequence
 from functools import cache
-from sys import intern
 
 import msgspec
 
@@ -14,6 +13,7 @@ from ko_tui.ovn.language.action_parser import parse as parse_actions
 from ko_tui.ovn.language.actions import DROP, Action, Next, Pipeline, UnknownAction
 from ko_tui.ovn.language.lexer import LanguageError, quote
 from ko_tui.ovn.language.match import Compare
+from ko_tui.ovn.language.match_cache import forget_matches
 from ko_tui.ovn.language.match_parser import parse as parse_match
 from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.output.trace_model import Stage as Visited
@@ -41,6 +41,7 @@ from ko_tui.ovn.simulate.packet_state import NO_NODE, Eth, Proto, State
 from ko_tui.ovn.simulate.prerequisites import prerequisites
 from ko_tui.ovn.simulate.southbound import Datapath, Southbound
 from ko_tui.util.regex import regex
+from ko_tui.util.sharing import intern
 
 _LOG = regex(r"log\([^)]*\); *")
 
@@ -353,6 +354,7 @@ class FlowIndex:
         If ``southbound`` is this index's own object, only flows changed, and the loaded tables move to the new index.
         This one loads its own again if it is used afterwards.
         """
+        forget_matches([self.rows.struct(uuid, BODY_DECODER).match for uuid in flows if uuid in self.rows])
         if len(flows) > len(self.rows):
             return FlowIndex(southbound)
         flows_by_owner = dict(self.flows_by_owner)

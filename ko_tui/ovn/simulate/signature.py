@@ -9,6 +9,7 @@ from functools import cache, lru_cache
 from ko_tui.ovn.addresses import packed
 from ko_tui.ovn.language.lexer import parse_number
 from ko_tui.ovn.language.match import ChassisResident, Compare, Expression, Range, terms, walk
+from ko_tui.ovn.language.match_cache import cached_by_match
 from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.simulate.matching import (
     UNMATCHED,
@@ -35,7 +36,7 @@ _NOT_A_PLAIN_CONJUNCTION = regex(r"[|(\\]|/[/*]")  # alternatives, nesting, esca
 _SHARED_FLOWS = 8192  # matches to remember: all switches have the same flows for Services
 
 
-@lru_cache(_SHARED_FLOWS)
+@cached_by_match(_SHARED_FLOWS)
 def required_address(match: str, version: OvnVersion) -> tuple[Dimension, int] | None:
     """Return a field and the address that a packet must have in it, if that is plain from the text of a match.
 
@@ -93,7 +94,7 @@ def signature(match: str, scope: Scope) -> tuple[tuple[Dimension, ...], Key] | N
     return dimensions, values
 
 
-@lru_cache(_SHARED_FLOWS)
+@cached_by_match(_SHARED_FLOWS)
 def _equalities(match: str, version: OvnVersion) -> Sequence[tuple[FieldLocation, str]]:
     """Return the field and the constant's text for each top-level ``==`` with a single value.
 

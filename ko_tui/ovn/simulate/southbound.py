@@ -8,7 +8,6 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import cache, cached_property, lru_cache
-from sys import intern
 from typing import Any, NamedTuple, TypeVar
 
 import msgspec
@@ -31,6 +30,7 @@ from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.simulate.packet_state import NO_NODE
 from ko_tui.ovn.versions import OvnVersion, nearest
 from ko_tui.util.regex import regex
+from ko_tui.util.sharing import intern
 
 T = TypeVar("T")
 _UUID = regex(r"[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}")

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from sys import intern
 from typing import Any, TypeVar
 
 from msgspec.json import encode
 from msgspec.structs import force_setattr
 
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.util.sharing import interned
+from ko_tui.util.sharing import intern, interned
 
 T = TypeVar("T")
 

@@ -6,7 +6,6 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from math import inf
-from sys import intern
 from typing import NamedTuple, TypeVar
 
 import msgspec
@@ -26,7 +25,7 @@ from ko_tui.ovn.packet import host_of
 from ko_tui.texts.i18n import english, tr
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.regex import regex
-from ko_tui.util.sharing import interned, shared
+from ko_tui.util.sharing import intern, interned, shared
 
 _PORT_SECONDS = 10.0  # in which Kube-OVN adds a new port to its groups and sets, or removes a deleted one
 _FOLLOWING_SECONDS = {  # where that takes longer, by the form of the fact and whether it is new

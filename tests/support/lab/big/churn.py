@@ -1,4 +1,4 @@
-"""Changes to a running large lab, as its controllers would make them."""
+"""Deployments that come and go in a large cluster, each with new pods and a NetworkPolicy."""
 
 from __future__ import annotations
 
@@ -6,81 +6,46 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from tests.support.lab import central
-from tests.support.lab.api.store import Object
-from tests.support.lab.big.lab import BigLab, BigOvn
-from tests.support.lab.big.rows import claims
-from tests.support.lab.big.shape import POD_PORT, SERVICE_PORT, App, Pod
-from tests.support.lab.topology import dotted
+from tests.support.lab.big import objects
+from tests.support.lab.big.lab import BigLab
+from tests.support.lab.big.rows import NorthboundRows, claims
+from tests.support.lab.big.shape import App, Pod, Policy, Shape, digest
+
+PODS_AT_ONCE = 30
 
 
-def restart(lab: BigLab, pod: Pod) -> None:
-    def count(item: Object) -> None:
-        item["status"]["containerStatuses"][0]["restartCount"] += 1
+def _app(shape: Shape, number: int) -> App:
+    namespace = shape.namespaces[0]
+    name, template_hash = f"job{number}", digest("job", number)[:10]
 
-    lab.patch("Pod", pod.name, pod.namespace, count)
+    def pod(replica: int) -> Pod:
+        count = number * PODS_AT_ONCE + replica
+        high, low = divmod(count % 25_000, 250)
+        node = shape.nodes[count % len(shape.nodes)]
+        address = f"10.32.{100 + high}.{low + 2}"
+        return Pod(f"{name}-{template_hash}-{replica}", namespace.name, namespace.subnet, node, (address,))
+
+    return App(name, namespace.name, template_hash, (), tuple(map(pod, range(PODS_AT_ONCE))))
 
 
 @contextmanager
-def without_last_pod(lab: BigLab, app: App) -> Iterator[None]:
-    """Delete a pod that no policy selects, with all rows that name it. Create it again afterwards."""
-    store, catalogue, pod = lab.server.store, lab.server.catalogue, app.pods[-1]
-    items = [lab.get("Pod", pod.name, pod.namespace), lab.get("IP", pod.lsp)]
-    slices, _ = store.all(catalogue.of("EndpointSlice"), app.namespace)
-    served = next(entry.object for entry in slices if entry.object["metadata"]["name"].startswith(app.name))
-
-    find = ("--bare", "--columns=name", "find", "Address_Set", f"addresses{{>=}}{pod.ip}")
-    sets = lab.cluster.nbctl(*find).split()
-
-    def change_sets(verb: str) -> None:
-        for name in sets:
-            lab.cluster.nbctl(verb, "Address_Set", name, "addresses", pod.ip)
-
-    def serve(count: int) -> None:
-        backends = ",".join(f"{each.ip}:{POD_PORT}" for each in app.pods[:count])
-        vip = f"{app.cluster_ip}:{SERVICE_PORT}"
-        lab.cluster.nbctl("--may-exist", "lb-add", "cluster-tcp-loadbalancer", vip, backends)
-        endpoints = served["endpoints"][:count]
-        name = served["metadata"]["name"]
-        lab.patch("EndpointSlice", name, app.namespace, lambda item: item.update(endpoints=endpoints))
-
-    serve(len(app.pods) - 1)
+def passing_deployment(lab: BigLab, number: int) -> Iterator[None]:
+    """Add the objects and rows of a Deployment for the time of a block."""
+    app = _app(lab.shape, number)
+    policy = Policy(app.name, lab.shape.namespaces[0], app, None)
+    schema = central.call(lab.cluster, 0, "nb", "get_schema", central.NAME["nb"])
+    rows = NorthboundRows(has_tiers="tier" in schema["tables"]["ACL"]["columns"])
+    for pod in app.pods:
+        rows.add_pod(pod)
+    rows.add_policy(policy)
+    lab.cluster.commit(rows.operations())
+    bindings = lab.cluster.select("sb", "Port_Binding", "_uuid", "logical_port")
+    central.transact(lab.cluster, 0, "sb", claims(app.pods, (), bindings))
+    items = [*objects.workload_objects(app), objects.policy_object(policy)]
+    store, kind_of = lab.server.store, lab.server.catalogue.of
     for item in items:
-        metadata = item["metadata"]
-        lab.patch(item["kind"], metadata["name"], metadata.get("namespace", ""), _release)
-        store.delete(catalogue.of(item["kind"]), metadata.get("namespace", ""), metadata["name"])
-    lab.cluster.nbctl("lsp-del", pod.lsp)
-    change_sets("remove")
-    try:
-        yield
-    finally:
-        _add_port(lab, pod)
-        for item in items:
-            store.create(catalogue.of(item["kind"]), item)
-        change_sets("add")
-        serve(len(app.pods))
-
-
-def _release(item: Object) -> None:
-    item["metadata"].pop("finalizers", None)
-
-
-def _add_port(lab: BigLab, pod: Pod) -> None:
-    ovn, switch = lab.cluster, pod.subnet.name
-    assert isinstance(ovn, BigOvn)
-    words = [
-        "--id=@port",
-        "create",
-        "Logical_Switch_Port",
-        f"name={pod.lsp}",
-        f'addresses="{pod.mac} {pod.ip}"',
-    ]
-    words += (f"external_ids:{pair}" for pair in (f"ls={switch}", f"pod={pod.key}", "vendor=kube-ovn"))
-    words += ("--", "add", "Logical_Switch", switch, "ports", "@port")
-    for group in (f"node.{pod.node.name}", f"{switch}.{pod.node.name}"):
-        words += ("--", "add", "Port_Group", dotted(group), "ports", "@port")
-    ovn.nbctl("--", *words)
-    ovn.commit(())
-    bindings = ovn.select("sb", "Port_Binding", "_uuid", "logical_port")
-    central.transact(
-        ovn, 0, "sb", claims(lab.shape, (row for row in bindings if row["logical_port"] == pod.lsp))
-    )
+        store.create(kind_of(item["kind"]), item)
+    yield
+    for item in items:
+        store.delete(kind_of(item["kind"]), item["metadata"].get("namespace", ""), item["metadata"]["name"])
+    lab.cluster.commit(rows.undoing())

@@ -104,7 +104,7 @@ class BigOvn(Lab):
         cluster.add_cluster(self.shape, overlay, switch["load_balancer"])
         self.commit(cluster.operations())
         bindings = self.select("sb", "Port_Binding", "_uuid", "logical_port")
-        central.transact(self, 0, "sb", claims(self.shape, bindings))
+        central.transact(self, 0, "sb", claims(self.shape.pods, self.shape.nodes, bindings))
         late.add_policy(self.shape.late_policy)
         self.commit(late.operations())
 

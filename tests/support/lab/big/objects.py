@@ -87,7 +87,7 @@ def namespace_objects(namespace: Namespace) -> Iterator[Object]:
         status={"phase": "Active"},
     )
     for app in namespace.apps:
-        yield from map(_managed, _app_objects(app))
+        yield from map(_managed, (*workload_objects(app), *_service_objects(app)))
     yield from map(policy_object, namespace.policies)
 
 
@@ -135,7 +135,8 @@ def _subnet(subnet: Subnet, namespaces: Sequence[Namespace]) -> Object:
     return item
 
 
-def _app_objects(app: App) -> Iterator[Object]:
+def workload_objects(app: App) -> Iterator[Object]:
+    """Yield a Deployment, its ReplicaSet, and its pods with their IP objects."""
     selector, count = {"app": app.name}, len(app.pods)
     labels = {**selector, "team": app.namespace}
     spec = {
@@ -163,10 +164,10 @@ def _app_objects(app: App) -> Iterator[Object]:
         yield custom.ip_object(
             pod.lsp, pod.subnet.name, pod.ips, pod.mac, pod.node.name, pod.namespace, pod.name
         )
-    yield from _service_objects(app, selector)
 
 
-def _service_objects(app: App, selector: dict[str, str]) -> Iterator[Object]:
+def _service_objects(app: App) -> Iterator[Object]:
+    selector = {"app": app.name}
     port = {"name": "http", "protocol": "TCP"}
     service_ports = [{**port, "port": SERVICE_PORT, "targetPort": POD_PORT}]
     service = services.service_object(app.name, app.namespace, app.cluster_ips, service_ports, selector)

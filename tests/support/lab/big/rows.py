@@ -53,16 +53,26 @@ class Rows:
         self._additions.setdefault((table, name, column, kind), []).extend(members)
 
     def operations(self) -> list[Object]:
-        mutations = [
+        return [*self._inserts, *self._mutations("insert")]
+
+    def undoing(self) -> list[Object]:
+        """Return the operations that remove what :meth:`operations` added."""
+        deletions = [
+            {"op": "delete", "table": row["table"], "where": [["_uuid", "==", ["uuid", row["uuid"]]]]}
+            for row in self._inserts
+        ]
+        return [*self._mutations("delete"), *deletions]
+
+    def _mutations(self, mutator: str) -> list[Object]:
+        return [
             {
                 "op": "mutate",
                 "table": table,
                 "where": [["name", "==", name]],
-                "mutations": [[column, "insert", [kind, members]]],
+                "mutations": [[column, mutator, [kind, members]]],
             }
             for (table, name, column, kind), members in self._additions.items()
         ]
-        return [*self._inserts, *mutations]
 
 
 @dataclass
@@ -98,6 +108,12 @@ class NorthboundRows(Rows):
             self.add("Load_Balancer", "cluster-tcp-loadbalancer", "vips", ovsdb_map(vips))
         for spec in shape.extra_policies + shape.admin_policies:
             self._add_rules(spec)
+
+    def add_pod(self, pod: Pod) -> None:
+        """Add a pod to a cluster that has its subnet and node."""
+        self._add_port(pod.lsp, pod.subnet.name, " ".join((pod.mac, *pod.ips)), pod=pod.key)
+        for group in (f"node.{pod.node.name}", f"{pod.subnet.name}.{pod.node.name}"):
+            self.add("Port_Group", dotted(group), "ports", ovsdb_set([reference(_PORT, pod.lsp)]))
 
     def add_policy(self, policy: Policy) -> None:
         self._add_rules(policy.spec)
@@ -222,9 +238,9 @@ def chassis_rows(nodes: Iterable[Node], other_config: list[Any]) -> list[Object]
     return rows.operations()
 
 
-def claims(shape: Shape, bindings: Iterable[Object]) -> list[Object]:
+def claims(pods: Iterable[Pod], all_nodes: Iterable[Node], bindings: Iterable[Object]) -> list[Object]:
     """Return the southbound operations with which the nodes would claim their rows of Port_Binding."""
-    nodes = {pod.lsp: pod.node for pod in shape.pods} | {node.lsp: node for node in shape.nodes}
+    nodes = {pod.lsp: pod.node for pod in pods} | {node.lsp: node for node in all_nodes}
     return [
         {
             "op": "update",
