@@ -5,7 +5,3 @@ ko-tui, 128 + the number of a signal, 141 the reader closed the pipe.
 
 May import ``screens`` and the layers below it.
 """
-
-from ko_tui.cli.entry import main
-
-__all__ = ["main"]
