@@ -21,5 +21,6 @@ def export_baseline(directory: Path) -> Path | None:
     with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as files:
         files.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
         files.extractall(directory)
-    compileall.compile_dir(directory, quiet=1)
+    for build in (directory, ROOT):
+        compileall.compile_dir(build / "ko_tui", quiet=1)
     return directory

@@ -14,7 +14,6 @@ from pathlib import Path
 from bench._builds import ROOT, export_baseline
 from bench._figures import at_most
 from bench._terminal import Pty
-from ko_tui.screens.frame.app.timing import Timing
 
 ROUNDS = 3
 SIZE = (160, 48)
@@ -60,8 +59,7 @@ def measure(build: Path) -> dict[str, float]:
         environment = {"PYTHONPATH": str(build), "HOME": home, "KO_TUI_STATE": home}
         with Pty([sys.executable, "-P", "-m", "ko_tui", "--demo"], size=SIZE, env=environment) as program:
             program.wait("Fault 1 of 5")
-            wait_until_idle(program)
-            read_for(program, Timing().connections_delay + 1)  # then Status traces connections
+            program.until(lambda: "checking" not in program.text().lower())
             wait_until_idle(program)
             for name, keys in KEYS.items():
                 figures[f"{name}.cpu"], figures[f"{name}.bytes"] = cost(program, keys)

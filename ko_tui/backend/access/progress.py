@@ -37,7 +37,7 @@ class ProgressStep:
         self.done = 0
         self.count = count
         self.values = values
-        self.started = time.monotonic()
+        self.shown_from = time.monotonic() + TICK_SECONDS
         self._template = template
         self._cancel = cancel
 
@@ -51,6 +51,10 @@ class ProgressStep:
         self.done = done
         self.count = count
         self.values = self.values | values
+
+    def hide_for(self, seconds: float) -> None:
+        """Show no text for so much longer."""
+        self.shown_from += seconds
 
     def text(self) -> str:
         return tr(self._template, done=self.done, count=self.count, megabytes=self.done / 1e6, **self.values)
@@ -96,7 +100,7 @@ class _Work:
 
     def _text(self) -> str:
         now = time.monotonic()
-        lasting = [step.text() for step in tuple(self.steps) if now - step.started >= TICK_SECONDS]
+        lasting = [step.text() for step in tuple(self.steps) if now >= step.shown_from]
         text = tr("; ").join(dict.fromkeys(lasting))
         if not self._default:
             return text

@@ -61,12 +61,20 @@ class TracedExplanations(Explanations[T]):
     _max_age = TRACE_AGE
 
 
-def share_status(cluster: Cluster, status: object) -> None:
-    """Offer a new status to the other screens."""
+def new_status(cluster: Cluster, collect: Callable[[], T]) -> T:
+    """Return a new status, and offer it to the other screens."""
+    status = _collect_once(cluster, collect)
     cluster.cache.put(shared_status, status)
+    return status
 
 
 def shared_status(cluster: Cluster, collect: Callable[[], T]) -> Cached[T]:
     """Return the status that a screen has just collected, or else a new one."""
     max_age = STRICT_STATUS_AGE if cluster.options.mode == STRICT else STATUS_AGE
-    return cluster.cache.get(shared_status, collect, max_age=max_age)
+    fetch = partial(_collect_once, cluster, collect)
+    return cluster.cache.get(shared_status, fetch, max_age=max_age if cluster.live else inf)
+
+
+def _collect_once(cluster: Cluster, collect: Callable[[], T]) -> T:
+    """Wait for a status that another screen has begun to collect since the user's last refresh, or collect one."""
+    return cluster.cache.share((_collect_once, cluster.refreshed_at), collect)

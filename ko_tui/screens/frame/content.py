@@ -30,6 +30,7 @@ class ContentScreen(WorkerScreen):
     crumb = ""  # the title after that of the mode
     topic = ""  # of the task that runs ``fetch``; "" if there is nothing to fetch
     activity = ""  # the label of that task
+    waits_longer = True  # see ``run_task``
     transient = False  # a text about another screen, closed when its mode is opened again
     counts_rows = True  # ``count_text`` begins with the number of rows, so a filter can prefix "3 of"
     file_suffixes: ClassVar[tuple[str, ...]] = (".txt",)  # that :save can write, the default first

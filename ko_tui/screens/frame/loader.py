@@ -55,6 +55,7 @@ class Loader:
             label=screen.activity if fresh or not screen.taken_at else "",
             on_error=self._failed,
             on_progress=screen.show_progress,
+            waits_longer=screen.waits_longer,
         )
 
     def _fetch_in_thread(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> Any:

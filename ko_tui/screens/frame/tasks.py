@@ -15,6 +15,7 @@ from ko_tui.errors import KoError
 from ko_tui.texts.i18n import N_, tr
 
 if TYPE_CHECKING:
+    from ko_tui.backend.access.extended_wait import ExtendedWait
     from ko_tui.backend.access.source import Cancel
 
 TYPING_PAUSE = 0.2  # seconds without a key before typed text is looked up in the cluster
@@ -68,7 +69,7 @@ class Activity(TaskMessage):
 
 @dataclass(eq=False)
 class BackgroundTask:
-    """A function that runs in a thread. ``WorkerScreen.run_task`` describes the fields up to ``cleans_up``."""
+    """A function that runs in a thread. ``WorkerScreen.run_task`` describes the fields up to ``waits_longer``."""
 
     topic: str
     id: int
@@ -78,12 +79,25 @@ class BackgroundTask:
     on_progress: Callable[[Any], None] | None
     opens_screen: bool = False
     cleans_up: bool = False
+    waits_longer: bool = False
     stopping: bool = False
     has_partial_result: bool = False
     activity: str = ""  # the text of its lasting steps
     caveats: list[str] | None = None  # set by the thread, if the result replaces those of the screen
     cancel: Cancel | None = None  # set by the thread
+    wait: ExtendedWait | None = None  # set by the thread, if the task waits longer
     done: threading.Event = field(default_factory=threading.Event)
+
+    @property
+    def is_overdue(self) -> bool:
+        """Whether it waits for a command that has passed its usual limit."""
+        return self.wait is not None and self.wait.is_overdue
+
+    def end_wait(self) -> None:
+        """Give its commands their usual limits."""
+        self.waits_longer = False
+        if self.wait is not None:
+            self.wait.end()
 
     def outcome(self, function: Callable[[], object]) -> TaskMessage:
         """Call ``function`` and return the message with its result or error."""

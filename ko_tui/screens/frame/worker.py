@@ -20,7 +20,7 @@ from ko_tui.screens.frame.tasks import (
     new_cancel,
 )
 from ko_tui.screens.registry import make_screen
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.login import retry_login
 from ko_tui.widgets.prompt import PromptLine
 from ko_tui.widgets.textual_compat import CompatScreen
@@ -34,13 +34,20 @@ if TYPE_CHECKING:
     from ko_tui.screens.frame.app.state import AppState
 
 T = TypeVar("T")
+SLOW_POD = N_("A pod is slow. Waiting up to 2 minutes; press Esc to continue without it.")
 _task_ids = itertools.count(1)
 
 
 def _ask(
     session: Cluster, task: BackgroundTask, function: Callable[[Cluster, Cancel], T], cancel: Cancel
 ) -> T:
-    with nullcontext() if task.cleans_up else session.question():
+    from ko_tui.backend.access.extended_wait import ExtendedWait, waiting_longer  # not before the first paint
+
+    if task.cleans_up:
+        return function(session, cancel)
+    if task.waits_longer:
+        task.wait = ExtendedWait()
+    with session.question(), waiting_longer(task.wait):
         return function(session, cancel)
 
 
@@ -56,12 +63,16 @@ class WorkerScreen(CompatScreen):
         self.caveats: Sequence[str] = ()  # the doubts and notes on the content, for the banner
         self.is_in_front = True  # for threads, which must not read the stack of screens
         self._held: list[TaskMessage] = []
+        self._shows_wait = False
 
     def on_screen_resume(self) -> None:
         self.is_in_front = True
 
     def on_screen_suspend(self) -> None:
         self.is_in_front = False
+        if not (self.app.screen_stack and self.app.screen.is_modal):
+            for task in self.tasks.values():
+                task.end_wait()  # other screens may need the same reads
 
     @property
     def ko(self) -> AppState:
@@ -100,6 +111,7 @@ class WorkerScreen(CompatScreen):
         on_progress: Callable[[Any], None] | None = None,
         opens_screen: bool = False,
         cleans_up: bool = False,
+        waits_longer: bool = True,
     ) -> int:
         """Run ``function`` in a thread and return the id of the task. The callbacks run in the event loop.
 
@@ -111,11 +123,13 @@ class WorkerScreen(CompatScreen):
         new screen as keys.
         ``cleans_up`` marks a task that undoes its changes when it is cancelled. It keeps reporting until it ends or
         is cancelled a second time. Any other task is one question, and sees one set of facts.
+        With ``waits_longer``, the commands of a labelled question run past their time limit until the user stops that.
         """
         self.cancel_task(topic)
         task = BackgroundTask(
             topic, next(_task_ids), label, on_result, on_error, on_progress, opens_screen, cleans_up
         )
+        task.waits_longer = waits_longer and bool(label) and self.is_in_front
         self.tasks[topic] = task
         if opens_screen:  # so the user has requested it
             retry_login()
@@ -186,7 +200,9 @@ class WorkerScreen(CompatScreen):
         return True
 
     def action_stop(self) -> None:
-        """Cancel all tasks of this screen (ctrl+c)."""
+        """Cancel all tasks of this screen (ctrl+c), unless one only needs to stop waiting."""
+        if self._stop_waiting():
+            return
         topics = list(self.tasks)
         stopped = [tr(task.label) for task in self.tasks.values() if task.label]
         for topic in topics:
@@ -200,12 +216,31 @@ class WorkerScreen(CompatScreen):
 
     def stop_long_tasks(self) -> bool:
         """Cancel the labelled tasks that show their progress, and return whether there was one."""
+        if self._stop_waiting():
+            return True
         tasks = [task for task in self.tasks.values() if task.label and task.activity]
         for task in tasks:
             self.cancel_task(task.topic)
         if tasks:
             self.notices.warn(tr("Stopped: {stopped}.", stopped=", ".join(tr(task.label) for task in tasks)))
         return bool(tasks)
+
+    def _stop_waiting(self) -> bool:
+        """Let the tasks with an overdue command finish without it, and return whether there was one."""
+        overdue = [task for task in self.tasks.values() if task.is_overdue]
+        for task in overdue:
+            task.end_wait()
+        if overdue:
+            self._shows_wait = False
+            self.notices.warn(tr("Stopped waiting. What was not read is not checked."))
+        return bool(overdue)
+
+    def _explain_wait(self) -> None:
+        """Show how to stop waiting, for as long as a command is overdue."""
+        is_waiting = any(task.is_overdue for task in self.tasks.values())
+        if is_waiting != self._shows_wait:
+            self._shows_wait = is_waiting
+            self.notices.warn(SLOW_POD if is_waiting else "")
 
     def tasks_changed(self) -> None:
         """React to a task that started, ended, was cancelled or sent a partial result."""
@@ -242,6 +277,7 @@ class WorkerScreen(CompatScreen):
         message.stop()
         if (task := self._sender_of(message)) is not None:
             task.activity = message.value
+            self._explain_wait()
             self.tasks_changed()
 
     def _deliver(self, message: TaskMessage) -> None:

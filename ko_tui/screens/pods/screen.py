@@ -307,7 +307,6 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         return ("capture",) if self.session and not self.session.live else ()
 
     def on_screen_resume(self) -> None:
-        self.state_reader.use_shared_traces()
         show_hint(self)
 
     def update_title(self) -> None:

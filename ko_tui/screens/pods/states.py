@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 # The parts that decide a state, in the order of their first reading, with the seconds between two readings.
 INTERVALS = {"visible": 0.5, "ports": 0.5, "findings": 10.0, "connections": 1.0}
-PAINT_SECONDS = 0.3
+PAINT_SECONDS = 0.02
 RETRY_SECONDS = 60.0
 LOGIN_RETRY_SECONDS = 5.0
 RELOAD_SECONDS = 30.0  # at least, between two loads after a login: each lists all pods
@@ -86,19 +86,6 @@ class StateReader:
             if part not in self.parts_read:
                 return  # it starts the next part
 
-    def use_shared_traces(self) -> None:
-        """Read the connections without the usual delay if the Status screen has traced them."""
-        session = self._screen.session
-        if session is None or "connections" not in self._waiting:
-            return
-        from ko_tui.backend.commands.status.connection_cache import (
-            last_connections,
-        )  # not before the first paint
-
-        if last_connections(session) is not None:
-            self._waiting["connections"].stop()
-            self.read("connections")
-
     def _read_in_thread(
         self, part: str, visible: Sequence[Endpoint], session: Cluster, cancel: Cancel
     ) -> None:
@@ -150,7 +137,6 @@ class StateReader:
             self.read("findings")
         elif part == "findings" and part not in self.parts_read:
             self._read_later("connections", self._screen.ko.timing.connections_delay)
-            self.use_shared_traces()
         self.parts_read.add(part)
         if self._repeats(part):
             self._read_later(part, INTERVALS[part])

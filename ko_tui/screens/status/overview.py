@@ -39,6 +39,7 @@ class OverviewScreen(BaseScreen):
         "◆": N_("new leader"),
     }
     activity = N_("querying all members and nodes")
+    waits_longer = False  # a member or node that does not respond in time is a result here
     overview: Overview | None = None
 
     @property
@@ -52,10 +53,7 @@ class OverviewScreen(BaseScreen):
         return read_overview(session, cancel)
 
     def trace_connections(self, on_traced: Callable[[Overview], None]) -> None:
-        """Trace the pods' connections if the cluster has changed, and pass on the overview with them.
-
-        The first time, the screen is given a moment to be drawn and used.
-        """
+        """Trace the pods' connections if the cluster has changed, and pass on the overview with them."""
 
         def trace(session: Cluster, cancel: Cancel) -> Cluster:
             from ko_tui.backend.commands.status.overview import trace_overview

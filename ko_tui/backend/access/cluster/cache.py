@@ -12,6 +12,7 @@ from msgspec import Struct
 
 from ko_tui.backend.access.cluster.gathering import Deferred
 from ko_tui.backend.access.cluster.question import current_question, fresh_facts
+from ko_tui.backend.access.extended_wait import extended_wait
 from ko_tui.backend.access.source import ExecCancelledError, RequestCancelledError
 from ko_tui.util.clock import now
 
@@ -38,6 +39,7 @@ class _Fetch(threading.Event):
 
     result: Any
     error: BaseException | None = None
+    waits_longer = False  # see ``extended_wait.py``
 
 
 class TtlCache:
@@ -86,13 +88,16 @@ class TtlCache:
                 running = self._fetches.get(key)
                 if running is None:
                     running = self._fetches[key] = _Fetch()
+                    running.waits_longer = extended_wait() is not None
                     break
             running.wait()
             if running.error is None:
                 return cast(T, running.result)
-            if not isinstance(running.error, (ExecCancelledError, RequestCancelledError, Deferred)):
+            had_less_time = extended_wait() is not None and not running.waits_longer
+            was_stopped = isinstance(running.error, (ExecCancelledError, RequestCancelledError, Deferred))
+            if not (was_stopped or had_less_time):
                 raise running.error
-            # Only the other thread was cancelled or deferred, so try again.
+            # Only the other thread has failed, so try again.
         try:
             result = running.result = fetch()
             return result

@@ -276,7 +276,7 @@ class Cluster:
 
         def fetch() -> DatabaseLeader:
             central = self.app_pods(CENTRAL)
-            pool = ThreadPoolExecutor(8, thread_name_prefix="ko-leader")
+            pool = ContextPool(8, thread_name_prefix="ko-leader")
             try:
                 run = partial(self.runner.run, timeout=8)
                 return find_leader(database, central, run, pool, self.options.timing.head_start)

@@ -8,12 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
+from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 from typing import Unpack
 
 from ko_tui.backend.access.cluster.pods import CENTRAL, tool_container
 from ko_tui.backend.access.cluster.runner import CommandRun, RunOptions
 from ko_tui.backend.access.cluster.tool_errors import lost_server
+from ko_tui.backend.access.extended_wait import waiting_longer
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.replicas.cluster_access import ClusterAccess
 from ko_tui.backend.access.replicas.databases import DatabaseName
@@ -69,7 +71,8 @@ def run_on_follower(
         pod = find_reader(cluster, database, max_age)
         begin()
         try:
-            run = run_read(cluster, pod, argv, **options)
+            with _usual_limits_on_follower(cluster, database, pod):
+                run = run_read(cluster, pod, argv, **options)
         except (*POD_GONE, ExecTimeoutError) as error:
             is_new = avoid(cluster, database, pod)
             is_final = isinstance(error, ExecTimeoutError) and (error.begun or not is_new)
@@ -81,6 +84,14 @@ def run_on_follower(
         avoid(cluster, database, pod)
         if attempts == LEADER_ATTEMPTS or timed_out(cluster, argv):
             return run
+
+
+def _usual_limits_on_follower(
+    cluster: ClusterAccess, database: DatabaseName, pod: PodRef
+) -> AbstractContextManager[None]:
+    """Return a block in which only the leader gets an extended wait: a follower can be replaced sooner."""
+    leader = cluster.known_leader(database)
+    return nullcontext() if leader and leader.pod == pod else waiting_longer(None)
 
 
 def avoid(cluster: ClusterAccess, database: DatabaseName, pod: PodRef) -> bool:

@@ -13,6 +13,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.tool_errors import require_success
+from ko_tui.backend.access.extended_wait import waiting_longer
 from ko_tui.backend.access.progress import step
 from ko_tui.backend.access.replicas.cluster_access import ClusterAccess
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName, database_path
@@ -74,6 +75,7 @@ def download(
     ), content
 
 
+@waiting_longer(None)  # another member can replace this one sooner
 def read_appended(
     cluster: ClusterAccess, database: DatabaseName, file: CopiedFile, cancel: Cancel | None
 ) -> tuple[CopiedFile, bytes] | None:

@@ -15,14 +15,14 @@ def start_thread(work: Callable[[], None], name: str) -> None:
 class Timing(NamedTuple):
     """Delays in seconds, and how background tasks are started."""
 
-    first_paint: float = 0.15
+    first_paint: float = 0.05
     """From mounting a screen to its first load, which imports the backend."""
 
     reaction: float = 0.25
     """Human reaction time. A key pressed sooner after a change was meant for the expected screen."""
 
-    connections_delay: float = 2.0
-    """From reading the other states of Pods to tracing connections, which keeps a CPU busy."""
+    connections_delay: float = 0.02
+    """From the other results of Status or Pods to tracing connections, which would delay their painting."""
 
     progress_delay: float = 1.0
     """From the start of a task until it shows its progress, and Esc stops it."""
