@@ -5,9 +5,10 @@ BIN    := $(VENV)/bin
 DEMO   := $(VENV)/.demo
 STAMP  := $(VENV)/.ready
 DOCS   := $(VENV)/.docs
+MUTMUT := $(VENV)/.mutmut
 MO     := $(patsubst %.po,%.mo,$(wildcard ko_tui/locale/*/LC_MESSAGES/*.po))
 ARGS   ?=
-PIP    := $(if $(shell command -v uv 2>/dev/null),uv pip install --python $(BIN)/python,$(BIN)/python -m pip install --disable-pip-version-check) --quiet -c constraints.txt
+PIP    := ./tests/pip-install $(VENV)
 
 # Where tests/install-packages puts a kubectl when this machine has none that is new enough.
 export KUBECTL := $(abspath $(VENV))/kubectl
@@ -27,7 +28,7 @@ RELEASE     := tests/release
 # The given folders with ARGS; ARGS alone when it names tests.
 tests = $(if $(filter tests/%,$(ARGS)),,$(1)) $(ARGS)
 
-.PHONY: demo test test-sweeps test-integration test-lab test-release test-cluster record record-cases lint format translations bench lab differential faults generated-faults \
+.PHONY: demo test test-sweeps test-integration test-lab test-release test-long mutations test-cluster record record-cases lint format translations bench lab differential faults generated-faults \
 	binary plugin docs pictures screenshots snapshot-demo packages clean
 
 # Exit status 1 and 3 are answers ("no" and "unknown"), as is 2 of status ("critical"), and the demo has faults on purpose.
@@ -35,12 +36,12 @@ tests = $(if $(filter tests/%,$(ARGS)),,$(1)) $(ARGS)
 demo: $(DEMO) $(MO)
 	@$(BIN)/python -m ko_tui --demo $(ARGS); status=$$?; case $$status in 1 | 3$(if $(filter status,$(ARGS)), | 2)) ;; *) exit $$status ;; esac
 
-## make test: parsers, rules, the simulator, every command and screen on the demo; as any user, without OVN
+## make test: for each edit: parsers, rules, the simulator, the guard, one example of each command and screen; needs no OVN
 ## (SWEEPS=1: with make test-sweeps in the same run)
 test: $(STAMP)
 	@$(PYTEST) -n 2 $(call tests,-m "not slow$(if $(SWEEPS),, and not sweep)" $(QUICK))
 
-## make test-sweeps: every problem in every command, and the replays of all recordings; as any user, without OVN
+## make test-sweeps: the unit tests that CI runs besides, such as more cases and the replays of recordings
 test-sweeps: $(STAMP)
 	@$(PYTEST) -n 2 $(call tests,-m "not slow and sweep" $(QUICK))
 
@@ -55,10 +56,21 @@ test-lab: $(STAMP)
 	@./tests/install-packages
 	@$(if $(OVN),./tests/with-ovn $(OVN)) $(PYTEST) -n 3 $(call tests,-m "not slow" $(LAB))
 
-## make test-release: the single executable, tests with a lab of their own, tests marked slow, and a second release of OVN; needs root
+## make test-release: the single executable, tests with a lab of their own, and tests marked slow; needs root
 test-release: $(STAMP)
 	@./tests/install-packages
-	@$(if $(ARGS),$(PYTEST) -n 3 $(call tests,$(RELEASE)),./tests/run-release build/test-release $(PYTEST))
+	@$(if $(ARGS),$(PYTEST) -n 3 $(call tests,$(RELEASE)),./tests/run-release release build/test-release $(PYTEST))
+
+## make test-long: all cases of the largest tables, a second release of OVN, and the kernel datapath; blocks no release
+test-long: $(STAMP)
+	@./tests/install-packages
+	@./tests/run-release long build/test-long $(PYTEST)
+
+## make mutations N=100 SEED=1: change random lines, and list the changes that make test does not catch
+## (ARGS='--ci --only 7 12': try those on mypy and the other tests of CI)
+mutations: $(MUTMUT)
+	@$(if $(filter --ci,$(ARGS)),./tests/install-packages)
+	@$(BIN)/python -m tests.mutations $(or $(N),100) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
 ## make test-cluster CONTEXT=NAME: compare verdicts with real connections on a cluster with Kube-OVN, in a temporary namespace
 test-cluster: $(STAMP)
@@ -69,7 +81,8 @@ test-cluster: $(STAMP)
 ## make record: update the recorded outputs of all commands and the pictures of all screens; then read git diff
 record: $(STAMP)
 	@./tests/install-packages
-	@$(BIN)/python -m pytest -q --snapshot-update tests/unit/outputs tests/unit/journeys tests/integration/screens/test_snapshots.py
+	@$(BIN)/python -m pytest -q --snapshot-update tests/unit/outputs tests/unit/journeys tests/unit/network/test_examples.py \
+		tests/unit/snapshot/test_whole_clusters.py::test_the_hops_are_the_recorded_ones tests/integration/screens/test_snapshots.py
 
 ## make record-cases CASES=folder ARGS='--only new': record what the real kube-ovn-controller does with cases; needs root
 record-cases: $(STAMP)
@@ -82,6 +95,8 @@ lint: $(STAMP)
 	@$(BIN)/ruff format --check .
 	@$(BIN)/mypy
 	@$(BIN)/lint-imports
+	@$(BIN)/python -m lint.architecture
+	@$(BIN)/python -m lint.style
 	@$(BIN)/python -m lint.limits
 	@$(BIN)/python -m lint.shared_helpers
 	@$(BIN)/python -m lint.one_cache
@@ -115,7 +130,7 @@ differential: $(STAMP)
 	@$(if $(OVN),./tests/with-ovn $(OVN)) $(BIN)/python -m tests.lab.differential $(if $(SETS),--sets) $(if $(REAL),--real) $(or $(N),1000) $(SEED)
 
 ## make faults ARGS=NAME: inject faults in the lab, and check that ko-tui follow finds their place and cause
-## (KERNEL=1: those of the kernel datapath, about a minute each; ARGS=--record updates what make test replays)
+## (KERNEL=1: those of the kernel datapath, about a minute each; ARGS=--record updates what the tests replay)
 faults: $(STAMP)
 	@./tests/install-packages
 	@$(BIN)/python -m tests.support.faults $(if $(KERNEL),--kernel) $(ARGS)
@@ -147,14 +162,11 @@ packages: | $(DEMO)
 
 $(DEMO): pyproject.toml constraints.txt
 	@echo "Installing what ko-tui needs into $(VENV), once."
-	@if [ ! -x $(BIN)/python ]; then \
-	  if command -v uv >/dev/null 2>&1; then uv venv -q $(VENV); \
-	  else ./tests/make-venv $(PYTHON) $(VENV); fi \
-	  || { rm -f $(BIN)/python*; exit 1; }; \
-	fi
+	@if command -v uv >/dev/null 2>&1; then [ -x $(BIN)/python ] || uv venv -q $(VENV); \
+	else [ -x $(BIN)/pip ] || ./tests/make-venv $(PYTHON) $(VENV); fi
 	@$(BIN)/python -c 'import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["project"]["dependencies"], sep="\n")' \
 	  > $(VENV)/demo.txt
-	@$(PIP) --no-compile -r $(VENV)/demo.txt babel
+	@$(PIP) -r $(VENV)/demo.txt babel
 	@touch $(DEMO)
 
 %.mo: %.po | $(DEMO)
@@ -162,13 +174,17 @@ $(DEMO): pyproject.toml constraints.txt
 
 $(STAMP): pyproject.toml constraints.txt | $(DEMO) $(MO)
 	@echo "Installing linters and test tools into $(VENV), once."
-	@$(PIP) --no-compile -e '.[dev]'
+	@$(PIP) -e '.[dev]'
 	@touch $(STAMP)
 
 $(DOCS): $(STAMP)
 	@echo "Installing the documentation tools into $(VENV), once."
-	@$(PIP) --no-compile -e '.[docs]'
+	@$(PIP) -e '.[docs]'
 	@touch $(DOCS)
+
+$(MUTMUT): $(STAMP)
+	@$(PIP) -e '.[mutations]'
+	@touch $(MUTMUT)
 
 clean:
 	rm -rf $(VENV) $(MO) .mypy_cache .ruff_cache .pytest_cache .hypothesis dist build

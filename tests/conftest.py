@@ -12,7 +12,7 @@ import pkgutil
 import shutil
 import signal
 import tempfile
-from collections import defaultdict
+from collections import Counter
 from collections.abc import Generator, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -46,7 +46,7 @@ settings.load_profile("any machine")
 def modules_in_english() -> None:
     """Import every module now: its constants must not keep the language of the first test that needs it."""
     for module in pkgutil.walk_packages(ko_tui.__path__, "ko_tui."):
-        if module.name != "ko_tui.__main__":
+        if module.name not in ("ko_tui.__main__", "ko_tui.cli.mcp.server"):  # its library loads for seconds
             importlib.import_module(module.name)
     gc.freeze()
 
@@ -89,19 +89,17 @@ def pytest_configure() -> None:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Mark all but every nth case of a test with ``sample(every=n)`` as slow, before ``-m`` selects.
-
-    Tests marked ``early`` come first.
-    """
+    """Apply ``sample`` before ``-m`` selects, and mark long tests as slow too. Tests marked ``early`` come first."""
     items.sort(key=lambda item: not item.get_closest_marker("early"))
-    tests = defaultdict(list)
+    positions = Counter[str]()
     for item in items:
-        if sample := item.get_closest_marker("sample"):
-            tests[item.nodeid.partition("[")[0], sample.kwargs["every"]].append(item)
-    for (_, every), cases in tests.items():
-        for position, case in enumerate(cases):
-            if position % every:
-                case.add_marker("slow")
+        test = item.nodeid.partition("[")[0]
+        for sample in tuple(item.iter_markers("sample")):
+            if positions[test] % sample.kwargs["every"]:
+                item.add_marker(sample.kwargs.get("rest", "slow"))
+        positions[test] += 1
+        if item.get_closest_marker("long"):
+            item.add_marker("slow")
 
 
 def pytest_sessionstart() -> None:

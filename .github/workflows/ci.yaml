@@ -43,3 +43,5 @@ jobs:
       - name: Install micromamba, which builds the single executable
         uses: mamba-org/setup-micromamba@v2
       - run: make test-release
+      - run: make test-long
+        if: "!cancelled()"

@@ -15,7 +15,7 @@ from ko_tui.command_line.global_options import default_args
 
 PROGRAM = """
 import json, sys
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 try:
     status = main(sys.argv[1:])
 except SystemExit as end:
@@ -49,6 +49,7 @@ def imported(directory: Path, *words: str) -> tuple[int, set[str]]:
     return status, set(modules)
 
 
+@pytest.mark.sample(every=6)
 @pytest.mark.parametrize(
     ("words", "status", "needless"),
     [

@@ -1,37 +1,13 @@
-"""The direction of data is kept: who may import whom, and what stays unloaded until it is needed."""
+"""What stays unloaded until it is needed."""
 
 from __future__ import annotations
 
 import pkgutil
-import subprocess
-import sys
-from graphlib import TopologicalSorter
-from importlib import resources
 
-import grimp
 import pytest
 
 import ko_tui.backend
 from tests.support.imports import loaded_by
-
-
-def test_import_contracts_are_kept() -> None:
-    root = resources.files("ko_tui").joinpath("..")
-    done = subprocess.run(
-        [sys.executable, "-c", "from importlinter.cli import lint_imports_command; lint_imports_command()"],
-        capture_output=True,
-        text=True,
-        cwd=str(root),
-    )
-    assert done.returncode == 0, done.stdout + done.stderr
-
-
-def test_no_modules_import_each_other_in_a_circle() -> None:
-    """Imports within functions and under ``TYPE_CHECKING`` count too; the CycleError names the modules."""
-    graph = grimp.build_graph("ko_tui", cache_dir=None)
-    imports = {module: graph.find_modules_directly_imported_by(module) for module in graph.modules}
-    assert len(imports) > 100
-    TopologicalSorter(imports).prepare()
 
 
 def test_no_backend_module_loads_a_screen_library() -> None:

@@ -18,7 +18,7 @@ ENVIRONMENT = {"PYTHONPATH": str(Path(ko_tui.__file__).parents[1])}
 # The server, which writes to a file how many calls run whenever it starts one.
 COUNTING = """
 import sys, time
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.cli.mcp import server
 
 call_tool, running = server.call_tool, []
@@ -40,7 +40,7 @@ main(["--demo", "mcp"])
 HANGING = """
 import pathlib, sys
 from ko_tui.backend.access.source import RequestCancelledError
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.cli.mcp import server
 from ko_tui.command_line.queries import QUERIES
 from ko_tui.command_line.query_loader import load_query

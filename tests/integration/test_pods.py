@@ -15,6 +15,8 @@ from tests.support.changed_model import NO_NODE, changed_model
 from tests.support.model_session import model
 from tests.support.saved import ON_MODEL
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["model"]
 
 
@@ -53,7 +55,6 @@ def test_a_port_that_is_on_no_node_any_more() -> None:
     )
 
 
-@pytest.mark.slow
 def test_the_command_lists_problems_first(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([ON_MODEL, "pods"]) == 1
     rows = capsys.readouterr().out.splitlines()

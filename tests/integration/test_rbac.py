@@ -11,10 +11,11 @@ from ko_tui.backend.access.replicas.row_query import RowQuery, query_argv
 from tests.support.admission import ALLOWED, LIMIT, OTHER, QUERY, READER, REFUSED, as_sent, policies
 from tests.support.lab.api.admission import Admission
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["policies"]
 
 
-@pytest.mark.slow
 def test_the_admission_policy_admits_what_the_client_runs(policies: dict[str, Admission]) -> None:
     sample = [w for w in ALLOWED if w not in QUERY and w[0] != "tcpdump"][::6]
     sample.append(("timeout", "-k", "2", "30", "ovn-trace", "--ct=new", "ovn-default", 'inport=="a"'))

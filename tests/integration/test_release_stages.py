@@ -1,28 +1,31 @@
-"""``make test-release`` runs all its stages, and then lists the failures."""
+"""``make test-release`` and ``make test-long`` run all their stages, and then list the failures."""
 
 from __future__ import annotations
 
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from tests.support.folders import ROOT
 
 
-def run_stages(folder: Path, pytest_script: str) -> subprocess.CompletedProcess[str]:
+def run_stages(folder: Path, pytest_script: str, target: str = "release") -> subprocess.CompletedProcess[str]:
     """Run the stages with a shell script in place of pytest, and without unpacking another release of OVN."""
     with_ovn = folder / "tests/with-ovn"
     with_ovn.parent.mkdir(exist_ok=True)
     with_ovn.write_text('#!/bin/sh\nshift; exec "$@"')
     with_ovn.chmod(0o755)
-    command = [ROOT / "tests/run-release", "logs", "sh", "-c", pytest_script, "pytest"]
+    command = [ROOT / "tests/run-release", target, "logs", "sh", "-c", pytest_script, "pytest"]
     return subprocess.run(command, cwd=folder, capture_output=True, text=True)
 
 
-def test_a_failed_stage_hides_no_other(tmp_path: Path) -> None:
-    failed = run_stages(tmp_path, "echo FAILED tests/a.py; exit 1")
+@pytest.mark.parametrize(("target", "count"), [("release", 4), ("long", 7)])
+def test_a_failed_stage_hides_no_other(tmp_path: Path, target: str, count: int) -> None:
+    failed = run_stages(tmp_path, "echo FAILED tests/a.py; exit 1", target)
     stages = len(list(tmp_path.glob("logs/*.log")))
     assert failed.returncode == 1
-    assert failed.stdout.partition("Failures:")[2].count("FAILED tests/a.py") == stages == 7
+    assert failed.stdout.partition("Failures:")[2].count("FAILED tests/a.py") == stages == count
 
 
 def test_only_the_failures_of_this_run_count(tmp_path: Path) -> None:

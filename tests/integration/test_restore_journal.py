@@ -19,6 +19,8 @@ from ko_tui.backend.model.facts.restore_journal import (
 )
 from tests.support.restore_journals import at, journals
 
+pytestmark = pytest.mark.slow
+
 
 @given(journals)
 def test_what_is_written_is_read(journal: RestoreJournal) -> None:
@@ -29,7 +31,6 @@ def test_what_is_written_is_read(journal: RestoreJournal) -> None:
         assert stat.S_IMODE(Path(journal.path).stat().st_mode) == 0o600
 
 
-@pytest.mark.slow
 @given(journals, journals, st.data())
 def test_a_write_that_was_cut_off_leaves_the_old_one(
     old: RestoreJournal, new: RestoreJournal, data: st.DataObject

@@ -86,6 +86,7 @@ def test_as_one_made_anew(version: str, seed: int) -> None:
     assert kept, "what nothing touched is not read again"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(4))
 def test_flows_of_equal_priority_stay_in_order(seed: int) -> None:
     """Many flows that all match: which is hit depends on every row of the table."""

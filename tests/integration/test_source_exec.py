@@ -380,6 +380,7 @@ def test_close_ends_everything_under_way(lab: ApiOnlyLab) -> None:
 # -- many at once -------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_more_than_a_pod_should_run_wait(lab: ApiOnlyLab, source: LiveSource) -> None:
     directory = Path(lab.directory) / "pods" / "default" / "client"
     directory.mkdir(parents=True, exist_ok=True)

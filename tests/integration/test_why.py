@@ -10,7 +10,7 @@ from ko_tui.cli.entry import main
 from tests.support.saved import MODEL_COMMAND, ON_MODEL
 
 
-@pytest.mark.sample(every=5)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("pod", "status", "text"),
     [

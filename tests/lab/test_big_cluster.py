@@ -178,6 +178,7 @@ def test_many_rules_has_its_proportions_and_splits_workloads() -> None:
         assert len({namespace for namespace, _ in replicas}) > 1 and min(replicas.values()) < REPLICAS
 
 
+@pytest.mark.long
 def test_many_rules_is_healthy() -> None:
     with BigLab(200, many_rules=True) as lab:
         command = [sys.executable, "-m", "ko_tui", "status", "--json"]

@@ -55,6 +55,7 @@ def retraced(session: Cluster) -> Set[str] | None:
     return traced.retraced if traced.all_traced_at == before.all_traced_at else None
 
 
+@pytest.mark.slow
 def test_a_pod_comes_restarts_and_goes(running_lab: RunningLab, session: Cluster) -> None:
     current_traces(session, None)
     pod = BrokenPod(running_lab, "added")
@@ -74,7 +75,8 @@ def test_a_pod_comes_restarts_and_goes(running_lab: RunningLab, session: Cluster
     assert retraced(session) == {pod.key}
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.slow
+@pytest.mark.sample(every=3, rest="long")
 @pytest.mark.parametrize(
     ("change", "undo", "expected"),
     [
@@ -128,6 +130,7 @@ def test_rows(
     assert retraced(session) == expected
 
 
+@pytest.mark.slow
 def test_a_pod_behind_a_drop_of_its_whole_group_has_no_tick(
     running_lab: RunningLab, session: Cluster
 ) -> None:
@@ -180,6 +183,7 @@ def test_unread_endpoints_give_no_verdict(running_lab: RunningLab, session: Clus
         running_lab.faults.clear()
 
 
+@pytest.mark.slow
 def test_an_unbound_port_counts_once_the_checks_have_found_it(
     running_lab: RunningLab, session: Cluster
 ) -> None:
@@ -197,6 +201,7 @@ def test_an_unbound_port_counts_once_the_checks_have_found_it(
         nbctl("--wait=hv", "set", "Logical_Switch_Port", "server.default", f"options={options}")
 
 
+@pytest.mark.slow
 def test_traces_are_not_shown_while_they_are_being_confirmed(
     session: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:

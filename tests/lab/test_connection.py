@@ -170,6 +170,7 @@ def lab() -> Iterator[RunningLab]:
         yield running
 
 
+@pytest.mark.sample(every=4, rest="long")
 @pytest.mark.parametrize("target", [POD, DNS, WEB, NODE_PORT, "fd00:10:16::d tcp 8080"])
 def test_working_connection_is_delivered_within_30_execs(lab: RunningLab, target: str) -> None:
     assert connects(lab, target, attempts=20)
@@ -180,6 +181,7 @@ def test_working_connection_is_delivered_within_30_execs(lab: RunningLab, target
     assert sum(request.path.endswith("/exec") for request in lab.audit[before:]) <= 30
 
 
+@pytest.mark.sample(every=4, rest="long")
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.reason)
 def test_loss_is_named_and_its_advice_runs(lab: RunningLab, case: Case) -> None:
     with changed(lab, case.change, case.undo):
@@ -348,6 +350,7 @@ def test_wrong_neighbour_of_a_userspace_tunnel_is_named(lab: RunningLab) -> None
     assert (works, answer.status, answer.document["reason"]) == (False, 3, "tunnel_neighbour")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("command", [("status",), ("why", f"node/{NODE}")], ids=["status", "why"])
 def test_refused_nat_rules_are_reported_as_not_read(lab: RunningLab, command: tuple[str, ...]) -> None:
     with lab.faults.active("http_status", command="iptables", code=403, message="No iptables here") as fault:

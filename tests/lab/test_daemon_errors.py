@@ -108,6 +108,7 @@ def test_a_wrong_address_of_the_database(lab: RunningLab) -> None:
     assert finding.facts["message"] == "refused" and ":6652" in finding.evidence
 
 
+@pytest.mark.long
 def test_a_certificate_expires(lab: RunningLab, tmp_path: Path) -> None:
     lab.patch("Deployment", "ovn-central", "kube-system", enable_tls)
     issue_certificate(lab, tmp_path, 400)

@@ -47,6 +47,7 @@ def more_rules(lab_cluster: Lab) -> Iterator[None]:
         yield
 
 
+@pytest.mark.sample(every=4, rest="long")
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS + REPLACED, ids=lambda kind: kind.name)
 def test_the_rule_and_the_object_are_named(session: Cluster, lab_cluster: Lab, kind: Kind) -> None:
@@ -64,6 +65,7 @@ def test_the_rule_and_the_object_are_named(session: Cluster, lab_cluster: Lab, k
     assert counted(), [(d.new, d.reason, d.owner_label, d.node, d.where) for d in found[0].rows if d.new]
 
 
+@pytest.mark.slow
 def test_a_custom_vpc_counts_packets_without_a_route_as_held(session: Cluster, lab_cluster: Lab) -> None:
     before = read_drop_counters(session)
     send(lab_cluster, NO_ROUTE_BUT_FALLBACK)
@@ -179,6 +181,7 @@ def test_packets_that_pass_the_mtu_check_are_no_drops(session: Cluster, lab_clus
         lab_cluster.sync()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cookie", ["0", pytest.param("0xbad", marks=pytest.mark.slow)])
 def test_a_flow_that_ovn_did_not_create_is_a_problem(running_lab: RunningLab, cookie: str) -> None:
     lab = running_lab.cluster

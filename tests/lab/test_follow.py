@@ -305,6 +305,7 @@ FAULTS = (
 )  # fmt: skip
 
 
+@pytest.mark.sample(every=4, rest="long")
 @pytest.mark.sample(every=24)
 @pytest.mark.parametrize("fault", FAULTS, ids=lambda fault: fault.made.__name__)
 def test_the_fault_is_located(running_lab: RunningLab, session: Cluster, fault: Fault) -> None:

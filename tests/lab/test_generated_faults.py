@@ -22,6 +22,7 @@ def lab() -> Iterator[LargeServicesLab]:
         yield running
 
 
+@pytest.mark.sample(every=4, rest="long")
 @pytest.mark.parametrize(("number", "scenario"), STATES)
 def test_verdict_is_not_false(lab: LargeServicesLab, number: int, scenario: str) -> None:
     for result in judge(lab, generate(SEED, number, scenario), probe=number < len(SCENARIOS)):
@@ -30,12 +31,14 @@ def test_verdict_is_not_false(lab: LargeServicesLab, number: int, scenario: str)
         assert result.claim.outcome, str(result)
 
 
+@pytest.mark.sample(every=4, rest="long")
 @pytest.mark.parametrize("number", range(4))
 def test_why_and_status_are_not_false(lab: LargeServicesLab, number: int) -> None:
     for result in judge_why_and_status(lab, generate(SEED, number, "dns")):
         assert not result.is_miss, str(result)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("number", [68, 86], ids=["flooded ARP request", "drop after a commit"])
 def test_changed_flows_give_no_false_alarm(lab: LargeServicesLab, number: int) -> None:
     for result in judge_why_and_status(lab, generate(8101, number, "dns")):

@@ -67,6 +67,7 @@ def steps(lab: RunningLab, line: CommandLine, key: str) -> list[dict[str, Any]]:
     return [check["facts"] for check in checks if check["key"] == key]
 
 
+@pytest.mark.sample(every=4, rest="long")
 @pytest.mark.parametrize(
     "options",
     [

@@ -61,6 +61,7 @@ def assert_phase(vm: MigratingVm, line: CommandLine, findings: dict[str, str]) -
         assert ('"port.migrating_fip"' in line(vm.lab, *words, "--json").out) != has_fip
 
 
+@pytest.mark.long
 def test_floating_ip_is_dead_from_the_rarp_until_one_node_is_requested(
     vm: MigratingVm, line: CommandLine
 ) -> None:
@@ -76,6 +77,7 @@ def test_floating_ip_is_dead_from_the_rarp_until_one_node_is_requested(
     assert_phase(vm, line, {})
 
 
+@pytest.mark.long
 def test_floating_ip_works_after_a_rollback(vm: MigratingVm, line: CommandLine) -> None:
     """The port stays marked as activated although the VM is back on the main chassis."""
     vm.move_guest(vm.target)
@@ -85,6 +87,7 @@ def test_floating_ip_works_after_a_rollback(vm: MigratingVm, line: CommandLine) 
     assert_phase(vm, line, MIGRATING)
 
 
+@pytest.mark.long
 def test_floating_ip_works_while_the_old_node_is_the_gateway(vm: MigratingVm, line: CommandLine) -> None:
     """The old node still translates. Once only the new node is requested, the old pod's interface is no conflict."""
     move_gateway(vm.lab, vm.source.node)

@@ -62,6 +62,7 @@ FAULTS = {
 }
 
 
+@pytest.mark.sample(every=4, rest="long")
 @pytest.mark.parametrize("fault", FAULTS)
 def test_a_pod_whose_ping_fails_has_a_problem_everywhere(
     running_lab: RunningLab, line: CommandLine, fault: str

@@ -196,6 +196,7 @@ def here(words: tuple[str, ...]) -> bool:
     return not any(absent in word for word in words for absent in ABSENT)
 
 
+@pytest.mark.slow
 def test_every_allowed_line_leaves_everything_as_it_was(daemons: Daemons) -> None:
     lines = [words for words in allowed() if here(words)]
     assert len(lines) > 250

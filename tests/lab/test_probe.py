@@ -45,6 +45,7 @@ def udp_server(lab: RunningLab, port: int) -> socket.socket:
     return server
 
 
+@pytest.mark.sample(every=4, rest="long")
 @pytest.mark.parametrize(
     ("target", "read", "tried"),
     [
@@ -100,6 +101,7 @@ def test_rule_that_is_not_understood_is_named_by_its_counter(lab: RunningLab) ->
 FIRST_PACKETS = "-m connbytes --connbytes 0:9 --connbytes-dir both --connbytes-mode packets"
 
 
+@pytest.mark.sample(every=4, rest="long")
 @pytest.mark.parametrize(
     ("place", "target", "rule", "named"),
     [

@@ -68,6 +68,7 @@ def lab() -> Iterator[RunningLab]:
             server.shutdown()
 
 
+@pytest.mark.sample(every=4, rest="long")
 @pytest.mark.parametrize(
     ("target", "outcome"),
     [

@@ -40,6 +40,7 @@ def replay(file: Path, **options: Any) -> Any:
         return TraceQuery((key.client, key.target, key.protocol), **options).run(saved)
 
 
+@pytest.mark.slow
 def test_the_rule_of_a_firewall_is_saved_and_redacted(
     running_lab: RunningLab, line: CommandLine, tmp_path: Path
 ) -> None:

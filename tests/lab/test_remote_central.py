@@ -62,6 +62,7 @@ def contexts(running_lab: RunningLab) -> Iterator[Path]:
         yield file
 
 
+@pytest.mark.slow
 def test_status_asks_both_clusters(contexts: Path, capsys: pytest.CaptureFixture[str]) -> None:
     cluster = ["--kubeconfig", str(contexts), "--context", "tenant"]
     assert main([*cluster, "nbctl", "show"]) != 0

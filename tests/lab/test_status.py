@@ -82,6 +82,7 @@ def keys(health: Health) -> set[str]:
     return {finding.key for finding in health.findings}
 
 
+@pytest.mark.slow
 def test_a_well_cluster_is_well_in_strict_mode(running_lab: RunningLab) -> None:
     options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin", mode="strict")
     session = open_session(options)

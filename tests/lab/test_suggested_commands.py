@@ -64,6 +64,7 @@ def steps_of(cluster: ChangedCluster, connection: str) -> list[str]:
     return [step.text for step in trace_request(cluster.session, parse_line(connection)).diagnosis.next_steps]
 
 
+@pytest.mark.sample(every=8, rest="long")
 @pytest.mark.parametrize("example", all_examples(), ids=str)
 def test_advice_for_an_example(
     usual_advice: set[str],

@@ -101,7 +101,7 @@ async def test_two_places_in_order_of_time(
     assert not remote(running_lab)
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize("elsewhere", [False, True])
 async def test_a_capture_that_breaks_off_says_why_below_its_packets(
     running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, elsewhere: bool

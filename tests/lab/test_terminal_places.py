@@ -25,6 +25,7 @@ def test_the_reply_is_one_key_away(running_lab: RunningLab, tmp_path: Path) -> N
         terminal.wait("OVN forwards it to default/client", "reply")
 
 
+@pytest.mark.slow
 def test_the_console_refuses_what_changes_something(running_lab: RunningLab, tmp_path: Path) -> None:
     with Terminal(PROGRAM, tmp_path, environment=running_lab.environment()) as terminal:
         terminal.wait("Dropping now")
@@ -58,6 +59,7 @@ def test_a_dashboard_takes_no_acting_keys(running_lab: RunningLab, tmp_path: Pat
         assert "Status" in terminal.wait("4 is turned off").splitlines()[0]
 
 
+@pytest.mark.slow
 def test_a_poor_terminal_gets_plain_signs(running_lab: RunningLab, tmp_path: Path) -> None:
     poor = {**running_lab.environment(), "LANG": "C", "LC_ALL": "C", "NO_COLOR": "1"}
     with Terminal(PROGRAM, tmp_path, environment=poor) as terminal:

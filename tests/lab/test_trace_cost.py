@@ -63,6 +63,7 @@ def keys(report: TraceReport) -> set[str]:
     return {finding.key for finding in report.findings}
 
 
+@pytest.mark.slow
 def test_a_dropped_trace_takes_few_round_trips_and_asks_only_its_nodes(running_lab: RunningLab) -> None:
     for _ in ("with a download", "with the cache"):
         with command(running_lab) as session:
@@ -99,6 +100,7 @@ def test_the_objects_of_flows_come_from_the_copy(running_lab: RunningLab) -> Non
         assert objects and objects == flow_objects(session, cookies)
 
 
+@pytest.mark.slow
 def test_why_takes_few_round_trips(running_lab: RunningLab) -> None:
     with command(running_lab) as session:
         findings = session.delayed.run(lambda: Why("default/client").run(session)).findings
@@ -176,6 +178,7 @@ def test_the_result_of_an_older_ovn_trace_is_not_used(
     assert "old_ovn_trace" in keys(report)
 
 
+@pytest.mark.slow
 def test_a_trace_to_one_endpoint_does_not_enter_the_others(running_lab: RunningLab) -> None:
     with command(running_lab) as session:
         session.report(f"{TO_SERVICE} backend=default/web-1")

@@ -73,6 +73,7 @@ def test_one_cut_stream_is_asked_again(running_lab: RunningLab, session: Cluster
         assert fault.hits == 1
 
 
+@pytest.mark.slow
 def test_a_frozen_ovn_trace_is_ended(
     running_lab: RunningLab, session: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -87,7 +88,7 @@ def test_a_frozen_ovn_trace_is_ended(
     assert caught.value.next_step
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", ["missing", "doubled", "moved"])
 def test_leader_labels_may_be_wrong(running_lab: RunningLab, session: Cluster, fault: str) -> None:
     real = session.leader("sb").pod.name
@@ -98,7 +99,7 @@ def test_leader_labels_may_be_wrong(running_lab: RunningLab, session: Cluster, f
     assert trace(session) is Verdict.DELIVERED
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", ["missing", "doubled", "moved"])
 def test_ovn_trace_spares_the_leader_whatever_the_labels(
     running_lab: RunningLab, session: Cluster, fault: str

@@ -74,6 +74,7 @@ JOURNEYS = [
 ]
 
 
+@pytest.mark.sample(every=3, rest="long")
 @pytest.mark.sample(every=9)
 @pytest.mark.parametrize(("line", "changes", "verdict", "end"), JOURNEYS, ids=lambda v: str(v)[:40])
 def test_journeys(

@@ -60,7 +60,7 @@ def contradicted(lab: RunningLab, predicted: Mapping[Connection, bool]) -> list[
         return list(compress(predicted, pool.map(differs, predicted)))
 
 
-@pytest.mark.sample(every=5)
+@pytest.mark.sample(every=5, rest="long")
 @pytest.mark.parametrize("source", SOURCES)
 def test_the_verdict_is_what_happens(running_lab: RunningLab, session: Cluster, source: str) -> None:
     targets = [

@@ -57,6 +57,7 @@ def test_a_drop_at_one_endpoint_of_a_service_is_explained(running_lab: RunningLa
     assert "NetworkPolicy prod/np1" in done.out and "No flow drops this packet." not in done.out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", [READ_ONLY, STRICT])
 def test_debugger_runs_no_exec(running_lab: RunningLab, mode: Mode, monkeypatch: pytest.MonkeyPatch) -> None:
     options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin", mode=mode)

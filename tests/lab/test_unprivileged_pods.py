@@ -27,7 +27,7 @@ pytestmark = pytest.mark.lab
 ENDS = ("default/client", f"node/{WORKER2}", "icmp")
 
 
-@pytest.mark.sample(every=4)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("cni", "agents"), [([WORKER], [WORKER]), (ALL_NODES, ALL_NODES), ([], []), ([WORKER2], ALL_NODES)]
 )
@@ -44,7 +44,7 @@ def test_traces_and_captures_work_at_each_step_of_an_upgrade(
         assert (process.returncode, len(stdout.splitlines())) == (0, 4), stderr
 
 
-@pytest.mark.sample(every=9)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "words",
     [

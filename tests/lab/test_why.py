@@ -30,6 +30,7 @@ def pod(running_lab: RunningLab) -> Iterator[BrokenPod]:
     made.stop()
 
 
+@pytest.mark.sample(every=2, rest="long")
 @pytest.mark.sample(every=24)
 @pytest.mark.parametrize("undo", STATES, ids=lambda undo: undo.__name__)
 def test_the_first_missing_step_is_named(

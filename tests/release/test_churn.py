@@ -27,7 +27,7 @@ from tests.support.lab.places import until
 from tests.support.lab.topology import NODES
 from tests.support.prerequisites import needs_controller
 
-pytestmark = needs_controller
+pytestmark = [needs_controller, pytest.mark.long]
 
 RUNS = int(os.environ.get("CHURN_RUNS", "100"))
 RUN_SECONDS = 18  # from the start of one run to that of the next

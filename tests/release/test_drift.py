@@ -10,7 +10,7 @@ import pytest
 
 from tests.support.prerequisites import needs_controller
 
-pytestmark = needs_controller
+pytestmark = [needs_controller, pytest.mark.long]
 
 
 @pytest.mark.timeout(7200)

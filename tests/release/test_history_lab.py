@@ -18,7 +18,6 @@ from tests.support.lab.running import RunningLab
 
 pytestmark = pytest.mark.lab
 RULE = ("ovn-default", "to-lport", "1500", "ip4.dst == 10.16.0.11 && tcp.dst == 81")
-PAIR = ("default/client", "default/server", "tcp", "81")
 
 
 def test_the_history_outlives_a_compaction(

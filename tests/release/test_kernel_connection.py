@@ -10,7 +10,7 @@ from ko_tui.backend.access.cluster.runner import CommandRunner
 from tests.support.generated_faults.states import run_json
 from tests.support.lab.kernel.host import KernelLab
 
-pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(1800)]
 NEAR, FAR = "kube-ovn-worker", "kube-ovn-control-plane"
 IPVS = (
     "modprobe -a dummy ip_vs ip_vs_rr; ip link add kube-ipvs0 type dummy; ip addr add 10.96.0.100 dev kube-ipvs0; "

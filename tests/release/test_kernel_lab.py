@@ -8,7 +8,7 @@ import pytest
 
 from tests.support.faults.__main__ import main
 
-pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(1800)]
 SAMPLE = (
     "the tunnel device is down",
     "MTU black hole at the first write",

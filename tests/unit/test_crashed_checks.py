@@ -27,8 +27,6 @@ from tests.support.crash_check import recording_crashes
 from tests.support.odd_values.demo import EditableDemo, run
 from tests.support.pod_states import read_states
 
-pytestmark = pytest.mark.sweep
-
 PING = "trace default/client default/server icmp"
 TO_SERVICE = "trace default/client svc/default/web tcp 80"
 
@@ -59,6 +57,7 @@ def keys(findings: list[Finding]) -> set[str]:
     return {finding.key for finding in findings}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "function"),
     [
@@ -83,6 +82,7 @@ def test_the_answer_is_unknown(
     assert result.exit_status == 3
 
 
+@pytest.mark.sweep
 @pytest.mark.sample(every=3)
 @pytest.mark.parametrize("command", ["status", "diagnose"])
 @pytest.mark.parametrize(
@@ -102,6 +102,7 @@ def test_other_checks_still_answer(
     assert "port.unbound" in keys(list(result.findings))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "verdict"),
     [(PING, "unknown"), (TO_SERVICE, "unknown"), ("trace default/server prod/api tcp 80", "dropped")],
@@ -115,6 +116,7 @@ def test_a_trace_keeps_only_a_loss(
     assert to_json(result)["verdict"] == verdict
 
 
+@pytest.mark.slow
 def test_no_source_reaches_a_service_by_a_crashed_trace(
     demo: EditableDemo, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -125,6 +127,7 @@ def test_no_source_reaches_a_service_by_a_crashed_trace(
     assert not any(source.reached for source in result.sources)
 
 
+@pytest.mark.slow
 def test_no_pod_has_a_tick(demo: EditableDemo, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("ko_tui.backend.network.gateways.routes.router_rows", fail)
     states = read_states(demo.open(), only={"default/dhcp-pod", "vpc2/tenant-b"})
@@ -132,7 +135,7 @@ def test_no_pod_has_a_tick(demo: EditableDemo, monkeypatch: pytest.MonkeyPatch) 
     assert states["vpc2/tenant-b"].severity is Severity.CRITICAL
 
 
-@pytest.mark.sample(every=4)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "part",
     [
@@ -151,6 +154,7 @@ def test_a_missing_part_is_not_taken_for_a_fault(
     assert not health.not_read
 
 
+@pytest.mark.slow
 def test_a_status_without_other_findings_is_unknown(
     demo: EditableDemo, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -160,6 +164,7 @@ def test_a_status_without_other_findings_is_unknown(
     assert not list(status_rules.passed_checks(health))
 
 
+@pytest.mark.slow
 def test_refreshes_write_one_report(
     demo: EditableDemo, monkeypatch: pytest.MonkeyPatch, errors: list[Exception]
 ) -> None:
@@ -188,6 +193,7 @@ def test_expected_errors_are_raised(error: Exception) -> None:
         run_check(check)
 
 
+@pytest.mark.slow
 def test_a_read_of_a_closed_snapshot_is_cancelled_and_is_not_a_crash() -> None:
     source = open_snapshot(demo_path())
     source.close()

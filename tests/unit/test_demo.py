@@ -14,6 +14,9 @@ import pytest
 from ko_tui.cli.entry import main
 from ko_tui.ovn import DEMO
 
+pytestmark = pytest.mark.sweep
+
+
 MAX_BYTES = 1_250_000  # half of it is ofproto/trace for the recorded connections
 EMPTY_SERVICE = "default/client svc/default/empty tcp 80"
 

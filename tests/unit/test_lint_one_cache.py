@@ -9,6 +9,7 @@ import pytest
 from lint.one_cache import violations
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     "code",
     [

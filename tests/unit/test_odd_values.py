@@ -18,8 +18,6 @@ from tests.support.odd_values.demo import COMMANDS, EditableDemo, run
 from tests.support.odd_values.edits import Edit
 from tests.support.odd_values.search import crashes, for_states
 
-pytestmark = pytest.mark.sweep
-
 TWO_HOPS = FIXTURES / "saved" / "two-next-hops-1.14.kosnap"
 
 
@@ -33,13 +31,15 @@ def assert_no_crash(demo: EditableDemo, command: str, edits: list[Edit]) -> None
         raise errors[0]
 
 
-@pytest.mark.sample(every=8)
+@pytest.mark.slow
+@pytest.mark.sample(every=2, rest="long")
 @pytest.mark.parametrize("command", COMMANDS)
 @pytest.mark.parametrize("count", [1, pytest.param(18, marks=pytest.mark.slow)])
 def test_random_states(demo: EditableDemo, command: str, count: int) -> None:
     for_states(demo, command, count, 0, lambda command, edits: assert_no_crash(demo, command, edits))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("value", ["10.16.0.9,10.16.0.10", "10.16.0.0/16/", " 10.16.0.0/16"])
 def test_every_address_column(demo: EditableDemo, value: str) -> None:
     columns = [column[:2] for column in ADDRESS_COLUMNS if column.name != "vips"]
@@ -60,17 +60,20 @@ def test_a_pod_with_an_invalid_annotation_gets_no_verdict(
     assert run(demo.open([edit]), "why default/server icmp").ok is not True
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("length", ["99", "x", "255.255.0.0"])
 def test_port_security_with_an_odd_prefix_length(demo: EditableDemo, length: str) -> None:
     edit = Edit(("sb", "Port_Binding", "", "port_security"), f"00:00:00:00:00:01 10.16.0.9/{length}", every=1)
     assert_no_crash(demo, "why default/client", [edit])
 
 
+@pytest.mark.slow
 def test_an_address_set_with_a_digit_that_is_not_decimal(demo: EditableDemo) -> None:
     edit = Edit(("sb", "Address_Set", "", "addresses"), ["set", ["fd00::1", "²"]], every=1)
     assert_no_crash(demo, "trace default/server prod/api tcp 80", [edit])
 
 
+@pytest.mark.slow
 def test_two_next_hops_in_one_string() -> None:
     with closing(open_session(SessionOptions(snapshot=str(TWO_HOPS)))) as session:
         finding, two_addresses = collect_health(session).findings

@@ -14,6 +14,9 @@ from tests.support.recordings import (
     read_records,
 )
 
+pytestmark = pytest.mark.sweep
+
+
 CASE_FILES = sorted(FOLDER.glob("cases/*.yaml"))
 
 

@@ -24,7 +24,7 @@ def test_random_bytes(tmp_path: Path, seed: int) -> None:
 def test_a_defect_of_the_reader_is_told_in_a_line(tmp_path: Path) -> None:
     broken = (
         "import sys\n"
-        "from ko_tui.cli import main\n"
+        "from ko_tui.cli.entry import main\n"
         "from ko_tui.terminal.key_reader import KeyReader\n"
         "def fail(self, text): raise ValueError('of nobody')\n"
         "KeyReader.feed = fail\n"

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import NETWORK_POLICIES, ForbiddenError, Resource, UnknownNameError
+from ko_tui.backend.commands.status import connection_cache, overview
 from ko_tui.backend.commands.workloads import DNS_NOT_CHECKED
 from ko_tui.config import Settings
 from ko_tui.texts.i18n import tr
-from tests.integration.screens.conftest import Driven, Running, open_demo
+from tests.integration.screens.conftest import ALL_POD_STATES, Driven, Running, open_demo
 from tests.support.saved import DOUBT, open_model, put_in_doubt, uncached
 
 REFUSAL = "The list is forbidden."
@@ -61,6 +63,7 @@ async def test_a_stale_database_shows_on_each_screen(running: Running) -> None:
         await driven.sees(DOUBT)
 
 
+@pytest.mark.slow
 async def test_refused_policies_are_not_reported_as_absent(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -72,6 +75,7 @@ async def test_refused_policies_are_not_reported_as_absent(
         await driven.sees(REFUSAL)
 
 
+@pytest.mark.slow
 async def test_screens_have_the_notes_and_errors_of_their_commands(running: Running) -> None:
     async with running(open_session=open_demo, settings=Settings(start="console"), settle=False) as driven:
         await result_of(driven, "why sts/web:80")
@@ -88,3 +92,21 @@ async def test_the_trace_screen_has_the_dns_lookup(running: Running) -> None:
         await driven.sees("cannot reach DNS")
         screen = await driven.traced("node/kube-ovn-worker http://10-16-0-11.default.pod.cluster.local")
         await driven.until(lambda: tr(DNS_NOT_CHECKED) in screen.caveats)
+
+
+async def test_status_and_pods_share_one_check_and_one_set_of_traces(
+    running: Running, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    spies = []
+    for module, name in ((overview, "collect_health"), (connection_cache, "trace_connections")):
+        spies.append(Mock(wraps=getattr(module, name)))
+        monkeypatch.setattr(module, name, spies[-1])
+    start = running(open_session=open_demo, settings=Settings(), timing=ALL_POD_STATES, settle=False)
+    async with start as driven:
+        status = driven.app.screen
+        await driven.until(lambda: status.tasks or status.overview, "Status to begin")
+        await driven.press("2")
+        await driven.opened("pods")
+        await driven.until(lambda: "connections" in driven.app.screen.state_reader.parts_read, "all cells")
+        await driven.until(lambda: status.overview and not status.overview.is_checking, "Status to end")
+    assert [spy.call_count for spy in spies] == [1, 1]

@@ -89,6 +89,7 @@ async def test_the_question_about_a_large_log_ends_with_the_program(
     assert waiting and all(task.done.wait(20) for task in waiting)
 
 
+@pytest.mark.slow
 async def test_status_leads_from_the_last_change_to_all(running: Running) -> None:
     async with running((80, 24), open_session=open_with_history) as driven:
         await driven.press("1")

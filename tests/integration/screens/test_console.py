@@ -59,6 +59,7 @@ async def console(
         yield driven, source
 
 
+@pytest.mark.slow
 async def test_a_reopened_prompt_keeps_the_focus_after_a_late_hide(running: Running) -> None:
     async with console(running) as (driven, _):
         field = driven.app.screen.query_one(PromptLine).field
@@ -68,6 +69,7 @@ async def test_a_reopened_prompt_keeps_the_focus_after_a_late_hide(running: Runn
         assert driven.app.focused is field
 
 
+@pytest.mark.slow
 async def test_the_next_command_is_typed_at_once(running: Running) -> None:
     said = "\n".join(f"line {n}" for n in range(60))
     async with console(running, said, "second\n") as (driven, source):
@@ -98,6 +100,7 @@ async def test_the_output_is_explained_and_shown_again(running: Running) -> None
         await driven.sees("Only traces, flows and logs are explained.", "PROTO")
 
 
+@pytest.mark.slow
 @drives("console.type", "console.filter", "list.next", "list.previous")
 async def test_a_line_is_run_searched_and_run_again(running: Running) -> None:
     said = "\n".join(f"line {n} {'here' if n in (3, 40) else ''}" for n in range(60))
@@ -132,12 +135,14 @@ async def test_a_line_is_run_searched_and_run_again(running: Running) -> None:
         await driven.sees("tab complete", "up history")
 
 
+@pytest.mark.slow
 async def test_a_command_line_is_taken_at_the_console_too(running: Running) -> None:
     async with console(running) as (driven, _):
         await give(driven, ":pods")
         await driven.until(lambda: driven.app.current_mode == "pods")
 
 
+@pytest.mark.slow
 async def test_who_comes_with_a_command_sees_its_output(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         await driven.command("run nbctl ls-list")
@@ -161,6 +166,7 @@ async def test_the_output_is_saved_and_its_command_shown(running: Running, tmp_p
         assert (tmp_path / "out.txt").read_text() == "switch [red]a\x1b[31m\n"
 
 
+@pytest.mark.slow
 async def test_what_was_typed_comes_back_in_the_next_run(running: Running) -> None:
     for _ in range(2):
         async with console(running, "x") as (driven, _source):
@@ -179,7 +185,7 @@ async def test_what_was_typed_comes_back_in_the_next_run(running: Running) -> No
                 await driven.settled()
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "words"),
     [

@@ -83,6 +83,7 @@ async def test_y_tells_what_it_did(running: Running) -> None:
         await driven.until(lambda: "to the terminal; also in" in driven.text())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [(60, 15), (160, 48)])
 async def test_a_command_is_read_and_copied_whole(running: Running, size: tuple[int, int]) -> None:
     words = [f"--option-{number}" for number in range(12)]
@@ -103,7 +104,7 @@ async def test_keys_can_be_changed_and_help_shows_the_new_one(running: Running) 
         await driven.sees("› why ")
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize("theme", ["ansi", "ko-day", "ko-night"])
 async def test_themes_are_chosen_by_name(running: Running, theme: str) -> None:
     async with running() as driven:
@@ -130,6 +131,7 @@ async def test_a_file_name_that_is_too_long_is_told(running: Running, tmp_path: 
         await driven.sees("File name too long")
 
 
+@pytest.mark.slow
 async def test_an_empty_form_is_not_saved(running: Running) -> None:
     async with running() as driven:
         await driven.command("trace")

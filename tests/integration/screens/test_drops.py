@@ -21,6 +21,7 @@ from tests.support.saved import open_model
 STARTS = Settings(start="drops")
 
 
+@pytest.mark.slow
 @drives("go.drops", "drops.unfold", "drops.filter", "app.back")
 async def test_the_table_hides_routine_drops_until_asked(running: Running) -> None:
     async with running((160, 48), open_session=open_model) as driven:
@@ -128,6 +129,7 @@ def drops_read(driven: Driven) -> int:
     return len([m for m in driven.heard(TaskResult) if m.topic == "drops"])
 
 
+@pytest.mark.slow
 @drives("drops.pause")
 async def test_it_is_read_again_while_it_is_looked_at_and_no_longer(
     running: Running, counting: Counting

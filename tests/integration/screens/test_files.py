@@ -40,6 +40,7 @@ async def test_tab_completes_file_names(
         assert driven.app.screen.focused_field == "endpoint"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("plugin", "shown"), [("ko-tui-trace", "[prod/db-0"), ("ko-tui-why", "prod/db-0: traffic limited")]
 )

@@ -42,6 +42,7 @@ asyncio.run(start())
 """
 
 
+@pytest.mark.slow
 def test_nothing_of_the_cluster_is_imported_before_the_first_paint(tmp_path: Path) -> None:
     done = subprocess.run(
         [sys.executable, "-c", FIRST_PAINT],
@@ -64,7 +65,7 @@ def test_nothing_of_the_cluster_is_imported_before_the_first_paint(tmp_path: Pat
     assert not later & imported
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.slow
 @pytest.mark.parametrize("theme", ["ko-night", "ko-day", "ansi", "nord"])
 async def test_style_sheets_are_read_once(
     theme: str, running: Running, monkeypatch: pytest.MonkeyPatch
@@ -85,6 +86,7 @@ async def test_style_sheets_are_read_once(
         assert again == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("width", "name"), [(80, "-narrow"), (160, "-wide")])
 async def test_the_first_layout_is_the_one_of_the_width(width: int, name: str, running: Running) -> None:
     async with running(size=(width, 40)) as driven:
@@ -97,6 +99,7 @@ async def test_the_first_layout_is_the_one_of_the_width(width: int, name: str, r
         )
 
 
+@pytest.mark.slow
 async def test_memory_is_looked_after_from_the_first_paint_on(running: Running) -> None:
     gc.disable()
     try:

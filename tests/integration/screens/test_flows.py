@@ -110,6 +110,7 @@ async def test_a_rule_shows_its_connections_and_traces_one(running: Running) -> 
         await driven.sees("OVN forwards it to prod/api-6b9f7")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("size", "table", "texts"),
     [
@@ -125,6 +126,7 @@ async def test_owners_and_whole_addresses_fit(
         await driven.sees(*texts)
 
 
+@pytest.mark.slow
 async def test_a_search_needs_no_enter_and_selects_the_largest_of_equal_switches(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         await driven.command("flows")

@@ -27,6 +27,8 @@ from tests.integration.screens.recorded import NODES, OPTIONS, Recorded, _pod, k
 from tests.support.geometry import SMALL, fits
 from tests.support.saved import open_model
 
+pytestmark = pytest.mark.slow
+
 NAMES = {
     "markup": "[/foo]",
     "colour": "[red]x[/red]",
@@ -41,7 +43,6 @@ NAMES = {
 FORBIDDEN = "\x1b\x07\x9b\u202e\u200f\u2066\u200b"
 
 
-@pytest.mark.sample(every=6)
 @pytest.mark.parametrize("age", ["now", "59 min ago", "47 h ago", "1234 d ago"])
 async def test_where_one_is_outlasts_what_the_connection_is(
     running: Running, monkeypatch: pytest.MonkeyPatch, age: str
@@ -63,7 +64,6 @@ async def test_where_one_is_outlasts_what_the_connection_is(
         assert cell_len(plain(bar.shown)) <= 80 and plain(bar.shown).endswith("read-write"), plain(bar.shown)
 
 
-@pytest.mark.slow
 async def test_dialogs_fit_with_whatever_they_say(running: Running) -> None:
     async with running(SMALL, open_session=open_model) as driven:
         for name in NAMES.values():
@@ -115,7 +115,6 @@ def hostile() -> tuple[Hostile, Callable[[], Cluster]]:
     return source, lambda: Cluster(source, OPTIONS)  # type: ignore[arg-type]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("size", [SMALL, (120, 40)], ids=lambda s: f"{s[0]}x{s[1]}")
 async def test_hostile_names_are_shown_and_not_obeyed(
     running: Running, hostile: tuple[Hostile, Callable[[], Cluster]], size: tuple[int, int]
@@ -161,7 +160,6 @@ async def test_hostile_names_are_shown_and_not_obeyed(
         safe("banner")
 
 
-@pytest.mark.slow
 async def test_hostile_flows_are_shown_and_not_obeyed(running: Running) -> None:
     store = FlowStore()
     uuid = "d1d1d1d1-0000-4000-8000-000000000000"

@@ -18,6 +18,7 @@ from tests.support.crash_check import recording_crashes
 from tests.support.saved import open_model
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("width", [60, 80])
 async def test_a_long_message_is_read_whole_and_gives_its_room_back(running: Running, width: int) -> None:
     async with running((width, 24)) as driven:
@@ -35,6 +36,7 @@ async def test_a_long_message_is_read_whole_and_gives_its_room_back(running: Run
         await driven.until(lambda: driven.app.screen.table.size.height == height, "one line to type in")
 
 
+@pytest.mark.slow
 async def test_a_crashed_check_is_reported_with_the_path_of_its_report(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -52,6 +54,7 @@ async def test_a_crashed_check_is_reported_with_the_path_of_its_report(
             await driven.sees(crash_log_path().name)
 
 
+@pytest.mark.slow
 async def test_an_error_goes_with_the_next_screen(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         await driven.command("nonsense")
@@ -61,6 +64,7 @@ async def test_an_error_goes_with_the_next_screen(running: Running) -> None:
         assert "Unknown command" not in driven.text()
 
 
+@pytest.mark.slow
 async def test_what_is_wrong_stands_whole_above_what_is_there(running: Running) -> None:
     async with running() as driven:
         driven.app.screen.error_banner.show(
@@ -71,6 +75,7 @@ async def test_what_is_wrong_stands_whole_above_what_is_there(running: Running) 
         await driven.sees("did not respond in time", "Check the network and the VPN.", "coredns")
 
 
+@pytest.mark.slow
 async def test_a_filter_that_is_not_understood_says_so_while_it_is_typed(running: Running) -> None:
     async with running() as driven:
         await driven.press("slash", "~", "[")
@@ -81,7 +86,7 @@ async def test_a_filter_that_is_not_understood_says_so_while_it_is_typed(running
         )
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "offered"),
     [

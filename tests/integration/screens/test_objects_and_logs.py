@@ -97,6 +97,7 @@ async def test_the_logs_of_the_right_node_are_followed(
         await driven.sees("› CRITICAL vpc2/tenant-b", "log of kube-ovn-cni-")
 
 
+@pytest.mark.slow
 @drives("object.unfold", "object.object", "object.pods", "object.trace")
 async def test_the_view_of_an_object_leads_to_its_yaml_its_pods_and_other_objects(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:

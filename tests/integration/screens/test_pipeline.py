@@ -35,6 +35,7 @@ async def pipeline(
         yield driven
 
 
+@pytest.mark.slow
 @drives("list.choose", "list.bottom", "app.back")
 async def test_from_the_datapaths_to_the_tables_and_the_flows(running: Running) -> None:
     async with pipeline(running) as driven:
@@ -61,6 +62,7 @@ async def test_from_the_datapaths_to_the_tables_and_the_flows(running: Running) 
         assert driven.app.screen.table.cursor == 8, "the line is kept"
 
 
+@pytest.mark.slow
 async def test_the_tables_keep_the_focus_if_esc_follows_enter_at_once(running: Running) -> None:
     async with pipeline(running, line="flows vpc2", screen=FlowsScreen) as driven:
         tables = driven.app.screen.browser.tables
@@ -70,6 +72,7 @@ async def test_the_tables_keep_the_focus_if_esc_follows_enter_at_once(running: R
         assert driven.app.focused is tables
 
 
+@pytest.mark.slow
 async def test_a_pane_keeps_the_focus_if_it_is_hidden_late(running: Running) -> None:
     async with pipeline(running, line="flows vpc2", screen=FlowsScreen) as driven:
         screen = driven.app.screen
@@ -89,6 +92,7 @@ async def test_the_key_bar_follows_the_pane(running: Running) -> None:
             await driven.until(lambda wanted=has_register_keys: ("register" in plain(bar.shown)) is wanted)
 
 
+@pytest.mark.slow
 @drives("datapaths.filter")
 async def test_an_address_is_found_in_the_flows_of_all_datapaths(running: Running) -> None:
     async with pipeline(running) as driven:
@@ -108,6 +112,7 @@ async def test_an_address_is_found_in_the_flows_of_all_datapaths(running: Runnin
         await driven.sees(f"{count} of 225 flows", "203.0.113.10")
 
 
+@pytest.mark.slow
 async def test_the_filter_looks_in_all_tables(running: Running) -> None:
     async with pipeline(running, line="lflow ovn-default", screen=FlowsScreen) as driven:
         screen = driven.app.screen
@@ -123,6 +128,7 @@ async def test_the_filter_looks_in_all_tables(running: Running) -> None:
         assert screen.browser.table.stage == "ls_in_lb", "the table stays selected"
 
 
+@pytest.mark.slow
 @drives("pods.logical", "pods.openflow")
 async def test_a_pod_opens_its_flows(running: Running) -> None:
     async with running(open_session=open_model) as driven:
@@ -138,6 +144,7 @@ async def test_a_pod_opens_its_flows(running: Running) -> None:
         await driven.sees("kube-ovn-worker2 › /prod/api-6b9f7")
 
 
+@pytest.mark.slow
 async def test_stages_are_completed(running: Running) -> None:
     async with pipeline(running) as driven:
         await driven.press("colon")
@@ -225,6 +232,7 @@ async def test_flows_of_a_load_balancer_name_their_service(running: Running) -> 
         await driven.sees("kind: Service", "name: kube-dns")
 
 
+@pytest.mark.slow
 async def test_registers_mean_what_they_do_in_the_release_that_made_the_flows(running: Running) -> None:
     async with pipeline(running, (160, 48), "lflow ovn-default ls_in_lb", FlowsScreen) as driven:
         await driven.sees("reg4=10.16.0.12 remembered backend")
@@ -282,6 +290,7 @@ async def test_the_commands_behind_it_its_text_and_its_age(running: Running, tmp
         await driven.sees("to the terminal")
 
 
+@pytest.mark.slow
 @drives("table.sort", "table.reverse")
 async def test_tables_are_sorted_by_any_column(running: Running) -> None:
     async with pipeline(running) as driven:

@@ -17,6 +17,7 @@ from ko_tui.widgets.shortcuts import Shortcut
 from tests.integration.screens.conftest import TIMING, Running
 
 
+@pytest.mark.slow
 async def test_it_starts_on_the_pods_with_count_and_age(running: Running) -> None:
     async with running() as driven:
         shown = driven.text()
@@ -26,7 +27,7 @@ async def test_it_starts_on_the_pods_with_count_and_age(running: Running) -> Non
         assert [m for m in driven.heard(TaskResult) if m.topic == "inventory"]
 
 
-@pytest.mark.sample(every=6)
+@pytest.mark.slow
 @pytest.mark.parametrize("place", SCREEN_MODES, ids=lambda p: p.mode)
 async def test_every_place_opens_by_its_key_and_names_itself(running: Running, place) -> None:
     async with running() as driven:
@@ -39,6 +40,7 @@ async def test_every_place_opens_by_its_key_and_names_itself(running: Running, p
         assert place.title in driven.text().splitlines()[1]
 
 
+@pytest.mark.slow
 async def test_a_place_keeps_its_filter_and_its_line(running: Running) -> None:
     async with running() as driven:
         await driven.press("slash")
@@ -55,6 +57,7 @@ async def test_a_place_keeps_its_filter_and_its_line(running: Running) -> None:
         assert driven.heard(LineView.Moved)
 
 
+@pytest.mark.slow
 async def test_the_command_line_goes_to_a_place_with_its_arguments(running: Running) -> None:
     async with running() as driven:
         await driven.press("colon")
@@ -66,6 +69,7 @@ async def test_the_command_line_goes_to_a_place_with_its_arguments(running: Runn
         await driven.until(lambda: "pods web" in driven.text().splitlines()[-2])
 
 
+@pytest.mark.slow
 async def test_the_command_line_completes_names_and_endpoints(running: Running) -> None:
     async with running() as driven:
         await driven.press("colon")
@@ -77,6 +81,7 @@ async def test_the_command_line_completes_names_and_endpoints(running: Running) 
         assert ":trace default/web-" in driven.text()
 
 
+@pytest.mark.slow
 async def test_an_unknown_command_is_told(running: Running) -> None:
     async with running() as driven:
         await driven.press("colon")
@@ -85,6 +90,7 @@ async def test_an_unknown_command_is_told(running: Running) -> None:
         await driven.until(lambda: "Unknown command" in driven.text())
 
 
+@pytest.mark.slow
 async def test_the_palette_offers_the_commands_of_the_place(running: Running) -> None:
     async with running() as driven:
         await driven.press("ctrl+p")
@@ -93,6 +99,7 @@ async def test_the_palette_offers_the_commands_of_the_place(running: Running) ->
         await driven.press("escape")
 
 
+@pytest.mark.slow
 async def test_leaving_is_asked_about(running: Running) -> None:
     async with running() as driven:
         await driven.press("q")

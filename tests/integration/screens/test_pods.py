@@ -66,6 +66,7 @@ class Slow(Recorded):
         return Listing(pods, "7")
 
 
+@pytest.mark.slow
 async def test_details_and_the_typed_filter_belong_to_the_row_in_sight(running: Running) -> None:
     async with running() as driven:
         await driven.press("d", "/")
@@ -105,6 +106,7 @@ async def test_a_list_that_breaks_off_keeps_what_came(running: Running) -> None:
         assert "so far" not in driven.text()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("lang", "count"), [("en", "52 items"), ("zh", "52 项")])
 async def test_a_narrow_list_has_whole_states_and_counts_items(
     running: Running, lang: str, count: str
@@ -144,6 +146,7 @@ async def test_a_pod_is_traced_from_and_to_and_captured(running: Running) -> Non
         await driven.until(lambda: driven.app.current_mode == "tcpdump")
 
 
+@pytest.mark.slow
 @drives("pods.trace-from")
 async def test_a_service_sends_nothing(running: Running) -> None:
     async with running() as driven:
@@ -153,6 +156,7 @@ async def test_a_service_sends_nothing(running: Running) -> None:
         assert driven.app.current_mode == "pods"
 
 
+@pytest.mark.slow
 async def test_the_view_of_a_pending_pod_tells_why_it_has_no_network(running: Running) -> None:
     async with running((160, 48), open_session=open_model) as driven:
         screen_of(driven).filter_changed("pending")
@@ -160,6 +164,7 @@ async def test_the_view_of_a_pending_pod_tells_why_it_has_no_network(running: Ru
         await driven.sees("pending is not scheduled", "3 Insufficient")
 
 
+@pytest.mark.slow
 @drives("pods.details", "pods.pane")
 async def test_details_come_part_by_part_and_errors_stand_in_their_place(running: Running) -> None:
     source = Recorded()
@@ -181,6 +186,7 @@ async def test_details_come_part_by_part_and_errors_stand_in_their_place(running
         await driven.until(lambda: not driven.app.screen.query_one("#details").display)
 
 
+@pytest.mark.slow
 @drives("pods.filter")
 async def test_the_filter_looks_into_all_columns_and_takes_words_in_any_order(running: Running) -> None:
     async with running() as driven:
@@ -210,6 +216,7 @@ async def test_a_pod_without_network_tells_the_missing_step(running: Running) ->
         await driven.sees("Status › why", "why vpc2/tenant-b")
 
 
+@pytest.mark.slow
 async def test_the_answer_of_a_key_goes_with_the_next_move(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         screen = screen_of(driven)
@@ -246,6 +253,7 @@ async def test_columns_are_chosen_and_kept(running: Running) -> None:
         await driven.until(lambda: titles(driven)[0] == "KIND")
 
 
+@pytest.mark.slow
 @drives("pods.columns", "pods.sort-by")
 async def test_columns_and_order_by_name(running: Running) -> None:
     async with running((100, 30)) as driven:
@@ -356,6 +364,7 @@ async def test_many_changes_are_painted_in_batches(running: Running, changing: C
         }
 
 
+@pytest.mark.slow
 async def test_a_lost_watch_counts_down_and_its_end_takes_the_banner_away(
     running: Running, changing: Changing
 ) -> None:
@@ -477,6 +486,7 @@ async def test_filters_by_namespace_labels_and_kind_as_kubectl_has_them(running:
         assert [e.key for e in table.shown()] == unfiltered
 
 
+@pytest.mark.slow
 async def test_a_pod_of_another_cni_is_traced_when_it_has_a_nic_of_kube_ovn(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         table = screen_of(driven).table
@@ -490,6 +500,7 @@ async def test_a_pod_of_another_cni_is_traced_when_it_has_a_nic_of_kube_ovn(runn
         await driven.sees("default/multi")
 
 
+@pytest.mark.slow
 async def test_pods_without_arguments_shows_all_and_its_key_keeps_the_filter(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         await driven.sees("default")
@@ -504,6 +515,7 @@ async def test_pods_without_arguments_shows_all_and_its_key_keeps_the_filter(run
         await driven.until(lambda: len(screen_of(driven).table.matching) == every, "all again")
 
 
+@pytest.mark.slow
 async def test_a_message_of_another_screen_stays_when_the_list_arrives(running: Running) -> None:
     async with running() as driven:
         screen = driven.app.screen

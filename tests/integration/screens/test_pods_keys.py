@@ -8,6 +8,8 @@ from ko_tui.widgets.line_view import LineView
 from tests.integration.screens.conftest import Running, open_demo
 from tests.integration.screens.driving import drives
 
+pytestmark = pytest.mark.slow
+
 
 @drives("pods.details", "pods.pane", "list.choose", "app.back")
 async def test_pods_details_open_get_the_focus_and_close(running: Running) -> None:
@@ -27,7 +29,6 @@ async def test_pods_details_open_get_the_focus_and_close(running: Running) -> No
         assert driven.heard(LineView.Chosen)
 
 
-@pytest.mark.slow
 @drives("pods.trace-from", "pods.trace-to", "pods.capture")
 async def test_pods_trace_and_capture_take_the_pod_along(running: Running) -> None:
     async with running(open_session=open_demo) as driven:

@@ -40,6 +40,7 @@ async def open_unbuilt(driven: Driven, building: asyncio.Event) -> None:
     assert not driven.app.screen.is_mounted
 
 
+@pytest.mark.slow
 async def test_a_command_waits_until_its_screen_is_built(running: Running, building: asyncio.Event) -> None:
     building.set()
     async with running() as driven:
@@ -74,6 +75,7 @@ async def test_two_quick_keys_close_one_window(running: Running) -> None:
         await driven.until(lambda: driven.app.screen_stack == [driven.app.screen] != [palette])
 
 
+@pytest.mark.slow
 async def test_a_message_waits_until_its_screen_is_built(running: Running, building: asyncio.Event) -> None:
     building.set()
     async with running() as driven:
@@ -83,6 +85,7 @@ async def test_a_message_waits_until_its_screen_is_built(running: Running, build
         await driven.sees("Capture stopped.")
 
 
+@pytest.mark.slow
 async def test_a_page_key_before_the_palette_is_drawn(running: Running) -> None:
     async with running() as driven:
         await driven.press("ctrl+p")
@@ -94,6 +97,7 @@ async def test_a_page_key_before_the_palette_is_drawn(running: Running) -> None:
         await driven.press("pagedown")
 
 
+@pytest.mark.slow
 async def test_a_palette_that_opens_behind_another_mode(running: Running, building: asyncio.Event) -> None:
     building.set()
     async with running() as driven:

@@ -84,6 +84,7 @@ async def test_typing_repaints_only_the_prompt_and_its_completions(running: Runn
         assert set(work.rows(screen)) == {screen.prompt.region.y}
 
 
+@pytest.mark.slow
 async def test_a_step_repaints_two_rows_of_the_path_and_the_rivals_once(running: Running, work: Work) -> None:
     async with running(SIZE, open_session=open_demo, timing=TIMING._replace(partial_rivals=3600)) as driven:
         screen = await driven.traced(DNS)
@@ -97,6 +98,7 @@ async def test_a_step_repaints_two_rows_of_the_path_and_the_rivals_once(running:
             assert rivals.tables[0].name == screen.stages.current.stage.name
 
 
+@pytest.mark.slow
 async def test_the_focus_does_not_style_the_content_of_panels(running: Running, work: Work) -> None:
     async with running(SIZE, open_session=open_demo) as driven:
         screen = await driven.traced(DNS)
@@ -108,6 +110,7 @@ async def test_the_focus_does_not_style_the_content_of_panels(running: Running, 
         assert not [node for node in work.styled if isinstance(node, LineView)]
 
 
+@pytest.mark.slow
 async def test_the_form_is_built_only_when_it_is_shown(running: Running, work: Work) -> None:
     async with running(SIZE, open_session=open_demo, settings=Settings(start="flows")) as driven:
         await driven.traced(DNS)
@@ -136,6 +139,7 @@ async def test_a_theme_reaches_the_screens_that_were_hidden(running: Running) ->
             assert colour.triplet.hex == driven.app.current_theme.background.lower()
 
 
+@pytest.mark.slow
 async def test_a_snapshot_is_not_checked_again(running: Running) -> None:
     async with running(SIZE, open_session=open_demo, settings=Settings(start="status")) as driven:
         await driven.sees("Problems", "tenant-b")

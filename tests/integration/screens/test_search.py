@@ -12,12 +12,13 @@ from tests.integration.screens.conftest import Driven, Running
 from tests.integration.screens.driving import drives
 from tests.support.saved import open_model
 
+pytestmark = pytest.mark.slow
+
 
 async def mode(driven: Driven, name: str) -> None:
     await driven.until(lambda: driven.app.current_mode == name, name)
 
 
-@pytest.mark.slow
 @drives(
     "go.netpol",
     "go.sg",
@@ -44,7 +45,6 @@ async def test_policies_and_groups_are_listed_with_their_rules(running: Running)
         await driven.sees("sg1", "TCP 5432 from 10.16.0.0/16; IPv4")
 
 
-@pytest.mark.slow
 @drives("app.back")
 async def test_esc_goes_back_to_where_one_came_from(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
@@ -72,7 +72,6 @@ async def test_esc_goes_back_to_where_one_came_from(running: Running) -> None:
         await driven.until(lambda: isinstance(driven.app.screen, FlowsScreen))
 
 
-@pytest.mark.slow
 async def test_a_number_opens_the_place_and_not_what_lay_over_it(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         await driven.press("o")
@@ -87,7 +86,6 @@ async def test_a_number_opens_the_place_and_not_what_lay_over_it(running: Runnin
         await mode(driven, "status")
 
 
-@pytest.mark.sample(every=3)
 @pytest.mark.parametrize(
     ("text", "told"),
     [
@@ -117,7 +115,6 @@ def shown(driven: Driven) -> str:
     return re.sub("  +", "  ", driven.text())
 
 
-@pytest.mark.slow
 async def test_the_palette_finds_objects(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         for text, offered, words in (

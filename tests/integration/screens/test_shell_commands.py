@@ -10,6 +10,8 @@ from ko_tui.screens.frame.tasks import TaskResult
 from tests.integration.screens.conftest import Running, open_recorded
 from tests.support.saved import open_model
 
+pytestmark = pytest.mark.slow
+
 
 def open_staging() -> Cluster:
     cluster = open_recorded()
@@ -17,7 +19,6 @@ def open_staging() -> Cluster:
     return cluster
 
 
-@pytest.mark.slow
 async def test_what_writes_is_left_to_the_shell(running: Running) -> None:
     lines = (
         "nb kick ab12",
@@ -43,7 +44,6 @@ async def test_a_saved_cluster_runs_only_checks(running: Running) -> None:
         await driven.sees("1 not checked")
 
 
-@pytest.mark.slow
 async def test_what_is_behind_a_window_is_drawn_though_the_window_came_first(running: Running) -> None:
     async with running((160, 48), open_session=open_model) as driven:
         driven.app.screen.run_line("lflow ovn-default ls_in_lb")

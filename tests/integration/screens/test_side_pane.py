@@ -40,7 +40,7 @@ async def test_vim_keys_scroll_the_details(running: Running) -> None:
         assert "back to the list" in (row.word for row in driven.app.screen.rows)
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.slow
 @drives("app.raw", "app.exact")
 @pytest.mark.parametrize("kind", ["Pod", "Node", "Service"])
 async def test_the_object_of_a_line_is_shown_as_yaml(running: Running, kind: str) -> None:

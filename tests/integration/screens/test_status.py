@@ -187,6 +187,7 @@ async def at_status(driven: Driven) -> StatusScreen:
     return driven.app.screen
 
 
+@pytest.mark.slow
 @drives("status.filter", "status.pause")
 async def test_findings_are_walked_found_and_the_looking_paused(running: Running) -> None:
     looked = Looked()
@@ -209,6 +210,7 @@ async def test_findings_are_walked_found_and_the_looking_paused(running: Running
         await driven.until(lambda: "paused" not in driven.text().splitlines()[1])
 
 
+@pytest.mark.slow
 async def test_the_control_plane_comes_first_and_a_hidden_check_loses_its_priority(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -257,6 +259,7 @@ async def test_y_copies_the_finding_whole_elsewhere_the_tile(running: Running) -
         assert "NB 3/3" in screen.copy_text()
 
 
+@pytest.mark.slow
 async def test_a_new_look_leaves_the_cursor_and_a_failed_one_all_that_is_there(running: Running) -> None:
     looked = Looked()
     async with running((100, 30), open_session=looked.open) as driven:
@@ -310,6 +313,7 @@ async def test_a_dashboard_takes_no_keys_that_act(running: Running) -> None:
         assert offered and not any(title.startswith(("Go to", "Copy")) for title in offered)
 
 
+@pytest.mark.slow
 async def test_the_dashboard_of_the_demo_suggests_no_key_that_it_refuses(running: Running) -> None:
     async with running(open_session=open_demo, dashboard=True) as driven:
         assert "Fault 1 of 5" not in driven.text()
@@ -317,6 +321,7 @@ async def test_the_dashboard_of_the_demo_suggests_no_key_that_it_refuses(running
         assert ":why" not in await driven.sees("All views")
 
 
+@pytest.mark.slow
 async def test_another_look_sends_the_cells_that_changed_alone(running: Running) -> None:
     """Over SSH every byte is waited for, and the dashboard looks again every few seconds."""
     looked = Looked()
@@ -340,6 +345,7 @@ async def test_another_look_sends_the_cells_that_changed_alone(running: Running)
         assert len({*sent()}) == 1
 
 
+@pytest.mark.slow
 @drives("status.pane")
 async def test_a_small_terminal_shows_every_member_whole(running: Running) -> None:
     async with running((60, 30), open_session=open_model, settings=Settings(start="status")) as driven:
@@ -349,6 +355,7 @@ async def test_a_small_terminal_shows_every_member_whole(running: Running) -> No
         assert len(rows) == 3 and {row[-1] for row in rows} == {"active", "standby"}
 
 
+@pytest.mark.slow
 async def test_what_is_old_has_no_tick(running: Running) -> None:
     async with running((100, 30), open_session=Looked().open) as driven:
         screen = await at_status(driven)

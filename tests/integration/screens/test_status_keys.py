@@ -52,6 +52,7 @@ async def test_drops_and_changes_open_from_the_first_screen(running: Running) ->
             assert driven.app.screen is status
 
 
+@pytest.mark.slow
 async def test_the_selected_problem_is_in_sight(running: Running) -> None:
     async with running(
         (60, 15), timing=ALL_POD_STATES, open_session=open_demo, settings=Settings()
@@ -63,6 +64,7 @@ async def test_the_selected_problem_is_in_sight(running: Running) -> None:
         await driven.sees(*(text.strip() for text in problems.texts[problems.cursor :]))
 
 
+@pytest.mark.slow
 async def test_a_snapshot_leads_to_its_recorded_failures(running: Running) -> None:
     async with running(open_session=open_demo, settings=Settings(demo_hints=False)) as driven:
         await driven.sees("Press 3")

@@ -35,6 +35,7 @@ async def test_a_snapshot_says_below_the_form_that_it_cannot_capture(
         assert "tcpdump" not in driven.app.screen.tasks
 
 
+@pytest.mark.slow
 @drives("capture.fields", "capture.filter", "app.back")
 async def test_capture_by_its_keys(running: Running) -> None:
     async with running(settings=Settings(start="tcpdump")) as driven:

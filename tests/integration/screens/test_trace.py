@@ -67,7 +67,7 @@ async def test_a_service_that_was_typed_brings_its_port(running: Running) -> Non
         assert (screen.field("protocol").value, screen.field("port").value) == ("udp", "53")
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize(("pod", "port"), [("web-0", "8080"), ("db-0", "5432")], ids=["served", "allowed"])
 async def test_the_first_trace_to_a_pod_brings_its_port(running: Running, pod: str, port: str) -> None:
     async with running(open_session=open_model) as driven:
@@ -95,6 +95,7 @@ async def test_a_port_that_was_typed_stays_when_the_name_is_completed(running: R
         assert (form.field("destination").value, form.field("port").value) == ("prod/api-6b9f7", "80")
 
 
+@pytest.mark.slow
 async def test_the_builder_shows_the_resolved_packet_and_the_command(running: Running) -> None:
     async with running((160, 48)) as driven:
         await driven.press("3")
@@ -107,6 +108,7 @@ async def test_the_builder_shows_the_resolved_packet_and_the_command(running: Ru
         await driven.sees("No preview", "ea:1c:e1:14:28:c8", "ovn-trace", "Another subnet")
 
 
+@pytest.mark.slow
 async def test_what_is_missing_is_said_while_one_types(running: Running) -> None:
     async with running() as driven:
         await driven.press("3")
@@ -242,6 +244,7 @@ def test_copied_commands_are_lines_for_a_shell() -> None:
     assert first in as_text(result)
 
 
+@pytest.mark.slow
 async def test_packets_of_a_saved_cluster_cannot_be_followed(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         screen = await driven.traced("default/client default/server icmp")
@@ -302,6 +305,7 @@ async def test_enter_traces_what_the_form_shows(running: Running) -> None:
         assert driven.app.screen.result.plan.request.destination == "svc/kube-system/kube-dns"
 
 
+@pytest.mark.slow
 async def test_traces_of_the_same_second_are_listed_newest_first(running: Running) -> None:
     async with running() as driven:
         driven.app.trace_history.add("a -> named", at=1, name="mine")
@@ -311,6 +315,7 @@ async def test_traces_of_the_same_second_are_listed_newest_first(running: Runnin
         assert lines == ["a -> named", "a -> newer", "a -> older"]
 
 
+@pytest.mark.slow
 async def test_a_late_answer_to_an_old_question_is_dropped(running: Running) -> None:
     async with running() as driven:
         gate, answers = threading.Event(), []
@@ -324,6 +329,7 @@ async def test_a_late_answer_to_an_old_question_is_dropped(running: Running) -> 
         assert newer == max(m.request for m in driven.heard(TaskResult) if m.topic == "x")
 
 
+@pytest.mark.slow
 async def test_esc_stops_work_that_shows_its_progress(running: Running) -> None:
     def count(_session: object, cancel: Cancel) -> None:
         with progress.step("sheep number 7"):
@@ -336,6 +342,7 @@ async def test_esc_stops_work_that_shows_its_progress(running: Running) -> None:
         assert "x" not in driven.app.screen.tasks
 
 
+@pytest.mark.slow
 async def test_what_is_running_is_shown_and_can_be_stopped(running: Running) -> None:
     async with running() as driven:
         await driven.settled()
@@ -551,6 +558,7 @@ async def test_a_command_typed_into_a_field_is_one(running: Running) -> None:
         await driven.sees("OVN forwards it to default/server")
 
 
+@pytest.mark.slow
 async def test_an_answer_belongs_to_the_trace_that_it_was_asked_for(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         screen = await driven.traced("default/client default/server icmp")
@@ -659,6 +667,7 @@ async def test_the_command_line_has_the_names_and_defaults_of_the_shell(running:
         )
 
 
+@pytest.mark.slow
 async def test_the_stages_of_a_packet_that_bypasses_ovn_are_hypothetical(running: Running) -> None:
     options = SessionOptions(snapshot=str(FIXTURES / "clusters" / "ipv4-underlay.kosnap"))
     async with running(

@@ -8,6 +8,8 @@ from ko_tui.screens.trace.fork import ForkScreen
 from tests.integration.screens.conftest import Running, open_demo
 from tests.integration.screens.driving import drives
 
+pytestmark = pytest.mark.slow
+
 BLOCKED = "server prod/api tcp 80"
 
 
@@ -31,7 +33,6 @@ async def test_fork_opens_where_another_flow_decides(running: Running) -> None:
         await driven.sees("A server", "B client")
 
 
-@pytest.mark.slow
 @drives("fork.edit")
 async def test_repeated_trace_is_compared_with_the_one_before(running: Running) -> None:
     async with running(open_session=open_demo) as driven:

@@ -6,6 +6,8 @@ import pytest
 
 from tests.integration.screens.conftest import Running, open_demo
 
+pytestmark = pytest.mark.slow
+
 
 async def test_a_new_source_clears_the_settings_of_the_last_packet(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
@@ -17,7 +19,6 @@ async def test_a_new_source_clears_the_settings_of_the_last_packet(running: Runn
         assert (form.field("destination").value, form.field("ttl").value) == ("web-1", "")
 
 
-@pytest.mark.sample(every=2)
 @pytest.mark.parametrize(
     ("line", "error"), [("nobody web-1", "'nobody' not found"), ("client web-1 tpc", "tpc")]
 )

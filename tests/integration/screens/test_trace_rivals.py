@@ -33,6 +33,7 @@ async def test_keys_apply_to_the_selected_rival(running: Running) -> None:
         await driven.sees("Flows", "19482")
 
 
+@pytest.mark.slow
 @drives("stages.watch", "stages.reader")
 async def test_watch_leads_to_the_flows_that_test_it(running: Running) -> None:
     async with running((160, 48), open_session=open_demo) as driven:

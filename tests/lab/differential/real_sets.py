@@ -13,6 +13,7 @@ from ko_tui.ovn.packet import MAX_PORT, Protocol
 from ko_tui.ovn.sets.connections import Connection, ConnectionSets
 from ko_tui.ovn.sets.endings import Fate
 from ko_tui.ovn.sets.evaluation import Extent
+from ko_tui.ovn.sets.fields import OUTPORT
 from ko_tui.ovn.sets.space import PacketSet, Variable
 from ko_tui.ovn.simulate.packet_state import Eth, State
 from ko_tui.ovn.simulate.simulator import Simulator
@@ -88,7 +89,11 @@ def _sendable(ovn: DataPlane, sets: ConnectionSets) -> PacketSet:
     senders = sets.from_senders(n for n, sender in enumerate(sets.hosts.senders) if sender.port in ovn.wires)
     protocols = sets.space.union(map(sets.on, (Protocol.TCP, Protocol.UDP, Protocol.ICMP)))
     clients = sets.space.between(Variable.SOURCE_PORT, 1024, MAX_PORT)
-    to_containers = sets.reaching(ovn.parents, sets.valid)
+    containers = list(map(sets.network.port_number, ovn.parents))
+    to_containers = sets.space.union(
+        arrival.fields.having(OUTPORT, arrival.packets, *containers) & arrival.alive
+        for arrival in sets.evaluate(sets.valid).arrivals
+    )
     return (to_others(sets) & senders & protocols & clients) - sets.stacks.unresolved - to_containers
 
 

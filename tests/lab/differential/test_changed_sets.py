@@ -218,7 +218,7 @@ def _run(copy: OvnCopy, commands: Commands) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("seed", "size", "changes"),
-    [(1, 5, 1), *(pytest.param(seed, 10, 3, marks=pytest.mark.slow) for seed in (2, 3, 4))],
+    [(1, 5, 1), *(pytest.param(seed, 10, 3, marks=pytest.mark.long) for seed in (2, 3, 4))],
 )
 def test_updated_sets_agree_with_the_simulator(seed: int, size: int, changes: int) -> None:
     _, changed = check(seed, size, changes)

@@ -111,6 +111,7 @@ def test_a_routing_loop_goes_on_until_the_ttl_ends() -> None:
         assert text.count("lr_in_ip_routing ") >= 28
 
 
+@pytest.mark.slow
 @needs_ovn
 def test_a_loop_that_multiplies_the_packet_has_an_end() -> None:
     """ovn-trace routes its own neighbour solicitation: two routers on a switch send it to each other."""
@@ -153,6 +154,7 @@ def test_murmur_hash() -> None:
     assert hash_bytes(b"test") == 0xBA6BD213
 
 
+@pytest.mark.slow
 @needs_ovn
 def test_many_dice_on_one_way_are_found() -> None:
     """A loop between two routers, each with two equal ways to the other: some twenty throws."""

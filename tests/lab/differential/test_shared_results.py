@@ -23,6 +23,8 @@ from ko_tui.ovn.simulate.simulator import Simulator
 from tests.lab.differential.random_pods import OUTSIDE, RandomPods
 from tests.support.folders import FIXTURES
 
+pytestmark = pytest.mark.slow
+
 SMALL = 12  # pods
 LARGE = 24
 RECORDED = (
@@ -85,10 +87,9 @@ def check(snapshot: Path, destinations: Sequence[str]) -> None:
     assert packets[0] < packets[1], "no trace was shared"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("seed", "count"),
-    [(0, SMALL), *(pytest.param(seed, LARGE, marks=pytest.mark.slow) for seed in range(12))],
+    [(0, SMALL), *(pytest.param(seed, LARGE, marks=pytest.mark.long) for seed in range(12))],
 )
 def test_random_clusters(seed: int, count: int, tmp_path: Path) -> None:
     cluster = RandomPods(seed, count)
@@ -97,7 +98,7 @@ def test_random_clusters(seed: int, count: int, tmp_path: Path) -> None:
     check(path, others)
 
 
-@pytest.mark.slow
+@pytest.mark.sample(every=3, rest="long")
 @pytest.mark.parametrize("name", RECORDED)
 def test_recorded_clusters_with_faults_and_proxies(name: str) -> None:
     check(FIXTURES / f"{name}.kosnap", [f"{OUTSIDE} tcp 80"])

@@ -79,6 +79,7 @@ def test_what_one_node_does_not_give(running_lab: RunningLab, line: CommandLine,
     assert re.search(rf"not collected: ovs: .* \({WORKER}\)", done.err), done.err
 
 
+@pytest.mark.slow
 def test_a_node_whose_pods_are_not_ready(own_api: ApiOnlyLab, line: CommandLine, tmp_path: Path) -> None:
     pods = own_api.server.store.all(own_api.server.controllers.pods, "kube-system")[0]
 
@@ -95,6 +96,7 @@ def test_a_node_whose_pods_are_not_ready(own_api: ApiOnlyLab, line: CommandLine,
     assert f"{WORKER}: its pods are not ready" in contents(file)["FAILED.txt"].decode()
 
 
+@pytest.mark.slow
 def test_a_file_that_is_there_stays(running_lab: RunningLab, line: CommandLine, tmp_path: Path) -> None:
     file = tmp_path / "mine"
     file.write_text("mine\n")
@@ -104,6 +106,7 @@ def test_a_file_that_is_there_stays(running_lab: RunningLab, line: CommandLine, 
     assert tarfile.open(file).getnames()  # noqa: SIM115
 
 
+@pytest.mark.slow
 def test_a_directory_is_where_it_goes(running_lab: RunningLab, line: CommandLine, tmp_path: Path) -> None:
     where = tmp_path / "here"
     where.mkdir()
@@ -112,6 +115,7 @@ def test_a_directory_is_where_it_goes(running_lab: RunningLab, line: CommandLine
     assert re.fullmatch(r"kubectl-ko-log-\d{8}-\d{6}\.tar\.gz", file.name)
 
 
+@pytest.mark.slow
 def test_a_full_disk(running_lab: RunningLab, line: CommandLine, tmp_path: Path) -> None:
     where = tmp_path / "disk"
     where.mkdir()
@@ -127,6 +131,7 @@ def test_a_full_disk(running_lab: RunningLab, line: CommandLine, tmp_path: Path)
         run("umount", "--lazy", str(where))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_stopped_at_once(
     number: signal.Signals, running_lab: RunningLab, line: CommandLine, tmp_path: Path
@@ -143,6 +148,7 @@ def test_stopped_at_once(
     assert list(where.iterdir()) == []
 
 
+@pytest.mark.slow
 def test_hostile_names_stay_in_the_archive(
     running_lab: RunningLab, line: CommandLine, tmp_path: Path
 ) -> None:
@@ -162,6 +168,7 @@ def test_hostile_names_stay_in_the_archive(
         (directory / "link").unlink()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [700, 1536])
 def test_an_archive_that_is_cut_short_with_exit_status_0(
     own_api: ApiOnlyLab, line: CommandLine, tmp_path: Path, size: int

@@ -112,7 +112,7 @@ def test_endpoints_of_all_kinds(
     assert process.returncode == 0, err
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGHUP, signal.SIGTERM, signal.SIGKILL])
 def test_nothing_goes_on_in_the_cluster(
     number: signal.Signals, running_lab: RunningLab, line: CommandLine

@@ -120,6 +120,7 @@ def decisions(text: str, is_same_switch: bool) -> Iterator[tuple[int, str, str, 
             yield int(table), name, priority, actions, match if is_acl else ""
 
 
+@pytest.mark.sample(every=2)
 def test_fork_is_the_first_differing_decision(served: Served, count: int) -> None:
     random = Random(count)
     traces = served.random_traces(random, ("pod", "node"))

@@ -141,7 +141,7 @@ def test_every_column_has_an_example() -> None:
     assert {example.case for example in EXAMPLES} == {column.case for column in ADDRESS_COLUMNS}
 
 
-@pytest.mark.sample(every=4)
+@pytest.mark.slow
 @pytest.mark.parametrize("example", EXAMPLES, ids=lambda example: example.case)
 def test_a_value_is_reported_if_it_gives_no_valid_flow(northd: Northd, example: Example) -> None:
     for value in (*example.valid, *example.invalid):

@@ -23,6 +23,8 @@ from tests.integration.screens.driving import drives
 from tests.support.lab.release import ingress_table
 from tests.support.lab.running import RunningLab
 
+pytestmark = pytest.mark.slow
+
 START = Settings(start="trace")
 
 lab = pytest.mark.lab
@@ -43,7 +45,6 @@ def topics(driven: Driven) -> list[str]:
     return [message.topic for message in driven.heard(TaskResult)]
 
 
-@pytest.mark.slow
 @lab
 @drives(
     "trace.openflow",
@@ -85,7 +86,6 @@ async def test_the_openflow_of_a_trace_as_a_tree(running: Running, running_lab: 
         assert "tun_metadata0=" in driven.app.screen.save_text()
 
 
-@pytest.mark.slow
 @lab
 @drives("trace.logical", "openflow.logical")
 async def test_from_a_flow_to_its_logical_flow_and_back(running: Running, running_lab: RunningLab) -> None:
@@ -125,7 +125,6 @@ async def logical_flow(driven: Driven, uuid: str) -> None:
     assert uuid in [flow.uuid for flow in flows_of(driven.app.screen.selected_rule())]
 
 
-@pytest.mark.slow
 @lab
 @drives("trace.object", "flows.object")
 async def test_the_object_behind_a_flow_as_yaml(running: Running, running_lab: RunningLab) -> None:
@@ -155,7 +154,6 @@ async def test_the_object_behind_a_flow_as_yaml(running: Running, running_lab: R
         assert driven.app.screen.text == first
 
 
-@pytest.mark.slow
 @lab
 async def test_where_they_part_is_shown_first(running: Running, running_lab: RunningLab) -> None:
     switch = running_lab.cluster.node_place("kube-ovn-worker")
@@ -175,7 +173,6 @@ async def test_where_they_part_is_shown_first(running: Running, running_lab: Run
         await driven.sees("Paths diverge here.")
 
 
-@pytest.mark.slow
 @lab
 @drives("builder.engine")
 async def test_the_engine_is_proposed_and_switched(running: Running, running_lab: RunningLab) -> None:
@@ -203,7 +200,6 @@ async def test_the_engine_is_proposed_and_switched(running: Running, running_lab
         await driven.sees("Unknown engine")
 
 
-@pytest.mark.slow
 @lab
 async def test_a_big_cluster_is_traced_here(
     running: Running, running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch

@@ -70,12 +70,13 @@ def screen_on_lab(running: Running, running_lab: RunningLab, clock: ScreenClock)
     return start
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("mode", "line"),
     [
         ("status", ""),
         *(
-            pytest.param(mode, line, marks=pytest.mark.slow)
+            pytest.param(mode, line, marks=pytest.mark.long)
             for mode, line in (
                 ("pods", ""),
                 ("drops", ""),

@@ -369,9 +369,6 @@ class Lab:
         """Of an ovn-northd; 0 when it does not run."""
         return self.central_place(index).daemon("ovn-northd")
 
-    def signal_northd(self, index: int, number: signal.Signals) -> None:
-        send_signal(self.northd_pid(index), number)
-
     def stop_northd(self, index: int) -> None:
         """SIGKILL one ovn-northd."""
         _end_one(self.northd_pid(index))

@@ -38,6 +38,7 @@ def told(known: History, **options: Any) -> list[str]:
     ]
 
 
+@pytest.mark.sweep
 def test_each_object_that_changed_is_a_line() -> None:
     known = history(recorded("nb"))
     later = known.after(known.transactions[17].time)  # the lab was set up before
@@ -67,6 +68,7 @@ def test_each_object_that_changed_is_a_line() -> None:
     ]
 
 
+@pytest.mark.slow
 def test_pods_that_come_and_go_are_counted() -> None:
     known = history(recorded("nb"))
     later = known.after(known.transactions[17].time)
@@ -85,6 +87,7 @@ def test_a_file_that_is_being_written_or_was_cut_lacks_only_its_end() -> None:
     ]
 
 
+@pytest.mark.slow
 def test_the_order_is_that_of_the_log_when_a_clock_was_set_back() -> None:
     """Of two changes with wrong times the later one in the log is the newer one, and it is said that times differ."""
 
@@ -101,6 +104,7 @@ def test_the_order_is_that_of_the_log_when_a_clock_was_set_back() -> None:
     assert len(wrong.after(since).transactions) == len(right.after(since).transactions)
 
 
+@pytest.mark.sweep
 def test_a_log_that_was_cut_back_counts_only_what_replaced_its_end() -> None:
     """A member that took entries which no majority had writes others with their numbers behind them."""
     whole, index = history(recorded("nb")), 0
@@ -120,6 +124,7 @@ def test_a_log_that_was_cut_back_counts_only_what_replaced_its_end() -> None:
     assert known.transactions[-1].time == 1798009999
 
 
+@pytest.mark.sweep
 def test_a_gateway_that_moved_and_a_neighbour_with_another_mac_address() -> None:
     now = history(recorded("sb")).at()
     (gateway,) = (row for row in now.table("Port_Binding").rows() if row["type"] == "chassisredirect")
@@ -152,6 +157,7 @@ def test_times_that_people_write() -> None:
         parse_time("yesterday", now)
 
 
+@pytest.mark.slow
 def test_who_changed_an_object_is_known_of_its_latest_change(monkeypatch: pytest.MonkeyPatch) -> None:
     known = history(recorded("nb"))
     times = [c.time for c in find_changes(known, SERVICES).listed if c.object.path == "prod/np1"]
@@ -169,6 +175,7 @@ def test_who_changed_an_object_is_known_of_its_latest_change(monkeypatch: pytest
     assert first == "argocd-controller" and not any(others)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("later_from", [20, 35])
 def test_an_earlier_snapshot_makes_the_history_longer(later_from: int) -> None:
     """The earlier one ends after 30 transactions; the later one overlaps it, or leaves a gap."""
@@ -184,6 +191,7 @@ def test_an_earlier_snapshot_makes_the_history_longer(later_from: int) -> None:
         assert both.gaps == ((times[29], times[35]),)
 
 
+@pytest.mark.sweep
 def test_the_number_of_a_change_is_the_same_for_all_members() -> None:
     indexes = [json.loads(body).get("index") for _, body in records(io.BytesIO(recorded("nb")), "nb")]
     assert history(recorded("nb")).transactions[-1].number == max(filter(None, indexes))

@@ -14,7 +14,7 @@ from ko_tui.texts.i18n import join
 _LOG = "E1201 10:00:00.000000 1 pod.go:50]"
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "present", "absent"),
     [
@@ -69,6 +69,7 @@ def test_a_pod_can_be_named_like_a_kind(words: str, joined: str) -> None:
     assert join_kinds(words.split(), 2) == joined.split()
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("release", [None, (3, 5)])
 def test_a_diverting_route_comes_before_its_recirculations_and_the_unread_network(
     release: tuple[int, int] | None, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
@@ -78,11 +79,13 @@ def test_a_diverting_route_comes_before_its_recirculations_and_the_unread_networ
     assert json.loads(capsys.readouterr().out)["findings"][0]["key"] == "rerouted_out"
 
 
+@pytest.mark.sweep
 def test_the_cause_of_an_empty_service_comes_first(capsys: pytest.CaptureFixture[str]) -> None:
     main(["--demo", "why", "svc/empty"])
     assert "tier=front-end" in capsys.readouterr().out.splitlines()[0]
 
 
+@pytest.mark.slow
 def test_diagnose_counts_the_blocks_that_it_shows(capsys: pytest.CaptureFixture[str]) -> None:
     main(["--demo", "diagnose"])
     text = capsys.readouterr().out
@@ -91,6 +94,7 @@ def test_diagnose_counts_the_blocks_that_it_shows(capsys: pytest.CaptureFixture[
     assert "…" not in text
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("line", "present"), [("logs deploy/a", "kubectl logs POD"), ("pods -n void", "ko-tui: No pods")]
 )
@@ -99,6 +103,7 @@ def test_usage_error(line: str, present: str, capsys: pytest.CaptureFixture[str]
     assert present in capsys.readouterr().err
 
 
+@pytest.mark.sweep
 def test_an_address_without_a_port_leads_to_whois(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["--demo", "trace", "client", "10.16.0.99:80"]) == 3
     answer = capsys.readouterr().out
@@ -110,6 +115,7 @@ def test_joined_chinese_sentences_keep_their_full_stops() -> None:
     assert join(" ", ("已丢弃。", "未检查。")) == "已丢弃。未检查。"
 
 
+@pytest.mark.slow
 def test_a_reply_that_may_return_from_outside_names_its_route(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["--demo", "trace", "node", "kube-ovn-worker2", "web-0:8080"]) == 3
     text = capsys.readouterr().out

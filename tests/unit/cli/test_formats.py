@@ -21,6 +21,7 @@ def run(capsys: Capture, line: str) -> tuple[int, str]:
     return main(line.split()), capsys.readouterr().out
 
 
+@pytest.mark.slow
 def test_yaml_and_json_have_the_same_content(capsys: Capture) -> None:
     as_json = run(capsys, "--demo -o json whois 10.16.0.11")[1]
     as_yaml = run(capsys, "--demo whois 10.16.0.11 -oyaml")[1]
@@ -28,11 +29,13 @@ def test_yaml_and_json_have_the_same_content(capsys: Capture) -> None:
     assert yaml.safe_load(as_yaml) == json.loads(as_json)
 
 
+@pytest.mark.slow
 def test_all_namespaces_overrides_the_namespace(capsys: Capture) -> None:
     output = run(capsys, "--demo pods -n prod -A -l role=client -o json")[1]
     assert [row["namespace"] for row in json.loads(output)["pods"]] == ["default"]
 
 
+@pytest.mark.slow
 def test_each_finding_is_a_metric(capsys: Capture) -> None:
     findings = json.loads(run(capsys, "--demo status -o json")[1])["findings"]
     status, output = run(capsys, "--demo status -o prometheus")
@@ -52,6 +55,7 @@ def test_a_failed_check_is_a_metric_too(capsys: Capture, tmp_path: Path) -> None
     assert "\nko_tui_status 3.0\n" in output
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(("typed", "command"), [("get subnets", "whois subnets"), ("stauts", "status")])
 def test_an_unknown_command_is_corrected(capsys: Capture, typed: str, command: str) -> None:
     assert main(typed.split()) == 2

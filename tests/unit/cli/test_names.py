@@ -30,6 +30,7 @@ def demo() -> Iterator[Cluster]:
         yield session
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("typed", "key", "packet"),
     [
@@ -63,6 +64,7 @@ def test_a_deployment_is_found_by_the_owners_of_its_pods(demo: Cluster) -> None:
     assert find_endpoint(demo, "deploy/ovn-central", "kube-system").workload == "ovn-central"
 
 
+@pytest.mark.sample(every=3, rest="sweep")
 @pytest.mark.parametrize(
     ("typed", "correction"),
     [
@@ -103,6 +105,7 @@ def test_the_choice_among_replicas_is_reported(demo: Cluster) -> None:
     assert notes[0].values["count"] == 2
 
 
+@pytest.mark.slow
 def test_labels_and_workloads_select_pods(demo: Cluster) -> None:
     assert [row.name for row in Pods(selector="app=web,!tier").run(demo).pods] == ["client"]
     assert {row.name for row in Pods("sts/web").run(demo).pods} == {"web-0", "web-1"}
@@ -115,6 +118,7 @@ def test_an_empty_selection_is_not_healthy(demo: Cluster, query: Pods) -> None:
     assert caught.value.exit_code == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "result_type", "ok"),
     [
@@ -141,11 +145,13 @@ def test_whois_takes_dns_names(demo: Cluster, typed: str) -> None:
     assert {owner.key for owner in Whois(typed).run(demo).owners} == {"svc/kube-system/kube-dns"}
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("typed", ["svc/empty", "empty.default", "http://empty.default.svc.cluster.local"])
 def test_changes_takes_the_names_of_a_service(demo: Cluster, typed: str) -> None:
     assert Changes(typed).run(demo).ok is False
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("line", ["vsctl nosuch show", "drops --node nosuch", "changes svc/nosuch"])
 def test_other_commands_reject_unknown_names(line: str) -> None:
     assert main(["--demo", *line.split()]) == 2
@@ -156,11 +162,13 @@ def test_the_host_of_a_url_is_in_the_namespace_of_the_client() -> None:
     assert (request.destination, request.hostname) == ("svc/prod/web", "web")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("options", "status"), [("", 2), ("-n vpc2", 1)])
 def test_an_address_of_two_vpcs_needs_a_namespace(options: str, status: int) -> None:
     assert main(["--demo", "why", "10.16.0.11", *options.split()]) == status
 
 
+@pytest.mark.slow
 def test_a_field_selector_selects_pods(demo: Cluster) -> None:
     rows = Pods("~default/(client|web-0)", field_selector="spec.nodeName!=kube-ovn-worker2").run(demo).pods
     assert [row.name for row in rows] == ["client"]
@@ -171,6 +179,7 @@ def test_a_reply_to_the_physical_network_is_not_a_duplicate_address(demo: Cluste
     assert "to the physical network" in answer.headline
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "ok"),
     [
@@ -186,15 +195,18 @@ def test_a_host_name_needs_dns(demo: Cluster, line: str, ok: bool) -> None:
     assert any(finding.key == "dns_lookup" for finding in result.findings) is not ok
 
 
+@pytest.mark.slow
 def test_why_takes_a_node(demo: Cluster) -> None:
     assert Why("node/kube-ovn-worker2").run(demo).ok is False
 
 
+@pytest.mark.slow
 def test_pods_prints_names_for_other_commands(capsys: pytest.CaptureFixture[str]) -> None:
     main(["--demo", "pods", "-n", "vpc2", "--problems", "-o", "name"])
     assert capsys.readouterr().out == "vpc2/tenant-b\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("destination", ["nowhere/pod", "default/servr"])
 def test_no_advice_follows_a_command(destination: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["--demo", "trace", "node/nox", destination]) == 2

@@ -32,6 +32,7 @@ def test_the_list_of_commands_fits_on_a_small_screen(code: str) -> None:
     assert max(map(cell_len, lines)) <= 80
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("name", QUERIES)
 def test_the_help_starts_with_valid_examples(name: str) -> None:
     first_paragraph = CommandParser(name).format_help().partition("\n\n")[0]
@@ -40,6 +41,7 @@ def test_the_help_starts_with_valid_examples(name: str) -> None:
         parse_command(name, [], shlex.split(arguments))
 
 
+@pytest.mark.sample(every=15, rest="sweep")
 @pytest.mark.parametrize("lang", ["en", "zh"])
 @pytest.mark.parametrize("name", QUERIES)
 def test_the_daily_options_are_on_the_first_screen(
@@ -51,6 +53,7 @@ def test_the_daily_options_are_on_the_first_screen(
     assert not heading or len(daily.splitlines()) <= 24
 
 
+@pytest.mark.sweep
 def test_the_generated_files_are_current(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COLUMNS", reference.COLUMNS)
     files = reference.generated_files()
@@ -58,6 +61,7 @@ def test_the_generated_files_are_current(monkeypatch: pytest.MonkeyPatch) -> Non
     assert not stale, "Run python -m docs.reference."
 
 
+@pytest.mark.sweep
 def test_the_recorded_outputs_match_their_schemas() -> None:
     checked = set()
     for path in RECORDED:

@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.cli.mcp.tools import TOOLS
 from ko_tui.command_line.queries import QUERIES
 from ko_tui.config import parse_settings
@@ -22,6 +22,7 @@ OFFER = re.compile(
 MAY_NAME_THEM = ("command_line/removed.py", "docs/upgrade.md")
 
 
+@pytest.mark.sample(every=6, rest="sweep")
 @pytest.mark.parametrize(
     ("line", "replacement"),
     [
@@ -57,6 +58,7 @@ def test_a_key_for_a_removed_command_is_ignored() -> None:
     assert parse_settings({"keys": {"fix": "x", "reply": "v"}}, "config.toml").keys == {"reply": "v"}
 
 
+@pytest.mark.slow
 def test_nothing_offers_a_removed_command() -> None:
     colon_names = {name for _, command in every_command() for name in command.colon}
     assert {*QUERIES, *TOOLS, *colon_names}.isdisjoint({*REMOVED, "at", "what_if"})

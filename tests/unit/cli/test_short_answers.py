@@ -63,6 +63,7 @@ def assert_calm(lines: Sequence[Line], height: int = 23) -> None:
     assert not [text for line in lines for text, tone in line if tone in ("bad", "warn")]
 
 
+@pytest.mark.slow
 def test_status_has_its_tables_only_if_wide(healthy: Cluster) -> None:
     result = Status().run(healthy)
     assert_calm(render_status(result, Status(), TERMINAL), 5)
@@ -79,6 +80,7 @@ def test_a_policy_is_not_a_problem_of_its_pod(healthy: Cluster) -> None:
     assert len(render_pods(result, Pods(), Page())) == 1 + len(result.pods)
 
 
+@pytest.mark.slow
 def test_a_policy_does_not_hide_a_failed_read(healthy: Cluster) -> None:
     pod = find_endpoint(healthy, "prod/db-0", "")
     checks = EndpointChecks(CheckResult(unread={None: [UnreadError("timed out", is_error=True)]}))
@@ -90,6 +92,7 @@ def test_a_policy_does_not_hide_a_failed_read(healthy: Cluster) -> None:
     ]
 
 
+@pytest.mark.slow
 def test_sources_that_are_not_meant_to_connect(healthy: Cluster) -> None:
     result = Why("prod/api", ("tcp", "80")).run(healthy)
     states = {reach.source.key: reach.state for reach in result.sources}
@@ -123,6 +126,7 @@ def test_a_peered_vpc_is_meant_to_connect(healthy: Cluster, monkeypatch: pytest.
     assert result.state is ReachState.FAILS
 
 
+@pytest.mark.slow
 def test_advice_to_change_something_is_not_followed_by_a_listing() -> None:
     change = r"(^|[.,] |and |or )(restart|remove|delete|correct|recreate|replace|enable|set) [^.:]*"
     listing = r"(kubectl (get|describe|logs)|(kubectl ko|ko-tui) \w+ctl (\S+ )?(find|show|\S*list))\b"

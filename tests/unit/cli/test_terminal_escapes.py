@@ -30,12 +30,14 @@ def printed(
     return capsys.readouterr().out
 
 
+@pytest.mark.sweep
 def test_raw_output(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
     shown = printed(capsys, monkeypatch, "--raw", terminal=True)
     assert "ovn\\x1b[2J\\x9b2J\\u202ecluster" in shown and "\x1b" not in shown
     assert HOSTILE in printed(capsys, monkeypatch, "--raw", terminal=False), "a program reads it as it is"
 
 
+@pytest.mark.sweep
 def test_json(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
     text = printed(capsys, monkeypatch, "--json", terminal=False)
     assert not {"\x1b", "\x9b", "\u202e"} & set(text)
@@ -48,6 +50,7 @@ def test_escaped_json_has_the_same_value() -> None:
     assert "网络" in json_text(value)
 
 
+@pytest.mark.sweep
 def test_a_terminal_without_utf_8_gets_ascii(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

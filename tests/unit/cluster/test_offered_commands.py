@@ -29,6 +29,7 @@ def renamed(content: bytes) -> bytes:
     return re.sub(rb'(?<=["/])tenant-b(?=\.vpc2|")', lambda _: json.dumps(HOSTILE)[1:-1].encode(), content)
 
 
+@pytest.mark.slow
 def test_a_name_in_a_saved_cluster(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     model, saved = Archive(Path(MODEL_FILE)), tmp_path / "renamed.kosnap"
     with write_archive(saved) as writer:
@@ -46,12 +47,14 @@ def test_a_name_in_a_saved_cluster(tmp_path: Path, capsys: pytest.CaptureFixture
         assert any(HOSTILE.partition("\n")[0] in word for word in shlex.split(command)), command
 
 
+@pytest.mark.sweep
 def test_the_advice_to_record_a_probe(capsys: pytest.CaptureFixture[str]) -> None:
     main(["--demo", "trace", "server", "web-1", "tcp", "9", "--probe"])
     [command] = re.findall(r"ko-tui .*snapshot save.*", capsys.readouterr().err)
     assert shlex.split(command)[-3:] == ["--connection", "server -> web-1:9 tcp", "--probe"]
 
 
+@pytest.mark.sample(every=3, rest="sweep")
 @pytest.mark.parametrize(
     ("template", "value", "shown"),
     [

@@ -43,6 +43,7 @@ def session() -> Iterator[Cluster]:
     session.close()
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("line", "cause"),
     [
@@ -72,6 +73,7 @@ def test_of_traces_in_the_model(session: Cluster, line: str, cause: str) -> None
     assert trace_request(session, parse_line(line)).explained.cause == cause
 
 
+@pytest.mark.slow
 def test_the_next_step_after_a_route_is_the_route(session: Cluster) -> None:
     explained = trace_request(session, parse_line("default/web-0 svc/kube-system/kube-dns udp 53")).explained
     assert re.match(
@@ -79,6 +81,7 @@ def test_the_next_step_after_a_route_is_the_route(session: Cluster) -> None:
     )
 
 
+@pytest.mark.sweep
 def test_a_packet_to_a_service_counts_as_one_to_its_endpoint(session: Cluster) -> None:
     """ovn-trace may leave open to which."""
     plan = prepare_trace(session, parse_line("default/client svc/kube-system/kube-dns udp 53"))
@@ -86,6 +89,7 @@ def test_a_packet_to_a_service_counts_as_one_to_its_endpoint(session: Cluster) -
     assert packet == {"ip4.dst": "10.16.0.4", "udp.dst": "53"}
 
 
+@pytest.mark.slow
 def test_endpoints_that_a_service_has_lost_are_named(monkeypatch: pytest.MonkeyPatch) -> None:
     session = open_model()
     labels = Metadata(labels={"kubernetes.io/service-name": "web"})
@@ -279,6 +283,7 @@ def test_subnets_and_routers_name_their_entry() -> None:
     )
 
 
+@pytest.mark.slow
 def test_reach_names_the_rule_once_for_all_who_fail_by_it(session: Cluster) -> None:
     found = reach(session, parse_words(["all", "prod/api", "tcp", "80"]))
     reasons = {one.why for one in found if "NetworkPolicy" in one.why}
@@ -295,6 +300,7 @@ def test_a_policy_is_found_although_its_namespace_has_hyphens() -> None:
     assert names.port_group("only.x.team.a") is None, "it may be of a or of team-a"
 
 
+@pytest.mark.sweep
 def test_a_service_comes_before_the_pods_with_its_name_as_a_prefix(session: Cluster) -> None:
     assert (
         prepare_trace(session, parse_line("default/client default/web tcp 80")).destination.key

@@ -40,8 +40,6 @@ from tests.support.changed_model import NO_NODE, Change, changed_model, model_wi
 from tests.support.saved import MODEL_FILE, uncached
 from tests.support.sources import reach_from
 
-pytestmark = pytest.mark.sweep
-
 GATEWAY = "cr-ovn-cluster-ovn-external"
 
 
@@ -49,6 +47,7 @@ def traced(session: Cluster, line: str) -> Connection:
     return trace_request(session, parse_line(line))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("port", "line", "owner"),
     [
@@ -76,6 +75,7 @@ def test_no_packet_goes_by_a_port_without_a_node(port: str, line: str, owner: st
     assert document["verdict"] == "dropped"
 
 
+@pytest.mark.slow
 def test_reach_does_not_count_an_unbound_port() -> None:
     session = changed_model(("sb", "Port_Binding", "server.default", NO_NODE))
     found = {
@@ -85,6 +85,7 @@ def test_reach_does_not_count_an_unbound_port() -> None:
     assert "is not bound to any node" in found["default/client"].why
 
 
+@pytest.mark.slow
 def test_a_database_without_any_bound_port_is_no_cluster_without_network() -> None:
     """One that only ovn-northd wrote, for a test."""
     session = changed_model()
@@ -93,6 +94,7 @@ def test_a_database_without_any_bound_port_is_no_cluster_without_network() -> No
     assert traced(session, "default/client default/server tcp 80").explained.verdict is Verdict.DELIVERED
 
 
+@pytest.mark.slow
 def test_the_status_names_unbound_ports() -> None:
     health = collect_health(changed_model(("sb", "Port_Binding", "server.default", NO_NODE)))
     (finding,) = health.findings
@@ -102,6 +104,7 @@ def test_the_status_names_unbound_ports() -> None:
     ]
 
 
+@pytest.mark.slow
 def test_diagnose_has_the_findings_of_the_status() -> None:
     session = changed_model(("sb", "Port_Binding", "server.default", NO_NODE))
     report = diagnose(session)
@@ -111,6 +114,7 @@ def test_diagnose_has_the_findings_of_the_status() -> None:
     assert [check.severity for check in elsewhere if check.key == "port.unbound"] == [Severity.OK]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("subnet", "found"),
     [
@@ -145,6 +149,7 @@ def test_what_a_snapshot_lacks_is_unknown(monkeypatch: pytest.MonkeyPatch) -> No
     assert plain(health_lines(health, 80)[0]).startswith(" ? Unknown: Kube-OVN objects")
 
 
+@pytest.mark.slow
 def test_the_status_names_a_disabled_port() -> None:
     port = "server.default"
     (finding,) = collect_health(
@@ -154,6 +159,7 @@ def test_the_status_names_a_disabled_port() -> None:
     assert finding.next_step.endswith(f"lsp-set-enabled {port} enabled")
 
 
+@pytest.mark.slow
 def test_the_status_names_the_subnet_of_a_disabled_router_port() -> None:
     port = "ovn-cluster-dhcp-net"
     finding, disabled = collect_health(
@@ -164,6 +170,7 @@ def test_the_status_names_the_subnet_of_a_disabled_router_port() -> None:
     assert finding.next_step.endswith(f"set Logical_Router_Port {port} enabled=true")
 
 
+@pytest.mark.slow
 def test_the_status_names_unbound_gateways() -> None:
     (finding,) = collect_health(changed_model(("sb", "Port_Binding", GATEWAY, NO_NODE))).findings
     assert finding.key == "port.gateway" and GATEWAY in finding.title
@@ -174,6 +181,7 @@ SAME_MAC = "00:00:00:da:8a:6d"
 ROUTER_MAC, ROUTER_PORT = "00:00:00:bc:d9:26", "ovn-cluster-ovn-default"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "database", "columns", "address"),
     [
@@ -198,6 +206,7 @@ def test_whether_a_packet_reaches_an_address_of_two_ports_is_unknown(
     assert (one.reached, one.why, one.key) == (None, explained.headline, "port.shared_address")
 
 
+@pytest.mark.slow
 def test_what_leaves_for_the_internet_by_a_shared_address_may_not_be_answered() -> None:
     session = changed_model(("nb", "Logical_Switch_Port", "web-0.default", SHARED))
     assert traced(session, "default/server 8.8.8.8 icmp").diagnosis.reason_key == "port.shared_address"
@@ -211,6 +220,7 @@ def changed_chassis(node: str, columns: dict[str, Any], *ports: str) -> Cluster:
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "verdict"),
     [
@@ -230,6 +240,7 @@ def test_pods_of_a_node_whose_ovn_controller_was_stopped_reach_each_other(
     assert told.startswith("Node kube-ovn-worker has no chassis.")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("line", ["default/dhcp-pod 203.0.113.1 icmp", "default/web-0 8.8.8.8 tcp 443"])
 def test_nothing_leaves_by_a_node_without_the_physical_network(line: str) -> None:
     """Also when its gateway's MAC address is not known yet: no request for it leaves."""
@@ -243,6 +254,7 @@ def test_nothing_leaves_by_a_node_without_the_physical_network(line: str) -> Non
     assert (one.reached, one.key) == (False, "chassis.mapping")
 
 
+@pytest.mark.slow
 def test_the_status_names_shared_addresses() -> None:
     root, records, finding = collect_health(
         changed_model(("nb", "Logical_Switch_Port", "web-0.default", SHARED))
@@ -254,6 +266,7 @@ def test_the_status_names_shared_addresses() -> None:
     assert finding.evidence == "default/server, default/web-0"
 
 
+@pytest.mark.slow
 def test_a_pod_may_not_have_the_address_of_its_gateway() -> None:
     columns = {"addresses": "00:00:00:e6:ef:c8 10.16.0.1"}
     root, records, finding = collect_health(
@@ -263,6 +276,7 @@ def test_a_pod_may_not_have_the_address_of_its_gateway() -> None:
     assert "ovn-cluster-ovn-default" in finding.evidence and "default/web-0" in finding.evidence
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("server", "owner"), [(SAME_MAC, "default/server"), (ROUTER_MAC, ROUTER_PORT)])
 def test_the_status_names_a_mac_address_of_two_ports(server: str, owner: str) -> None:
     """That of the router's port too: packets to other networks may then go to the pod."""
@@ -276,6 +290,7 @@ def test_the_status_names_a_mac_address_of_two_ports(server: str, owner: str) ->
     assert traced(session, line).explained.headline.startswith(f"{server} is assigned to several ports")
 
 
+@pytest.mark.slow
 def test_the_status_names_the_node_that_may_claim_a_port_which_is_on_another() -> None:
     """A migration that failed leaves it so."""
     elsewhere = {"options": ["map", [["requested-chassis", "kube-ovn-control-plane"]]], **NO_NODE}
@@ -288,6 +303,7 @@ def test_the_status_names_the_node_that_may_claim_a_port_which_is_on_another() -
     assert explained.next_steps[0] == finding.next_step
 
 
+@pytest.mark.slow
 def test_the_status_names_services_with_old_endpoints() -> None:
     """Neither 10.16.0.99 nor 192.0.2.1 is in the EndpointSlices of the Service."""
     name = "cluster-tcp-loadbalancer"
@@ -300,6 +316,7 @@ def test_the_status_names_services_with_old_endpoints() -> None:
     assert finding.evidence == "10.96.0.100:80/TCP still has 10.16.0.99:8080, 192.0.2.1:80"
 
 
+@pytest.mark.slow
 def test_two_vpcs_may_have_the_same_address() -> None:
     """vpc2/tenant-b has 10.16.0.11 too."""
     session = changed_model(options=SessionOptions(snapshot=MODEL_FILE))
@@ -330,6 +347,7 @@ def test_nothing_goes_back_to_the_network_of_an_external_port() -> None:
     }
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(("address", "lost"), [("10.17.0.5", True), ("8.8.8.8", False), ("10.99.0.1", False)])
 def test_what_leaves_for_the_physical_network_is_lost_when_a_pod_has_the_address(
     address: str, lost: bool
@@ -342,6 +360,7 @@ def test_what_leaves_for_the_physical_network_is_lost_when_a_pod_has_the_address
     assert (trace.outcomes[0].reason == MISROUTED) == lost
 
 
+@pytest.mark.slow
 def test_a_port_that_another_node_has_claimed_is_told() -> None:
     (other,) = (
         changed_model()
@@ -363,7 +382,7 @@ def test_a_port_that_another_node_has_claimed_is_told() -> None:
     assert "is in VPC" in traced(session, "vpc2/tenant-a default/server tcp 8080").explained.headline
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize("address", ["10.16.0.10", "10.16.0.12", "10.16.0.13"])
 def test_an_acl_that_only_the_second_packet_to_a_service_meets_is_found(address: str) -> None:
     """The first has the Service's address at the ACLs, every other that of the endpoint."""
@@ -378,6 +397,7 @@ def test_an_acl_that_only_the_second_packet_to_a_service_meets_is_found(address:
     assert (found["default/server"], found["default/client"]) == ((f"{address}:8080",), ())
 
 
+@pytest.mark.sweep
 def test_a_load_balancer_of_a_router_serves_no_pods() -> None:
     """As OvnDnatRule makes it; real connections: tests/release/test_told_alike.py."""
     session = changed_model()
@@ -413,6 +433,7 @@ def test_a_load_balancer_of_a_router_serves_no_pods() -> None:
     assert traced(session, "default/client 203.0.113.51 tcp 80").explained.verdict is Verdict.LEFT
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("activated", "key"), [({}, "port.not_activated"), ({"additional-chassis-activated": "there"}, "")]
 )
@@ -433,6 +454,7 @@ def test_a_migrated_vm_gets_packets_once_it_has_announced_itself(activated: dict
     assert traced(session, "default/web-1 default/vm1 tcp 8080").diagnosis.reason_key == key
 
 
+@pytest.mark.slow
 def test_a_vm_that_is_migrated_gets_copies_on_both_nodes() -> None:
     """Both nodes have its interface: seen with ovn-controller 23.03, option requested-chassis of ovn-nb(5)."""
     (there,) = changed_model().rows("sb", "Chassis", ("_uuid",), where=("hostname=kube-ovn-worker",)).value
@@ -444,6 +466,7 @@ def test_a_vm_that_is_migrated_gets_copies_on_both_nodes() -> None:
     assert explained.hops[-1].note == "a copy also goes to kube-ovn-worker while the VM is migrated"
 
 
+@pytest.mark.sweep
 def test_what_leaves_without_an_snat_rule_has_the_address_of_the_pod() -> None:
     line, told = "default/dhcp-pod 203.0.113.1 icmp", "SNAT: 10.17.0.5 → 203.0.113.254"
 
@@ -477,6 +500,7 @@ def test_what_leaves_without_an_snat_rule_has_the_address_of_the_pod() -> None:
     assert "10.17.0.0/16 → 203.0.113.254" in explained.headline  # the rule exists, but has no flow
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("source", ["default/server", "default/dhcp-pod"])
 @pytest.mark.parametrize(
     ("change", "key"),
@@ -492,6 +516,7 @@ def test_a_pod_without_its_port_has_one_cause_for_all_senders(
     assert traced(session, f"{source} default/web-1 tcp 8080").diagnosis.reason_key == key
 
 
+@pytest.mark.slow
 def test_an_address_that_no_port_has_is_nobodys() -> None:
     """All ports of the subnet have fixed addresses. With one that takes any, somebody may reply."""
     line = "default/dhcp-pod 10.16.0.99 tcp 80"
@@ -500,6 +525,7 @@ def test_an_address_that_no_port_has_is_nobodys() -> None:
     assert traced(changed_model(any_address), line).explained.verdict is Verdict.CONTROLLER
 
 
+@pytest.mark.slow
 def test_each_reason_of_the_endpoints_is_told() -> None:
     session = changed_model(("sb", "Port_Binding", "web-1.default", NO_NODE))
     causes = traced(session, "default/dhcp-pod svc/default/web tcp 80").explained.cause.splitlines()
@@ -541,6 +567,7 @@ def test_a_vlan_that_is_another_in_ovn_is_told() -> None:
     assert unknown.value.exit_code == 3
 
 
+@pytest.mark.slow
 def test_a_limit_of_the_rate_is_told() -> None:
     flows = changed_model().rows("sb", "Logical_Flow", ("_uuid", "external_ids")).value
     limits = [str(row["_uuid"]) for row in flows if row["external_ids"]["stage-name"] == "ls_out_qos_meter"]

@@ -18,11 +18,10 @@ from ko_tui.ovn.verdict import Verdict
 from tests.support.recorded_traces import VERSIONS, asked, runs, simulator
 from tests.support.saved import open_model
 
-pytestmark = pytest.mark.sweep
-
 ICMP = "icmp4 {eth.dst <-> eth.src; };"
 
 
+@pytest.mark.sample(every=3, rest="sweep")
 @pytest.mark.parametrize(
     ("stage", "match", "actions", "reason"),
     [
@@ -58,6 +57,7 @@ def test_a_flow_has_one_reason(stage: str, match: str, actions: str, reason: str
     assert reason_of(stage, match, actions) == reason
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", VERSIONS)
 def test_a_trace_why_not_and_the_counters_name_the_same_reason(version: str) -> None:
     """The texts are of the real ovn-trace; the rows are what the counters of drops know of the flow."""
@@ -84,7 +84,7 @@ def test_a_trace_why_not_and_the_counters_name_the_same_reason(version: str) -> 
     assert compared > 20
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "destination",
     [
@@ -112,6 +112,7 @@ def test_a_pair_of_the_model_has_the_same_reason_in_reach_and_trace(destination:
     assert compared
 
 
+@pytest.mark.slow
 def test_a_flow_with_an_old_hint_belongs_to_the_acl_that_is_like_it() -> None:
     """Kube-OVN writes a policy's ACLs again when its pods change, and ovn-northd keeps the flow with its hint."""
     session = open_model()

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.commands.explain.text import SKIPPED, explain_text
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from tests.support.folders import FIXTURES
 from tests.support.wrapping import wrapped
 
@@ -20,6 +20,8 @@ TRACE = (FIXTURES / "pasted" / "interconnect-remote.txt").read_text()
 each_listing = pytest.mark.parametrize("path", LISTINGS, ids=lambda path: path.stem)
 
 
+@pytest.mark.sweep
+@pytest.mark.sample(every=3)
 @each_listing
 @pytest.mark.parametrize("width", [80, 120, 1000])
 def test_a_listing_gets_one_line(
@@ -33,6 +35,7 @@ def test_a_listing_gets_one_line(
     assert not out and "ko-tui status" in line
 
 
+@pytest.mark.sample(every=15, rest="sweep")
 @each_listing
 def test_a_trace_beside_a_listing_keeps_its_verdict(path: Path) -> None:
     (alone,) = explain_text(TRACE).sections

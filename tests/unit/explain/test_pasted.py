@@ -72,17 +72,17 @@ def told(explained: ExplainedTrace) -> tuple[object, ...]:
     return explained.verdict, explained.trace.outputs, explained.headline, sentences
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize("name", NAMES)
 @pytest.mark.parametrize("damage", DAMAGES.values(), ids=DAMAGES)
 @pytest.mark.parametrize("version", ["22.03.8", "25.03.3"])
-@pytest.mark.sweep
 def test_copying_changes_nothing(version: str, damage: Callable[[str], str], name: str) -> None:
     text = traces(version)[name]
     assert as_printed(text).rstrip("\n") == text.rstrip("\n")
     assert told(explain_trace(parse(as_printed(damage(text))))) == told(explain_trace(parse(text)))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", ["22.03.8", "25.03.3"])
 def test_a_trace_without_its_end_has_no_verdict(version: str) -> None:
     text = traces(version)["trace-svc-dns-udp"]
@@ -101,6 +101,7 @@ def test_lines_that_are_cut_off_are_told_and_their_tables_explained() -> None:
     assert any("lines are truncated" in note for note in explained.notes)
 
 
+@pytest.mark.sweep
 def test_a_trace_without_its_beginning_says_so() -> None:
     text = traces("25.03.3")["trace-svc-dns-udp"]
     explained = explain_trace(parse(as_printed(text[text.index("lr_in_ip_routing") :])))
@@ -108,6 +109,7 @@ def test_a_trace_without_its_beginning_says_so() -> None:
     assert any("beginning of the trace is missing" in note for note in explained.notes)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["trace-ttl-0", "trace-acl-reject"])
 def test_an_error_without_its_underline_does_not_end_the_packet(name: str) -> None:
     text = traces("25.03.3")[name]

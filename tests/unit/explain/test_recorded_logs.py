@@ -19,9 +19,8 @@ def problems(lines: Iterable[str]) -> list[LogMessage]:
     return messages
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.slow
 @pytest.mark.parametrize("release", RELEASES)
-@pytest.mark.sweep
 def test_every_message_is_known_and_those_of_a_healthy_cluster_are_harmless(release: str) -> None:
     files = [read_records(path) for path in (FOLDER / "recordings" / release).glob(f"*{SUFFIX}")]
     healthy = problems(line for base, *_ in files for line in base["log"])
@@ -37,6 +36,7 @@ def test_every_message_is_known_and_those_of_a_healthy_cluster_are_harmless(rele
     assert [message.text for message in changed if not message.key] == []
 
 
+@pytest.mark.sweep
 def test_the_messages_about_refused_pods_are_known() -> None:
     (record,) = read_records(RECORD)
     messages = list(parse_messages(record["log"]))

@@ -127,6 +127,7 @@ def test_a_policy_has_one_row_for_each_rule(switch: Pipelines) -> None:
     assert [(row.priority, row.action) for row in rows] == [(3001, "allowed"), (3000, "dropped")]
 
 
+@pytest.mark.sweep
 def test_5000_similar_flows_are_one_row_that_hides_no_difference() -> None:
     ports = ["a.default"] * 5000
     ports[1234] = "b.default"
@@ -155,9 +156,9 @@ def repeated_rows(rows: TableRows[Any]) -> list[str]:
     return [text for (_, text), count in texts.items() if count > 1]
 
 
-@pytest.mark.sample(every=10)
+@pytest.mark.slow
+@pytest.mark.sample(every=5, rest="long")
 @pytest.mark.parametrize("snapshot", SNAPSHOTS, ids=lambda path: path.stem)
-@pytest.mark.sweep
 def test_rows_are_distinct_and_have_their_values(snapshot: Path) -> None:
     with closing(open_session(SessionOptions(snapshot=str(snapshot)))) as session:
         store = logical_flows(session, "").value
@@ -166,8 +167,8 @@ def test_rows_are_distinct_and_have_their_values(snapshot: Path) -> None:
     assert_readable([build_pipelines(store.stages(datapath.uuid), endpoints) for datapath in listed])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("file", sorted((FIXTURES / "flows").glob("*.xz")), ids=lambda path: path.stem)
-@pytest.mark.sweep
 def test_rows_of_other_releases_are_distinct_and_have_their_values(file: Path) -> None:
     printed = lzma.decompress(file.read_bytes())
     store = FlowStore()
@@ -195,6 +196,7 @@ def assert_has_value(flow: Flow, action: str) -> None:
         assert hop is None or hop[1] in action
 
 
+@pytest.mark.slow
 def test_openflow_rows_are_distinct_and_name_their_pods() -> None:
     with closing(open_session(SessionOptions(demo=True))) as session:
         dump = dump_flows(session, "kube-ovn-worker2")
@@ -205,6 +207,7 @@ def test_openflow_rows_are_distinct_and_name_their_pods() -> None:
     assert not [text for table in tables for text in repeated_rows(TableRows(table.groups, rules.row))]
 
 
+@pytest.mark.slow
 def test_openflow_registers_have_the_names_and_values_of_their_logical_flows() -> None:
     """ovn-controller made these flows from the logical ones."""
     with closing(open_session(SessionOptions(demo=True))) as session:
@@ -265,6 +268,7 @@ def test_an_address_does_not_find_longer_ones() -> None:
     assert not flow_test("10.16.0.1")(line("ip4.dst == 10.16.0.12", ALLOW))
 
 
+@pytest.mark.sweep
 def test_the_search_of_all_flows_finds_what_each_datapath_finds(model: Cluster) -> None:
     listed = [datapath for datapath in datapaths(model).value if datapath.name == "ovn-default"]
     loaded = load_flows(model, logical_flows(model, ""), listed[0], TracedFlows(), Cancel())
@@ -285,6 +289,7 @@ def test_the_nodes_of_a_match_are_those_of_its_ports(model: Cluster) -> None:
     assert len(nodes_of_match(model, "ip", switch)) == 3
 
 
+@pytest.mark.sweep
 def test_every_word_of_a_filter_must_match() -> None:
     test = flow_test("80 tcp")
     assert test(line("tcp.dst == 80", ALLOW))

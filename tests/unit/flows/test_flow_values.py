@@ -15,6 +15,7 @@ from tests.integration.screens.conftest import open_demo
 MAC = "0a:00:00:00:00:01"
 
 
+@pytest.mark.sample(every=3, rest="sweep")
 @pytest.mark.parametrize(
     ("stage", "actions", "value"),
     [
@@ -39,6 +40,7 @@ def test_a_row_has_the_value(stage: str, actions: str, value: str) -> None:
     assert value in action and " = " not in action
 
 
+@pytest.mark.sweep
 def test_openflow_replies_have_the_addresses_of_the_pods() -> None:
     demo = open_demo()
     pods = {end.name: end for end in demo.inventory().endpoints}
@@ -57,6 +59,7 @@ def test_openflow_replies_have_the_addresses_of_the_pods() -> None:
         )
 
 
+@pytest.mark.slow
 def test_the_drops_of_tables_are_those_of_the_command() -> None:
     demo = open_demo()
     nodes = (end.name for end in demo.inventory().endpoints if end.kind == "node")

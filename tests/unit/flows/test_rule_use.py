@@ -24,8 +24,6 @@ from ko_tui.render.port_ranges import ports_text
 from tests.support.changed_model import changed_model
 from tests.support.saved import open_model, put_in_doubt
 
-pytestmark = pytest.mark.sweep
-
 API = "prod/api-6b9f7"
 ALLOW = "$np1.prod.ingress.allow.IPv4.0"
 
@@ -61,6 +59,7 @@ def test_a_stale_database_puts_the_connections_in_doubt() -> None:
     assert use_of(cluster, flows_with(cluster, ALLOW)[0]).doubt
 
 
+@pytest.mark.slow
 def test_equal_priorities_put_the_connections_in_doubt(model: Cluster) -> None:
     cluster = with_flows(model, ALLOW, priority=3000)
     assert use_of(cluster, flows_with(cluster, ALLOW)[0]).doubt
@@ -74,12 +73,14 @@ def test_a_group_is_named_only_with_all_its_members(model: Cluster) -> None:
     assert names.of(prod & ~roster.bit(roster.endpoints[API])) == ["prod/db-0"]
 
 
+@pytest.mark.sweep
 def test_each_flow_of_an_acl_has_its_connections(model: Cluster) -> None:
     first, second = (use_of(model, flow) for flow in flows_with(model, ALLOW))
     assert first == second
     assert (first.sources, first.destinations) == (["role=client in default"], [API])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("datapath", "stage"),
     [
@@ -101,6 +102,7 @@ def test_the_example_of_a_rule_passes_it(model: Cluster, datapath: str, stage: s
         )
 
 
+@pytest.mark.slow
 def test_a_shadowed_acl_names_the_higher_one(model: Cluster) -> None:
     cluster = with_flows(model, ALLOW, priority=2999)
     use = use_of(cluster, flows_with(cluster, ALLOW)[0])
@@ -117,6 +119,7 @@ def test_an_earlier_tier_shadows_an_acl() -> None:
     assert any(each.flow.match.startswith("reg8[30..31] == 2") for each in use.shadows)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("tcp", "others", "text"),
     [

@@ -17,9 +17,9 @@ ALSO_SHOWN = {
 }
 
 
+@pytest.mark.sweep
 @pytest.mark.sample(every=3)
 @pytest.mark.parametrize("fault", [*FAULTS, *HEALTHY], ids=lambda fault: fault.name)
-@pytest.mark.sweep
 def test_recorded_run(fault: Fault) -> None:
     recording = Recording.load(fault.name)
     source = ReplayedSource(recording)

@@ -202,12 +202,14 @@ def test_packets_that_only_one_node_reports_as_it_stops_are_not_lost(path: PathC
     assert captured.sent and captured.loss is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("step", [REQUEST_AT_SERVER, REPLY_AT_CLIENT])
 def test_packets_that_arrive_just_after_the_round_are_not_lost(path: PathCapture, step: int) -> None:
     captured = run_round(path, traffic(path, step, since=2.9, until=ROUND_END + 0.3))
     assert captured.sent and captured.loss is None
 
 
+@pytest.mark.slow
 def test_the_last_replies_are_lost_if_they_never_arrive(path: PathCapture) -> None:
     captured = run_round(path, traffic(path, REPLY_AT_CLIENT_NODE, since=2.9))
     assert captured.loss is not None
@@ -216,6 +218,7 @@ def test_the_last_replies_are_lost_if_they_never_arrive(path: PathCapture) -> No
     assert (gap.direction, point.kind, point.node) == ("reply", "tunnel", "b")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("late", [{}, {"a": 0.3}, {"b": 0.3}])
 @pytest.mark.parametrize(("share", "expected"), [(0.25, "not checked"), (0, "green")])
 def test_later_datagrams_with_the_same_id_do_not_hide_a_loss(
@@ -225,6 +228,7 @@ def test_later_datagrams_with_the_same_id_do_not_hide_a_loss(
     assert answer(run_round(path, packets)) == expected
 
 
+@pytest.mark.slow
 def test_ipv6_datagrams_lost_within_a_node_are_not_blamed_on_the_tunnel_after_it(session: Cluster) -> None:
     """Equal IPv6 datagrams have one hash for each direction. The far node is late, and its capture stops first."""
     ids = (0x5A17C3E9, 0x91B2044D)
@@ -237,6 +241,7 @@ def test_ipv6_datagrams_lost_within_a_node_are_not_blamed_on_the_tunnel_after_it
     assert not wrong
 
 
+@pytest.mark.slow
 def test_lost_replies_with_one_id_are_not_green_if_the_requests_have_their_own(session: Cluster) -> None:
     """Only the server sends ID 0, and its node reports late."""
     wrong = []
@@ -250,6 +255,7 @@ def test_lost_replies_with_one_id_are_not_green_if_the_requests_have_their_own(s
     assert not wrong
 
 
+@pytest.mark.slow
 def test_lost_sctp_packets_with_one_id_are_not_green(session: Cluster) -> None:
     """SCTP packets have no sequence number in their ID either, so they too are matched by their order."""
     wrong = []
@@ -261,6 +267,7 @@ def test_lost_sctp_packets_with_one_id_are_not_green(session: Cluster) -> None:
     assert not wrong
 
 
+@pytest.mark.sweep
 def test_datagrams_with_one_id_that_a_service_spreads_are_not_lost(session: Cluster) -> None:
     path = replace(way(session, "default/client 10.96.0.10 udp 53", CLIENT, SERVER), endpoint="10.16.0.12:53")
     service = path.packet.ip_dst

@@ -43,6 +43,7 @@ def matched(words: tuple[str, ...], *, capture: bool = True) -> bool:
     return any(e.search(line) for e in LINES) or (capture and bool(CAPTURE.search(line)))
 
 
+@pytest.mark.sweep
 def test_the_expressions_say_the_same_as_the_client_on_the_corpora() -> None:
     assert len(QUERY) == 2
     assert [w for w in ALLOWED if w not in QUERY and not matched(w)] == []
@@ -50,6 +51,7 @@ def test_the_expressions_say_the_same_as_the_client_on_the_corpora() -> None:
     assert not any(matched(w, capture=False) for w in ALLOWED if w[0] == "tcpdump")
 
 
+@pytest.mark.sweep
 @given(st.text(), st.sampled_from(["=", "!=", "{>=}", ":key="]))
 def test_a_query_of_ko_tui_is_admitted_with_any_value(text: str, operator: str) -> None:
     where = (f"name{operator}{json.dumps(text)}", "up=true", "tag=-1", "ports!=[]")
@@ -75,6 +77,7 @@ VOCABULARY = sorted({w for words in (*ALLOWED, *REFUSED) for w in words})
 HEADS = [("timeout", "-k", "2", "8"), ("nsenter", "--net=/run/netns/a"), ("nsenter", "-t", "1"), ()]
 
 
+@pytest.mark.sweep
 @given(
     st.sampled_from(HEADS),
     st.sampled_from([w for w in ALLOWED if w not in QUERY]),
@@ -103,6 +106,7 @@ SMALL_READ = st.one_of(
 )
 
 
+@pytest.mark.sweep
 @given(st.lists(SMALL_READ, min_size=1, max_size=3))
 def test_a_batch_has_only_commands_that_are_admitted_alone(commands: list[tuple[str, ...]]) -> None:
     for argv in (*commands, batch_argv(commands)):
@@ -144,6 +148,7 @@ def test_the_longest_batch_is_within_the_cost_limit(read: tuple[str, ...]) -> No
 # -- the policy as the API server evaluates it ---------------------------------------------------------------------
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("count", [MAX_COMMANDS, MAX_COMMANDS + 1])
 def test_the_size_of_a_batch_is_limited(policies: dict[str, Admission], count: int) -> None:
     argv = batch_argv([LINKS] * count)
@@ -151,6 +156,7 @@ def test_the_size_of_a_batch_is_limited(policies: dict[str, Admission], count: i
     assert is_admitted == check_argv(argv).allowed == (count == MAX_COMMANDS)
 
 
+@pytest.mark.sweep
 def test_capture_is_a_profile_of_its_own(policies: dict[str, Admission]) -> None:
     capture = {"command": ["timeout", "-k", "2", "60.123456", "tcpdump", "-nn", "-i", "eth0", "-w", "-"]}
     assert not policies["read-only"].admits(capture, READER)
@@ -158,6 +164,7 @@ def test_capture_is_a_profile_of_its_own(policies: dict[str, Admission]) -> None
     assert not policies["capture"].admits({"command": [*LIMIT, "tcpdump", "-z", "sh"]}, CAPTURER)
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("script", "arguments", "is_valid"),
     [
@@ -183,6 +190,7 @@ def test_probe_is_a_profile_of_its_own(
     assert not check_argv(argv, mode="strict").allowed
 
 
+@pytest.mark.sweep
 def test_the_capture_script_needs_the_profile_for_captures(policies: dict[str, Admission]) -> None:
     argv = list(script_argv("eth0", CaptureRequest((), ("tcp port 80",))))
     admitting = {
@@ -202,6 +210,7 @@ PINGER = "timeout -k 2 8 /kube-ovn/kube-ovn-pinger --mode=job"
 ARPING = "arping -c 3 -C 1 -i eth0 127.0.0.1"
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("command", "pod", "profiles"),
     [
@@ -225,6 +234,7 @@ def test_who_may_send_packets(
         assert (refusal is None) == (name in profiles)
 
 
+@pytest.mark.sample(every=3, rest="sweep")
 @pytest.mark.parametrize("seconds", [None, "0", "00", "0.0", "10000", "1800.123456"])
 def test_every_command_needs_a_time_limit(policies: dict[str, Admission], seconds: str | None) -> None:
     limit = ["timeout", "-k", "2", seconds] if seconds else []
@@ -232,6 +242,7 @@ def test_every_command_needs_a_time_limit(policies: dict[str, Admission], second
     assert policies["read-only"].admits({"command": command}, READER) == (seconds == "1800.123456")
 
 
+@pytest.mark.sweep
 def test_exec_is_granted_by_a_second_step(capsys: pytest.CaptureFixture[str]) -> None:
     assert (
         main(["--kube-ovn-namespace", "ovn", "--central-namespace", "hcp", "rbac", "--group", "it's ops"])
@@ -269,6 +280,7 @@ def test_names_and_groups_can_be_chosen(capsys: pytest.CaptureFixture[str]) -> N
     assert loaded[1]["subjects"][0]["name"] == "it's ops"
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("profile", PROFILES)
 def test_the_files_in_deploy_are_what_the_command_prints(profile: Profile) -> None:
     """After a change of the lists: ``ko-tui rbac --PROFILE > deploy/rbac-PROFILE.yaml``."""
@@ -276,12 +288,14 @@ def test_the_files_in_deploy_are_what_the_command_prints(profile: Profile) -> No
     assert kept.read_text() == rbac_yaml(rbac_objects(profile))
 
 
+@pytest.mark.sweep
 @given(st.text(st.characters(codec="ascii", exclude_categories=("Cc",)), max_size=30))
 def test_cel_strings_mean_their_text(text: str) -> None:
     environment = celpy.Environment()
     assert str(environment.program(environment.compile(cel_string(text))).evaluate({})) == text
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("profile", ["read-only", "capture", "probe"])
 def test_only_the_listing_of_nftables_runs_beside_kube_proxy(profile: Profile) -> None:
     policy, _binding, role, _ = rbac_objects(profile, namespace="kube-ovn")[-4:]

@@ -14,6 +14,7 @@ from syrupy.assertion import SnapshotAssertion
 
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
+from ko_tui.config import Settings
 from ko_tui.screens.frame.help import HelpScreen
 from ko_tui.widgets.commands import SCREEN_MODES
 from tests.integration.screens.conftest import TIMING, Driven, Running, open_demo, own_files, running
@@ -72,12 +73,19 @@ async def take_step(driven: Driven, step: str) -> None:
     await driven.settled()
 
 
-@pytest.mark.parametrize("name", JOURNEYS)
+SECOND_VISITS = ("node-pods", "pod-groups", "trace-dropped", "why-not", "pipeline-tables")  # of their screens
+
+
+@pytest.mark.parametrize(
+    "name",
+    [pytest.param(name, marks=pytest.mark.sweep if name in SECOND_VISITS else ()) for name in JOURNEYS],
+)
 async def test_journey(running: Running, snapshot: SnapshotAssertion, name: str) -> None:
     journey = JOURNEYS[name]
     timing = TIMING._replace(start_task=run_now)
+    start = "pods" if name.startswith("pod") else "flows"  # Pods checks the whole cluster
     with time_machine.travel(NOW):
-        async with running(open_session=open_demo, timing=timing) as driven:
+        async with running(open_session=open_demo, timing=timing, settings=Settings(start=start)) as driven:
             for step in journey.steps:
                 await take_step(driven, step)
             await driven.until(lambda: type(driven.app.screen).__name__ == journey.screen, journey.screen)
@@ -90,16 +98,19 @@ async def test_journey(running: Running, snapshot: SnapshotAssertion, name: str)
     assert not pictures.differ, "Look at the picture; if it is right, run make record."
 
 
+@pytest.mark.sweep
 def test_every_place_has_a_journey() -> None:
     assert {place.mode for place in SCREEN_MODES} <= JOURNEYS.keys()
 
 
+@pytest.mark.sweep
 async def test_pods_opens_on_the_namespace_of_n(running: Running) -> None:
     session = open_session(SessionOptions(demo=True, namespace="prod"))
     async with running(open_session=lambda: session, timing=TIMING._replace(start_task=run_now)) as driven:
         assert {end.namespace for end in driven.app.screen.table.shown()} == {"prod"}
 
 
+@pytest.mark.sweep
 @pytest.mark.sample(every=8)
 @pytest.mark.parametrize(
     "steps",

@@ -23,6 +23,7 @@ from ko_tui.errors import UsageError
 from tests.support.restore_journals import at, journals
 
 
+@pytest.mark.slow
 @given(journals)
 def test_a_person_always_hears_how_to_go_on(journal: RestoreJournal) -> None:
     words = next_steps(at(journal, "state"))
@@ -80,6 +81,7 @@ def _hold(path: Path, ready: object, go: object) -> None:
         go.wait(60)  # type: ignore[attr-defined]
 
 
+@pytest.mark.slow
 def test_two_at_once_are_kept_apart_and_a_killed_one_holds_nothing(tmp_path: Path) -> None:
     path = tmp_path / "restore" / "a.json"
     spawn = multiprocessing.get_context("spawn")

@@ -57,6 +57,7 @@ def test_a_backup_that_is_cut_in_its_rows_is_reported_as_cut() -> None:
     assert examine("a", standalone(1)[:-5], NB).problem != examine("a", standalone(0), NB).problem
 
 
+@pytest.mark.slow
 @given(st.integers(1, 12), st.data())
 def test_a_file_cut_anywhere_gives_what_was_written_before(count: int, data: st.DataObject) -> None:
     content = member(count)
@@ -71,6 +72,7 @@ def test_a_file_cut_anywhere_gives_what_was_written_before(count: int, data: st.
     assert found.whole == (found.good == cut)
 
 
+@pytest.mark.slow
 @given(st.integers(2, 8), st.data())
 def test_a_flipped_byte_is_never_taken_for_content(count: int, data: st.DataObject) -> None:
     content = bytearray(member(count))
@@ -84,6 +86,7 @@ def test_a_flipped_byte_is_never_taken_for_content(count: int, data: st.DataObje
         assert found.problem
 
 
+@pytest.mark.slow
 @given(st.binary(max_size=300))
 def test_no_content_breaks_it(content: bytes) -> None:
     assert examine("a", content, NB).kind == "unusable"
@@ -95,6 +98,7 @@ def test_a_backup_is_told_from_a_member() -> None:
     assert examine("a", standalone(0), NB).problem == "it contains no rows"
 
 
+@pytest.mark.sample(every=3, rest="sweep")
 @pytest.mark.parametrize("name", ["ovnnb_db.db", "ovnsb_db.db", "ko-restore-20260102030405-12.db"])
 @pytest.mark.parametrize("program", ["cat", "sha256sum"])
 def test_members_files_may_be_read(program: str, name: str) -> None:
@@ -119,6 +123,7 @@ def test_nothing_else_of_a_restore_passes_the_guard(argv: tuple[str, ...]) -> No
     assert not check_argv(argv).allowed
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("more", [[], ["backup.db"], ["--resume"], ["--abort"]])
 def test_without_allow_write_it_is_refused_without_a_cluster(
     more: list[str], capsys: pytest.CaptureFixture[str]
@@ -127,6 +132,7 @@ def test_without_allow_write_it_is_refused_without_a_cluster(
     assert "read-only" in capsys.readouterr().err
 
 
+@pytest.mark.sweep
 def test_words_that_make_no_sense_are_refused_without_a_cluster(capsys: pytest.CaptureFixture[str]) -> None:
     base = ["--kubeconfig", "/nowhere", "--allow-write"]
     assert main([*base, "sb", "restore"]) == 2

@@ -47,6 +47,7 @@ def unplug(cluster: ChangedCluster) -> str:
     return node
 
 
+@pytest.mark.slow
 def test_an_empty_database_is_the_cause_and_its_old_file_is_named(cluster: ChangedCluster) -> None:
     empty_northbound(cluster)
     backup = "/etc/ovn/ovnnb_db.db.backup-1798787015-2bbc9d"
@@ -55,6 +56,7 @@ def test_an_empty_database_is_the_cause_and_its_old_file_is_named(cluster: Chang
     assert backup in why(cluster)["northbound.empty"].evidence
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("event", ["FailedMount", "NetworkNotReady"])
 def test_a_pod_waits_for_a_missing_network_plugin(cluster: ChangedCluster, event: str) -> None:
     ready = {"type": "Ready", "status": "False", "message": "container runtime network not ready"}
@@ -67,12 +69,14 @@ def test_a_pod_waits_for_a_missing_network_plugin(cluster: ChangedCluster, event
     assert "/etc/cni/net.d" in why(cluster)["node.not_ready"].next_step
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(("age", "is_critical"), [(2, False), (100, True)])
 def test_a_new_pod_may_lack_its_address(cluster: ChangedCluster, age: int, is_critical: bool) -> None:
     cluster.patch_object("Pod", POD, metadata={"creationTimestamp": ago(cluster, age)}, status=PENDING)
     assert any(step.severity is Severity.CRITICAL for step in why(cluster).values()) is is_critical
 
 
+@pytest.mark.slow
 def test_a_pod_without_its_image_is_connected(cluster: ChangedCluster) -> None:
     container = {"name": "c", "state": {"waiting": {"reason": "ErrImageNeverPull"}}}
     patched("Pod", POD, status={"phase": "Pending", "containerStatuses": [container]})(cluster)
@@ -81,6 +85,7 @@ def test_a_pod_without_its_image_is_connected(cluster: ChangedCluster) -> None:
     assert "network.starting" not in findings
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(("address", "is_foreign"), [("10.88.0.2", True), ("10.16.0.99", False)])
 def test_an_address_from_another_plugin(cluster: ChangedCluster, address: str, is_foreign: bool) -> None:
     unplug(cluster)
@@ -110,6 +115,7 @@ def test_errors_about_deleted_pods_are_over(cluster: ChangedCluster, last: str, 
     assert len(check_logs(Model(cluster.session), NodeLogs(NODE, NODE))) == count
 
 
+@pytest.mark.slow
 def test_a_crashing_dns_server_is_quoted(cluster: ChangedCluster) -> None:
     error = "/etc/coredns/Corefile:13 - Error during parsing: Unknown directive 'forwrd'"
     container = {"name": "coredns", "state": {"terminated": {"reason": "Error", "exitCode": 1}}}
@@ -120,6 +126,7 @@ def test_a_crashing_dns_server_is_quoted(cluster: ChangedCluster) -> None:
         assert error in findings["component.failed"].evidence
 
 
+@pytest.mark.slow
 def test_a_recovered_pinger_and_its_permanent_error(cluster: ChangedCluster) -> None:
     pod = cluster.session.app_pods(PINGER)[0]
     ending = {"exitCode": 1, "startedAt": ago(cluster, 40), "finishedAt": ago(cluster, 30)}
@@ -132,6 +139,7 @@ def test_a_recovered_pinger_and_its_permanent_error(cluster: ChangedCluster) -> 
     assert "appctl" not in finding.evidence
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(("name", "key"), [("", "no_system_id"), ("b", "address_taken")])
 def test_a_chassis_without_a_name(name: str, key: str) -> None:
     text = f"'a' already has encap ip '172.19.0.12' and type 'geneve', cannot duplicate on '{name}'"

@@ -4,12 +4,16 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
 from ko_tui.backend.access.source import ENDPOINT_SLICES, ForbiddenError
 from ko_tui.backend.commands.pods.query import Pods
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.network.services.backends import slices_of
 from tests.support.changed_rows import ChangedCluster
 from tests.support.sources import reach_from
+
+pytestmark = pytest.mark.slow
 
 
 def test_refused_node_gives_no_tick(cluster: ChangedCluster) -> None:

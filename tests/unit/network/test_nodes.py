@@ -48,11 +48,13 @@ Cached: 0.0.0.0/0 dev eth0 GW 172.18.0.1
 """
 
 
+@pytest.mark.slow
 def test_real_cluster_has_no_problem() -> None:
     result = check_all(Model(ChangedCluster().session), *subclasses_in_network(Subject))
     assert not [problem for problem in result.problems if problem.verdict]
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("problem", "severity"),
     [
@@ -75,6 +77,7 @@ def test_fault_has_one_root(cluster: ChangedCluster, problem: type[Problem], sev
     assert finding.effect and finding.next_step
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("name", "status", "message", "problems"),
     [
@@ -92,6 +95,7 @@ def test_conditions(
     assert problem_types(cluster) == problems
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("cause", "other", "follows"),
     [
@@ -113,6 +117,7 @@ def test_consequences(
     ] * follows
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("problem", "state"),
     [(daemons.ControllerStopped, "not running"), (daemons.ControllerSilent, "no response")],
@@ -128,6 +133,7 @@ def test_status_of_a_controller_that_is_down(
     assert f"kubectl logs -n kube-system {row.pod} " in finding.next_step
 
 
+@pytest.mark.slow
 def test_disconnected_controller_concerns_only_its_node(cluster: ChangedCluster) -> None:
     make(cluster, daemons.Disconnected)
     results = {
@@ -137,6 +143,7 @@ def test_disconnected_controller_concerns_only_its_node(cluster: ChangedCluster)
     assert results["default/client"].reached
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("datapath", "verdict"), [("netdev", Verdict.DROPPED), ("system", Verdict.UNKNOWN)])
 def test_stopped_switch(cluster: ChangedCluster, datapath: str, verdict: Verdict) -> None:
     make(cluster, daemons.UserspaceSwitchStopped)
@@ -147,6 +154,7 @@ def test_stopped_switch(cluster: ChangedCluster, datapath: str, verdict: Verdict
     assert traced(cluster, f"{POD} {POD} tcp 8080")[0] is Verdict.DELIVERED
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("error", "verdict"),
     [
@@ -161,6 +169,7 @@ def test_unread_node_is_reported(cluster: ChangedCluster, error: Exception, verd
     assert [finding.facts["node"] for finding in diagnosis.findings if finding.key == "unread"] == [NODE]
 
 
+@pytest.mark.slow
 def test_problem_of_a_node_is_the_state_of_its_pods(cluster: ChangedCluster) -> None:
     make(cluster, daemons.SwitchSilent)
     agent = next(
@@ -170,6 +179,7 @@ def test_problem_of_a_node_is_the_state_of_its_pods(cluster: ChangedCluster) -> 
     assert {key for key, state in states.items() if state.key == daemons.Silent.key} == {agent.key, POD}
 
 
+@pytest.mark.slow
 def test_bridge_with_one_working_nic_forwards(cluster: ChangedCluster) -> None:
     line = "default/web-0 8.8.8.8 tcp 443"
     healthy = traced(cluster, line)
@@ -187,12 +197,14 @@ def test_bridge_whose_nics_cannot_be_listed_is_unknown(cluster: ChangedCluster) 
     assert traced(cluster, "default/web-0 8.8.8.8 tcp 443") == (Verdict.UNKNOWN, devices.NicDown.key)
 
 
+@pytest.mark.slow
 def test_nothing_leaves_by_a_node_without_its_join_address(cluster: ChangedCluster) -> None:
     make(cluster, devices.NoJoinAddress)
     assert traced(cluster, OUTSIDE) == (Verdict.DROPPED, devices.NoJoinAddress.key)
     assert traced(cluster, FROM_POD)[0] is Verdict.DELIVERED
 
 
+@pytest.mark.sample(every=3, rest="sweep")
 @pytest.mark.parametrize(
     ("address", "device", "is_wrong"),
     [
@@ -217,6 +229,7 @@ def test_tunnel_address_is_on_its_device(
     assert problem_types(cluster) == [tunnels.WrongTunnelAddress] * is_wrong
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("problem", [tunnels.WrongTunnelAddress, tunnels.OtherTunnelType])
 def test_pods_of_one_node_need_no_tunnel(cluster: ChangedCluster, problem: type[Problem]) -> None:
     make(cluster, problem)
@@ -224,6 +237,7 @@ def test_pods_of_one_node_need_no_tunnel(cluster: ChangedCluster, problem: type[
     assert traced(cluster, f"default/multi-peer {POD} tcp 8080")[0] is Verdict.DELIVERED
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("device", "verdict"), [("eth0", Verdict.LEFT), ("ovn0", Verdict.DELIVERED)])
 def test_kernel_has_the_routes_that_the_switch_omits(
     cluster: ChangedCluster, device: str, verdict: Verdict
@@ -234,6 +248,7 @@ def test_kernel_has_the_routes_that_the_switch_omits(
     assert traced(cluster, f"node//{NODE} default/dhcp-pod tcp 80")[0] is verdict
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(("problem", "is_cause"), [(tunnels.NoTunnel, True), (daemons.Disconnected, False)])
 def test_follow_takes_no_doubt_for_the_cause(
     cluster: ChangedCluster, problem: type[Problem], is_cause: bool
@@ -264,6 +279,7 @@ def test_rules_of_a_real_node_have_no_problem(cluster: ChangedCluster) -> None:
     assert check_kernel(Model(cluster.session), NodeKernel(NODE, NODE)) == []
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("minutes", "ready_minutes", "count"), [((5, 4, 3), 6, 1), ((5, 4, 3), 2, 0), ((70, 2, 1), 100, 0)]
 )

@@ -25,6 +25,7 @@ from tests.support.suggested_commands import commands_in
 from tests.support.texts import english_templates
 
 
+@pytest.mark.slow
 def test_each_route_policy_and_nat_rule_has_an_origin() -> None:
     cluster = ChangedCluster()
     model, rows = Model(cluster.session), NorthboundRows(cluster.session)
@@ -52,6 +53,7 @@ def test_the_fallback_route_of_a_subnet_is_no_route() -> None:
     assert (diagnosis.reason_key, [step.key for step in diagnosis.next_steps]) == ("no_route", ["field"])
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("feature", [each for each in FEATURES if each.kind != "NetworkPolicy"], ids=str)
 def test_a_feature_is_ignored_only_without_its_flag(cluster: ChangedCluster, feature: Feature) -> None:
     if KINDS[feature.kind].first_release:
@@ -65,6 +67,7 @@ def test_a_feature_is_ignored_only_without_its_flag(cluster: ChangedCluster, fea
         assert ignored.count(("new", feature.flag)) == (value == "false")
 
 
+@pytest.mark.slow
 def test_pods_without_dns_lead_to_the_flag(cluster: ChangedCluster) -> None:
     add_ignored_dns(cluster)
     findings = Status().run(cluster.session).findings
@@ -73,11 +76,13 @@ def test_pods_without_dns_lead_to_the_flag(cluster: ChangedCluster) -> None:
     assert advice in [each.next_step for each in Why("vpc2/tenant-a").run(cluster.session).findings]
 
 
+@pytest.mark.slow
 def test_why_names_an_ignored_annotation(cluster: ChangedCluster) -> None:
     add_ignored_eip(cluster)
     assert Ignored.key in [each.key for each in Why("default/server").run(cluster.session).findings]
 
 
+@pytest.mark.sweep
 def test_suggested_kubectl_commands_keep_the_context() -> None:
     commands = (words for text in english_templates() for words in commands_in(text) if words[0] == "kubectl")
     for verb in {words[1] for words in commands} - {"ko", "config"}:

@@ -25,6 +25,7 @@ from tests.support.pinger_log import API_OK, DNS_OK, ping
 from tests.unit.network.questions import POD, TO_POD, make, problem_types, traced
 
 
+@pytest.mark.sweep
 def test_what_is_not_a_problem(cluster: ChangedCluster) -> None:
     lost = ping_to(cluster, OTHERS[0])
     harmless = {
@@ -47,6 +48,7 @@ def test_one_failure_only_makes_its_target_suspect(cluster: ChangedCluster) -> N
     assert list(nodes_losing_pings(cluster.session, [NODE, *OTHERS])) == [OTHERS[0]]
 
 
+@pytest.mark.slow
 def test_failure_concerns_only_its_two_nodes(cluster: ChangedCluster) -> None:
     before = traced(cluster, TO_POD)
     lose_pings(cluster, OTHERS[1:])
@@ -70,6 +72,7 @@ def test_failures_are_below_their_cause_and_blame_one_node(cluster: ChangedClust
     assert set(causes().values()) == {(WrongTunnelAddress.key, False)}
 
 
+@pytest.mark.slow
 def test_status_counts_only_what_a_pinger_has_tested(cluster: ChangedCluster) -> None:
     log(cluster, API_OK, ping_to(cluster, OTHERS[0]), DNS_OK)
     counts = {"pod": PingCount(0, 1), "dns": PingCount(1, 1), "api": PingCount(1, 1)}
@@ -82,6 +85,7 @@ def test_missing_cni_pod_is_not_called_open_vswitch(cluster: ChangedCluster) -> 
         cluster.session.cni(NODE)
 
 
+@pytest.mark.sweep
 def test_pod_may_keep_its_network_without_its_kubelet(cluster: ChangedCluster) -> None:
     make(cluster, NotReady)
     why = Why(POD).run(cluster.session)
@@ -89,12 +93,14 @@ def test_pod_may_keep_its_network_without_its_kubelet(cluster: ChangedCluster) -
     assert "has no network" not in str(why)
 
 
+@pytest.mark.slow
 def test_replies_do_not_count_once_a_pinger_cannot_list_its_peers(cluster: ChangedCluster) -> None:
     """Without a tunnel to the API server, the pinger of Kube-OVN 1.16.2 sends no pings, and so logs no lost ones."""
     log(cluster, ping_to(cluster, OTHERS[0], lost=0), "failed to list peer pods: i/o timeout", DNS_OK)
     assert Status().run(cluster.session).pings == {"dns": PingCount(1, 1)}
 
 
+@pytest.mark.slow
 def test_lost_pings_to_a_node_follow_from_those_to_its_pod(cluster: ChangedCluster) -> None:
     log(cluster, ping_to(cluster, OTHERS[0]), ping("node", OTHERS[0], "172.18.0.3"))
     findings = {finding.key: finding for finding in Status().run(cluster.session).findings}

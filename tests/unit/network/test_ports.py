@@ -35,6 +35,7 @@ BINDING = f"logical_port={PORT}"
 OTHER = "kube-ovn-worker"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("problem", "verdict"),
     [
@@ -53,6 +54,7 @@ def test_both_directions_are_affected(
     assert [result.source.key for result in results if result.key == problem.key] == [POD]
 
 
+@pytest.mark.slow
 def test_mac_address_in_capitals_is_the_same(cluster: ChangedCluster) -> None:
     before = [finding.key for finding in collect_health(cluster.session).findings]
     mac = nic_of(cluster).endpoint.mac
@@ -64,6 +66,7 @@ def test_mac_address_in_capitals_is_the_same(cluster: ChangedCluster) -> None:
     assert traced(cluster, TO_POD) == traced(cluster, FROM_POD) == (Verdict.DELIVERED, "")
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(("key", "owner"), [(POD, ("Pod", POD)), (f"node/{NODE}", ("Node", NODE))])
 def test_disabled_port_names_its_owner(cluster: ChangedCluster, key: str, owner: tuple[str, str]) -> None:
     nic = nic_of(cluster, key)
@@ -83,12 +86,14 @@ def test_only_a_loss_is_critical_for_the_pod(
     assert [pod_finding(found, "kube-system").severity for found in checked(cluster).problems] == [severity]
 
 
+@pytest.mark.slow
 def test_unbound_port_on_an_unread_node_leads_to_why(cluster: ChangedCluster) -> None:
     make(cluster, binding.Unbound, daemons.NotSaved)
     steps = trace_request(cluster.session, parse_line(TO_POD)).explained.next_steps
     assert steps[0].endswith(f" why {POD}")
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("hosts", "is_vm"), [(NODE, False), (f"{NODE},{OTHER}", False), (f"{NODE},{OTHER}", True)]
 )

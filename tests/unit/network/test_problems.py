@@ -51,15 +51,16 @@ def test_each_problem_has_an_example() -> None:
     assert defined - ONLY_LIVE == {example.problem.key for example in EXAMPLES}
 
 
+@pytest.mark.sample(every=3, rest="sweep")
 @each_example
 def test_example_covers_the_commands_that_show_its_problem(example: Example) -> None:
     assert example.connection or example.problem.verdict is None
     assert example.pod or not example.problem.brief or example.problem.key.startswith("service.")
 
 
-@pytest.mark.sample(every=24)
-@each_example
 @pytest.mark.sweep
+@pytest.mark.sample(every=24, rest="long")
+@each_example
 def test_commands_agree(cluster: ChangedCluster, example: Example) -> None:
     example.change(cluster)
     session = cluster.session
@@ -84,9 +85,9 @@ def test_commands_agree(cluster: ChangedCluster, example: Example) -> None:
         assert not result.reached
 
 
-@pytest.mark.sample(every=60)
+@pytest.mark.slow
+@pytest.mark.sample(every=15, rest="long")
 @each_example
-@pytest.mark.sweep
 def test_an_endpoint_alone_has_the_state_that_it_has_among_all(
     cluster: ChangedCluster, example: Example
 ) -> None:
@@ -106,9 +107,8 @@ def examples_of(*packages: str) -> pytest.MarkDecorator:
     return pytest.mark.parametrize("example", chosen, ids=str)
 
 
-@pytest.mark.sample(every=8)
+@pytest.mark.slow
 @examples_of("objects", "subnets", "gateways")
-@pytest.mark.sweep
 def test_why_names_the_problem_of_a_network_object(cluster: ChangedCluster, example: Example) -> None:
     example.change(cluster)
     owner = problem_of(example, check_everything(Model(cluster.session), example)).owner
@@ -117,9 +117,8 @@ def test_why_names_the_problem_of_a_network_object(cluster: ChangedCluster, exam
         assert example.problem.key in keys(why.findings)
 
 
-@pytest.mark.sample(every=4)
+@pytest.mark.slow
 @examples_of("services")
-@pytest.mark.sweep
 def test_why_names_the_problem_of_a_service_or_its_subnet(cluster: ChangedCluster, example: Example) -> None:
     example.change(cluster)
     owner = problem_of(example, check_everything(Model(cluster.session), example)).owner
@@ -129,17 +128,20 @@ def test_why_names_the_problem_of_a_service_or_its_subnet(cluster: ChangedCluste
         assert not why.ok
 
 
+@pytest.mark.slow
 def test_gateway_node_concerns_only_what_it_translates(cluster: ChangedCluster) -> None:
     make(cluster, NoBridgeMapping)
     assert Why("default/server").run(cluster.session).ok
 
 
+@pytest.mark.sweep
 def test_a_port_on_a_node_without_flows_has_no_tick(cluster: ChangedCluster) -> None:
     make(cluster, NoFlows)
     (row,) = Pods("~^default/web-1$").run(cluster.session).pods
     assert (row.outcomes["port"], row.outcomes["gateway"]) == ("not_checked", "fails")
 
 
+@pytest.mark.slow
 def test_pod_depends_on_the_port_of_its_node(cluster: ChangedCluster) -> None:
     cluster.set_south("Port_Binding", "logical_port=node-kube-ovn-worker2", chassis=["set", []])
     (row,) = Pods("~^default/web-1$").run(cluster.session).pods
@@ -148,9 +150,9 @@ def test_pod_depends_on_the_port_of_its_node(cluster: ChangedCluster) -> None:
     assert Why("default/server").run(cluster.session).ok
 
 
-@pytest.mark.sample(every=12)
+@pytest.mark.slow
+@pytest.mark.sample(every=3, rest="long")
 @each_example
-@pytest.mark.sweep
 def test_failed_read_keeps_the_problem_or_is_unknown(
     cluster: ChangedCluster, example: Example, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -175,10 +177,11 @@ def test_failed_read_keeps_the_problem_or_is_unknown(
         assert problem.key in found or any(error.is_error for error in result.errors), read
 
 
-_WHOLE_NODE = pytest.mark.slow  # why checks a whole node, once for each read
+_WHOLE_NODE = pytest.mark.long  # why checks a whole node, once for each read
 
 
-@pytest.mark.sample(every=200)
+@pytest.mark.sample(every=50, rest="long")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "example",
     [
@@ -188,7 +191,6 @@ _WHOLE_NODE = pytest.mark.slow  # why checks a whole node, once for each read
     ],
     ids=str,
 )
-@pytest.mark.sweep
 def test_failed_read_makes_no_command_pass(cluster: ChangedCluster, example: Example) -> None:
     example.change(cluster)
     if example.pod:
@@ -197,9 +199,9 @@ def test_failed_read_makes_no_command_pass(cluster: ChangedCluster, example: Exa
         assert not hiding_reads(cluster.session, TraceQuery(tuple(example.connection.split())))
 
 
-@pytest.mark.sample(every=14)
+@pytest.mark.slow
+@pytest.mark.sample(every=7, rest="long")
 @each_example
-@pytest.mark.sweep
 def test_same_answer_for_one_or_all_and_after_an_update(cluster: ChangedCluster, example: Example) -> None:
     session = cluster.session
     updated = Model(session)

@@ -38,6 +38,7 @@ def test_own_next_hop_is_a_problem_only_on_a_gateway_port(
     assert list(map(type, result.problems)) == expected
 
 
+@pytest.mark.slow
 def test_node_policy_is_not_called_missing_if_another_policy_decides(cluster: ChangedCluster) -> None:
     """Source: Kube-OVN issue 2072."""
     skip_node_policy(cluster)
@@ -52,6 +53,7 @@ def test_underlay_subnet_with_a_router_may_use_ovn0(cluster: ChangedCluster, fie
     assert not check_subjects(Model(cluster.session), [NodeKernel(NODE, NODE)]).problems
 
 
+@pytest.mark.sweep
 def test_route_to_another_pod_is_named_for_request_and_reply(cluster: ChangedCluster) -> None:
     """Source: Kube-OVN issue 1981."""
     flow = cluster.south_row("Logical_Flow", 'match="ip4.src == $ovn.default.kube.ovn.worker_ip4"')

@@ -56,6 +56,11 @@ TEXT_ONLY = {
 }
 """Commands without ``--json``. Those that need a live cluster are recorded with their refusal."""
 
+IN_CHINESE = {
+    name: WITH_JSON[name] for name in ("trace-dropped", "why", "status", "explain-match", "changes")
+}
+"""A few of each layout. Lint checks that every text has a translation with the same placeholders."""
+
 
 def _add_examples() -> None:
     """Add the first example of each command that has no line above."""

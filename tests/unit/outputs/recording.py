@@ -26,7 +26,7 @@ NOW = datetime(2026, 12, 31, 22, 0, tzinfo=ZoneInfo("UTC"))  # about an hour aft
 # NOW less the time that the command took
 _READ_AT = re.compile(rf'(?<="taken_at": "){NOW:%F}T{NOW.hour - 1:02}:[45]\d:\d\dZ')
 _DURATION = re.compile(r'(?<="duration_ms": )[\d.]+')
-_COSTLY = ("pods", "diagnose")
+_SWEEPS = re.compile("-json|-wide|status-zh")  # second runs of a command
 
 Compare = Callable[[str], None]
 
@@ -38,26 +38,17 @@ class TextFile(SingleFileSnapshotExtension):
     _file_extension = "txt"
 
 
-def cases(lines: Mapping[str, str], *, with_json: bool) -> list[Any]:
-    """Return a pytest parameter for each command line in each language and form."""
-    forms = {"text": "", "json": " --json"} if with_json else {"text": ""}
-    return [
-        pytest.param(
-            f"--demo --lang {language} {line}{option}",
-            id=f"{name}-{language}-{form}",
-            marks=_marks(name, language, form),
-        )
+def cases(lines: Mapping[str, str], language: str, form: str) -> list[Any]:
+    """Return a pytest parameter for each command line. ``form`` is text or json."""
+    option = " --json" if form == "json" else ""
+    ids = {
+        f"{name}-{language}-{form}": f"--demo --lang {language} {line}{option}"
         for name, line in lines.items()
-        for language in ("en", "zh")
-        for form, option in forms.items()
+    }
+    return [
+        pytest.param(line, id=name, marks=pytest.mark.sweep if _SWEEPS.search(name) else ())
+        for name, line in ids.items()
     ]
-
-
-def _marks(name: str, language: str, form: str) -> list[pytest.MarkDecorator]:
-    """Keep the English text in ``make test``. JSON is the same in every language, so a costly second run is slow."""
-    if name in _COSTLY and (language, form) == ("zh", "json"):
-        return [pytest.mark.slow]
-    return [] if (language, form) == ("en", "text") else [pytest.mark.sweep]
 
 
 @pytest.fixture

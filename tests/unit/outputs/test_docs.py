@@ -13,6 +13,7 @@ from tests.support.texts import english_templates
 
 pytestmark = pytest.mark.sweep
 
+
 __all__ = ["run_on_demo"]
 COMMANDS = doc_commands()
 QUICK = doc_commands([ROOT / "README.md", ROOT / "docs/tutorial.md"])

@@ -1,4 +1,4 @@
-"""What each command prints on the demo, in both languages. Wording is checked here, and not in other tests."""
+"""What each command prints on the demo. Wording is checked here, and not in other tests."""
 
 from __future__ import annotations
 
@@ -7,17 +7,26 @@ import json
 import pytest
 
 from tests.support.folders import ROOT
-from tests.unit.outputs.commands import TEXT_ONLY, WITH_JSON
+from tests.unit.outputs.commands import IN_CHINESE, TEXT_ONLY, WITH_JSON
 from tests.unit.outputs.recording import Compare, cases, compare
 
 __all__ = ["compare"]
 
 
-@pytest.mark.parametrize("line", cases(WITH_JSON, with_json=True) + cases(TEXT_ONLY, with_json=False))
+@pytest.mark.parametrize(
+    "line",
+    [
+        *cases(WITH_JSON | TEXT_ONLY, "en", "text"),
+        *cases(WITH_JSON, "en", "json"),
+        *cases(IN_CHINESE, "zh", "text"),
+        *cases({"trace-dropped": WITH_JSON["trace-dropped"]}, "zh", "json"),
+    ],
+)
 def test_output(compare: Compare, line: str) -> None:
     compare(line)
 
 
+@pytest.mark.slow
 def test_a_negative_result_has_a_finding() -> None:
     paths = list((ROOT / "tests").glob("**/__snapshots__/test_outputs/*-en-json].txt"))
     assert paths

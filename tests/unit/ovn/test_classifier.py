@@ -38,6 +38,7 @@ def simulator_of(step: Step) -> object:  # the index that the step's datapath be
     raise AssertionError("a step of no simulator")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", VERSIONS)
 def test_every_look_up_of_the_recorded_runs(version: str) -> None:
     count = 0
@@ -53,6 +54,7 @@ eth.dst eth.src nw_src nw_dst tp_dst nw_proto eth.type xxreg0 xreg4 inport outpo
 KEYS = _KEYS.split()
 
 
+@pytest.mark.slow
 @settings(max_examples=60, deadline=None)
 @given(st.data())
 def test_packets_that_no_trace_had(data: st.DataObject) -> None:
@@ -132,6 +134,7 @@ def test_a_flow_waits_only_for_an_address_that_every_matching_packet_has(
     assert (required and required[1]) == address
 
 
+@pytest.mark.slow
 def test_a_flow_for_one_address_is_loaded_when_a_packet_has_it() -> None:
     step = next(
         step

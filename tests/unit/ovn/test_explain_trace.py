@@ -42,10 +42,9 @@ def way(trace):
     return [(hop.kind, hop.name) for hop in trace.hops]
 
 
-@pytest.mark.sample(every=6)
+@pytest.mark.slow
 @pytest.mark.parametrize("lang", ["en", "zh"])
 @pytest.mark.parametrize("version", VERSIONS)
-@pytest.mark.sweep
 def test_every_recorded_trace_is_explained_without_a_gap(version, lang):
     for name in traces(version):
         made = explained(name, version)
@@ -64,7 +63,7 @@ def test_every_recorded_trace_is_explained_without_a_gap(version, lang):
             assert outcome.reason in translated_texts(lang, "ovn/outcomes"), (name, outcome.reason)
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize("version", VERSIONS)
 def test_headline_says_the_verdict(version):
     with (FIXTURES / "traces" / "verdicts.tsv").open() as file:
@@ -82,6 +81,7 @@ def test_headline_says_the_verdict(version):
             assert explained(name, version).headline.startswith(openings[verdict]), name
 
 
+@pytest.mark.sweep
 def test_service_is_followed_to_the_backend_that_was_chosen():
     made = explained("trace-svc-dns-udp")
     balancer = stage_of(made, "ls_in_lb")
@@ -96,6 +96,7 @@ def test_service_is_followed_to_the_backend_that_was_chosen():
     assert f"Service 10.96.0.10:53 -> {backend}:53" in made.hops[1].note
 
 
+@pytest.mark.sweep
 def test_policy_drop_names_the_rule_and_not_the_table_that_carries_it_out():
     made = explained("trace-acl-np-ingress-drop")
     refused = "blocked by NetworkPolicy prod/np1"
@@ -116,6 +117,7 @@ def test_logged_drop_of_the_old_release_names_the_rule_too():
     assert "@np1.prod" in made.decided
 
 
+@pytest.mark.sweep
 def test_routing_is_followed_with_next_hop_ttl_and_mac():
     made = explained("trace-pod-external-snat")
     routing, policy = stage_of(made, "lr_in_ip_routing"), stage_of(made, "lr_in_policy")
@@ -131,6 +133,7 @@ def test_routing_is_followed_with_next_hop_ttl_and_mac():
     assert way(made)[-1] == ("port", "localnet.ovn-external")
 
 
+@pytest.mark.sweep
 def test_hairpin_shows_the_hidden_sender():
     made = explained("trace-svc-hairpin")
     assert stage_of(made, "ls_in_pre_hairpin").packet["reg0[6]"] == "1"
@@ -147,6 +150,7 @@ def test_registers_are_cleared_between_pipelines_and_connection_state_is_told():
     assert "reg0[2]" not in stage_of(made, "ls_out_acl_hint").packet
 
 
+@pytest.mark.sweep
 def test_a_flooded_packet_is_a_copy_in_every_branch():
     made = explained("trace-arp-request-unknown")
     assert {stage.depth for stage in made.stages} >= {0, 1}
@@ -173,6 +177,7 @@ def test_quiet_tables_can_be_folded():
     assert not drop.stages[-1].quiet
 
 
+@pytest.mark.sweep
 def test_kubernetes_names_come_from_rows_first():
     pod = ObjectRef("Pod", "dns", namespace="kube-system")
     ports = dict.fromkeys(explained("trace-svc-dns-udp").trace.outputs, pod)
@@ -213,6 +218,7 @@ def test_json_form_holds_what_its_page_promises():
         assert f"`{name}`" in page or f"`{name}[]`" in page, name
 
 
+@pytest.mark.slow
 @settings(max_examples=60, deadline=None)
 @given(st.sampled_from(sorted(traces("25.03.3"))), st.data())
 def test_a_trace_cut_or_torn_anywhere_is_still_explained(name, data):
@@ -246,6 +252,7 @@ def test_the_packet_is_read_from_the_first_line():
     assert packet.fields["ip.ttl"] == "64"
 
 
+@pytest.mark.sample(every=3, rest="sweep")
 @pytest.mark.parametrize(
     ("match", "priority", "words"),
     [

@@ -23,7 +23,7 @@ from ko_tui.ovn.language.match import (
     fields,
 )
 from ko_tui.ovn.language.match_parser import ExpressionError, parse, parse_or_none
-from ko_tui.ovn.versions import KNOWN, OvnVersion
+from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion
 
 DEC, HEX = Format.DECIMAL, Format.HEXADECIMAL
 PCP = FieldRef("vlan.pcp")
@@ -119,7 +119,7 @@ TREES: list[tuple[str, str, Expression]] = [
 @pytest.mark.parametrize(("text", "canonical", "tree"), TREES, ids=[t[0] for t in TREES])
 def test_tree_and_text(text: str, canonical: str, tree: Expression) -> None:
     assert parse(text) == tree
-    assert parse_or_none(text) == tree
+    assert parse_or_none(text, DEFAULT) == tree
     assert str(tree) == canonical
     assert parse(canonical) == tree
     assert hash(parse(canonical)) == hash(tree)
@@ -213,7 +213,7 @@ def test_refused_with_its_place(text: str, offset: int) -> None:
         parse(text)
     assert caught.value.offset == offset
     assert caught.value.message
-    assert parse_or_none(text) is None
+    assert parse_or_none(text, DEFAULT) is None
 
 
 def test_parentheses_nest_to_one_hundred() -> None:

@@ -9,11 +9,12 @@ from hypothesis import strategies as st
 from ko_tui.ovn.language import action_parser, actions, match_parser
 from ko_tui.ovn.language.arguments import ActionError
 from ko_tui.ovn.language.symbols import table
-from ko_tui.ovn.versions import KNOWN, OvnVersion
+from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion
 from tests.lab.differential.language.generate import Generator
 from tests.lab.differential.language.samples import NOISE, TEMPLATES
 
 pytestmark = pytest.mark.sweep
+
 
 words = st.sampled_from([*NOISE, *table("26.03"), *TEMPLATES])
 noisy = st.one_of(
@@ -63,11 +64,11 @@ def test_generated_texts_come_back(seed: int) -> None:
         try:
             tree = match_parser.parse(match)
         except match_parser.ExpressionError:
-            assert match_parser.parse_or_none(match) is None
+            assert match_parser.parse_or_none(match, DEFAULT) is None
         else:
             good += 1
             assert match_parser.parse(str(tree)) == tree
-            assert match_parser.parse_or_none(match) == tree
+            assert match_parser.parse_or_none(match, DEFAULT) == tree
         try:
             made = action_parser.parse(action)
         except ActionError:

@@ -16,6 +16,8 @@ from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.simulator import Simulator, simulate_in_network
 from tests.support.folders import FIXTURES
 
+pytestmark = pytest.mark.sweep
+
 DISTRIBUTED = gzip.decompress((FIXTURES / "southbound/local-backends-26.09.db.gz").read_bytes())
 CLIENTS = {"client": (1, 2), "tap": (2, 4)}  # subnet and host; tap is on the node of the only backend, far
 

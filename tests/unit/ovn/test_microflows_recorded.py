@@ -38,6 +38,8 @@ def packet(file: Path, microflow: str) -> str | None:
     return None if made.failed else made.text.splitlines()[0]
 
 
+@pytest.mark.sweep
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize(
     ("file", "symbol"),
     [
@@ -46,7 +48,6 @@ def packet(file: Path, microflow: str) -> str | None:
         for symbol in recorded(file)["packets"]
     ],
 )
-@pytest.mark.sweep
 def test_the_same_packet_or_none(file: Path, symbol: str) -> None:
     real = recorded(file)["packets"][symbol]
     compared = {flow: made for flow, made in real.items() if made or not ONLY_WE_ACCEPT.search(flow)}

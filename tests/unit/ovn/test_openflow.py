@@ -39,6 +39,7 @@ def traces() -> list[dict[str, str]]:
         return [json.loads(line) for line in lines]
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("version", ["22.03.8", "25.03.3"])
 def test_every_line_of_a_dump(version: str) -> None:
     text = lzma.decompress((FOLDER / f"dump-flows-{version}.xz").read_bytes()).decode()
@@ -76,6 +77,7 @@ def as_26_09(table: int) -> int:
     raise AssertionError(stages)
 
 
+@pytest.mark.slow
 def test_the_release_of_a_dump_is_recognized_or_said_to_be_unknown() -> None:
     text = lzma.decompress((FOLDER / "dump-flows-25.03.3.xz").read_bytes()).decode()
     assert release_by_exits(parse_dump(text)) == "25.03"
@@ -99,6 +101,7 @@ def test_the_tables_of_a_node_are_known_by_the_stages_in_them() -> None:
     assert release_of_stages([(table + 30, name) for table, name in stages], "25.03") is None
 
 
+@pytest.mark.sweep
 def test_tables_are_named_by_their_cookies() -> None:
     printed = lzma.decompress((FOLDER.parent / "flows" / "25.03.3-uuid.xz").read_bytes()).decode()
     logical = list(parse_flows(printed))
@@ -119,11 +122,13 @@ def test_the_hot_come_first() -> None:
     assert [(r.flow.match, r.per_second) for r in found] == [("b", 10.0), ("a", 0.0), ("c", None)]
 
 
+@pytest.mark.slow
 def test_traces_lose_nothing() -> None:
     for row in traces():
         assert holds_lookups(parse(row["stdout"]), row["stdout"]), row["id"]
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("name", "verdict"),
     [
@@ -185,6 +190,7 @@ def test_a_failed_translation_is_a_drop() -> None:
     assert trace.verdict is OfVerdict.DROPPED and trace.problem == failed.strip() and not trace.outputs
 
 
+@pytest.mark.slow
 @given(st.text(max_size=300))
 def test_any_text_is_accepted(text: str) -> None:
     parse(text)
@@ -236,6 +242,7 @@ def test_where_packets_leave_a_pipeline_tells_the_release(flows: str, release: s
     assert release_by_exits(parse_dump("\n".join(lines))) == release
 
 
+@pytest.mark.slow
 def test_a_trace_tells_its_release() -> None:
     """Unless it ends within a pipeline."""
     told: dict[str, set[str | None]] = {}
@@ -270,6 +277,7 @@ def test_translations_by_conntrack_are_told(actions: str, said: list[str]) -> No
     assert list(describe_actions(actions, OpenFlowContext())) == said
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", ["22.03.8", "25.03.3"])
 def test_every_recorded_action_has_words(version: str) -> None:
     text = lzma.decompress((FOLDER / f"dump-flows-{version}.xz").read_bytes()).decode()

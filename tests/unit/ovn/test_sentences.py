@@ -244,6 +244,7 @@ def test_what_a_blank_holds_keeps_its_own_spaces():
     assert said.text == "写 ACL 日志：名字禁止 访问 （外网） ，结论 drop，级别 info"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("lang", ["en", "zh"])
 @pytest.mark.parametrize("version", ["22.03", "25.03"])
 def test_every_recorded_flow_is_said_whole(lang, version):
@@ -259,6 +260,7 @@ def test_every_recorded_flow_is_said_whole(lang, version):
     assert count > 100
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", sorted(lflow_lists()))
 def test_lflow_lists_are_explained(name):
     flows = list(explain_lines(lflow_lists()[name]))
@@ -275,6 +277,7 @@ def _texts(sentence: Sentence):
         yield from _texts(child)
 
 
+@pytest.mark.slow
 @settings(max_examples=200, deadline=None)
 @given(st.text(max_size=80))
 def test_no_text_is_refused(text):
@@ -284,6 +287,7 @@ def test_no_text_is_refused(text):
         assert all(_texts(sentence))
 
 
+@pytest.mark.sweep
 def test_braces_of_a_cluster_are_only_text():
     said = match_sentence('inport == "{words.__class__} {0}"', MatchContext())
     assert said.text == "The input port is {words.__class__} {0}"

@@ -26,8 +26,6 @@ from tests.support.saved import MODEL_FILE
 from tests.support.set_check import SetCheck, Tally
 from tests.support.set_members import Members, hosts_with_outside
 
-pytestmark = pytest.mark.sweep
-
 CLIENT = "client.default"
 SERVER = "10.16.0.11"
 Change = tuple[str, str, Row | None]
@@ -79,7 +77,7 @@ def to_server(sets: ConnectionSets) -> PacketSet:
     return sets.from_ports(CLIENT) & sets.to(SERVER)
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("path", "family"),
     [
@@ -106,6 +104,7 @@ def test_the_reply_of_a_floating_ip_is_translated_after_a_second_commit() -> Non
     assert tally.agreed == {"delivered": 1}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("extent", Extent)
 def test_each_connection_has_exactly_one_ending(model: ConnectionSets, extent: Extent) -> None:
     endings = model.evaluate(None, extent).endings
@@ -152,6 +151,7 @@ def from_scratch(sets: ConnectionSets) -> Evaluation:
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in (1, 2, 3))])
 def test_an_update_equals_an_evaluation_from_scratch(model: ConnectionSets, seed: int) -> None:
     sets, random = model, Random(seed)
@@ -187,6 +187,7 @@ def test_an_acl_before_the_load_balancer_drops_the_second_packet(model: Connecti
     assert (ending.fate, ending.flow.uuid) == (Fate.DELIVERED, change[1])
 
 
+@pytest.mark.slow
 def test_an_unknown_action_makes_its_packets_unknown(model: ConnectionSets) -> None:
     sets = changed(model, new_flow(model, "tcp.dst == 7", "future_action(1); next;"))
     unknown = sets.evaluate().with_fate(Fate.UNKNOWN) & to_server(sets)
@@ -204,12 +205,14 @@ def test_a_template_variable_makes_its_packets_unknown(
     assert to_server(sets) <= sets.evaluate(to_server(sets)).with_fate(Fate.UNKNOWN)
 
 
+@pytest.mark.sweep
 def test_rival_rules_of_one_priority_are_contested(model: ConnectionSets) -> None:
     rivals = new_flow(model, "5 <= tcp.dst <= 8", "drop;"), new_flow(model, "7 <= tcp.dst <= 9", "next;")
     contested = changed(model, *rivals).evaluate(to_server(model)).contested
     assert contested & to_server(model) == to_server(model) & model.on(Protocol.TCP, 7, 8)
 
 
+@pytest.mark.slow
 def test_it_is_usable_after_a_cancellation(model: ConnectionSets) -> None:
     calls = count()
 
@@ -233,6 +236,7 @@ def test_a_full_node_table_is_an_error(max_nodes: int) -> None:
         ConnectionSets(simulator_of(MODEL_FILE), max_nodes=max_nodes).evaluate()
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("text", ["fd00:10:16::14", "10.16.0.0/16", "default/client"])
 def test_what_is_neither_an_address_nor_a_port_is_refused(model: ConnectionSets, text: str) -> None:
     for select in (model.to, model.from_ports):

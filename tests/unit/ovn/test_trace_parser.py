@@ -29,6 +29,7 @@ def traces(version: str) -> dict[str, str]:
 VERDICTS = [line.split("\t") for line in (FOLDER / "verdicts.tsv").read_text().splitlines()]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", VERSIONS)
 def test_printing_the_tree_gives_the_input(version: str) -> None:
     assert len(traces(version)) == 130
@@ -36,6 +37,7 @@ def test_printing_the_tree_gives_the_input(version: str) -> None:
         assert holds_lines(parse(text), text), name
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", VERSIONS)
 def test_every_line_is_understood(version: str) -> None:
     for name, text in traces(version).items():
@@ -45,6 +47,7 @@ def test_every_line_is_understood(version: str) -> None:
         assert not [line.text for line in lines if line.kind == "other"], name
 
 
+@pytest.mark.sample(every=15, rest="sweep")
 @pytest.mark.parametrize(("version", "name", "verdict", "reason", "port"), VERDICTS, ids=lambda v: v)
 def test_verdicts(version: str, name: str, verdict: str, reason: str, port: str) -> None:
     trace = parse(traces(version)[name])
@@ -86,12 +89,14 @@ def test_an_error_is_no_trace() -> None:
     assert parse("").verdict is Verdict.UNKNOWN
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", VERSIONS)
 def test_a_branch_that_leads_into_a_router_is_not_dropped_on_the_way(version: str) -> None:
     for name, text in traces(version).items():
         assert "no_output" not in {o.reason for o in parse(text).outcomes}, name
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     "name", ["trace-svc-dns-udp", "trace-acl-np-ingress-drop", "trace-pod-unknown-dst-ip-via-gw"]
 )
@@ -141,6 +146,7 @@ def test_a_lost_mirror_is_not_a_lost_packet() -> None:
     assert [(o.verdict, o.port) for o in trace.outcomes] == [(Verdict.DELIVERED, "b")]
 
 
+@pytest.mark.sweep
 def test_deep_nesting_is_kept() -> None:
     text = "".join(f"{' ' * depth}clone\n{' ' * depth}-----\n" for depth in range(600))
     trace = parse(text)
@@ -148,11 +154,13 @@ def test_deep_nesting_is_kept() -> None:
     assert sum(isinstance(node, Block) for node in trace.walk()) == 600
 
 
+@pytest.mark.slow
 @given(st.text(max_size=400))
 def test_any_text_is_kept(text: str) -> None:
     assert holds_lines(parse(text), text)
 
 
+@pytest.mark.slow
 @given(st.data())
 def test_a_damaged_trace_is_kept(data: st.DataObject) -> None:
     text = traces("25.03.3")["trace-acl-reject"]

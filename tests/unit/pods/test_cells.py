@@ -42,7 +42,7 @@ def traced(cluster: Cluster, request: TraceRequest) -> Outcome:
         return Outcome.ALLOWED
 
 
-@pytest.mark.sweep
+@pytest.mark.slow
 @pytest.mark.parametrize("open_cluster", [open_demo, pytest.param(open_model, marks=pytest.mark.slow)])
 def test_each_cell_agrees_with_its_trace(open_cluster: Callable[[], Cluster]) -> None:
     cluster = open_cluster()
@@ -63,6 +63,7 @@ def test_each_cell_agrees_with_its_trace(open_cluster: Callable[[], Cluster]) ->
     assert {cell: pair for cell, pair in pairs.items() if pair not in agreeing} == {}
 
 
+@pytest.mark.slow
 def test_what_was_not_checked_has_no_good_result(model: Cluster) -> None:
     survey = surveyed(model, "default/client")
     checks = survey.checks
@@ -85,6 +86,7 @@ def test_what_was_not_checked_has_no_good_result(model: Cluster) -> None:
     assert port_and_dns()[1] is Outcome.NOT_CHECKED
 
 
+@pytest.mark.slow
 def test_a_policy_is_named_even_if_it_blocks_no_source(model: Cluster) -> None:
     survey = surveyed(model, "prod/api-6b9f7")
     policies = {port: replace(own, note=None) for port, own in survey.traces.policies.items()}
@@ -93,6 +95,7 @@ def test_a_policy_is_named_even_if_it_blocks_no_source(model: Cluster) -> None:
     assert [policy.path for policy in cell.policies] == ["prod/np1"]
 
 
+@pytest.mark.slow
 def test_the_command_groups_by_node(model: Cluster) -> None:
     first = Pods(by="node").run(model).groups[0]
     assert (first.node, first.problems) == ("kube-ovn-worker2", 2)

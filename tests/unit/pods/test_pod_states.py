@@ -35,6 +35,7 @@ def state_of_client(model: Cluster, checks: EndpointChecks) -> Finding | None:
     return endpoint_state(pod, checks, EndpointTraces(), checks.problems.names)
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("subject", "is_error", "key"),
     [
@@ -64,6 +65,7 @@ def test_no_tick_until_the_connections_are_judged(model: Cluster) -> None:
     assert state_piece(state) == ("… checking connections", "dim")
 
 
+@pytest.mark.slow
 def test_status_and_pods_share_their_results_and_their_count() -> None:
     session = open_model()
     overview = read_overview(session)
@@ -79,6 +81,7 @@ def test_status_and_pods_share_their_results_and_their_count() -> None:
     assert survey.traces.connections.checks is shared.checks
 
 
+@pytest.mark.slow
 def test_an_old_state_has_its_age_in_place_of_the_tick(model: Cluster) -> None:
     survey = PodSurvey({"default/client", "vpc2/tenant-b"})
     survey.read_all(model)
@@ -95,7 +98,7 @@ def test_a_node_that_a_snapshot_lacks_is_not_recorded(model: Cluster) -> None:
     assert state and state.key == "network.unrecorded"
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize("key", ["prod/api-6b9f7", "default/web-0", "vpc2/tenant-b", "default/client"])
 def test_one_endpoint_has_the_state_that_it_has_among_all(model: Cluster, key: str) -> None:
     assert read_states(model, only={key})[key] == read_states(model)[key]

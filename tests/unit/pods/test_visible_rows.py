@@ -14,6 +14,7 @@ from tests.support.saved import open_model
 VISIBLE = {"default/web-0", "prod/db-0", "default/multi", "svc/default/empty", "node/kube-ovn-worker"}
 
 
+@pytest.mark.slow
 def test_they_are_checked_once_and_agree_with_all_rows(monkeypatch: pytest.MonkeyPatch) -> None:
     session = open_model()
     survey = PodSurvey()

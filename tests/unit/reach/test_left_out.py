@@ -68,6 +68,7 @@ def keys(result: Result) -> set[str]:
     return {finding.key for finding in result.findings}
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("queried")
 def test_reach_is_unknown_without_the_nodes_of_the_endpoints(model: Cluster) -> None:
     result = Why("svc/default/web", ("tcp", "80")).run(model)
@@ -75,6 +76,7 @@ def test_reach_is_unknown_without_the_nodes_of_the_endpoints(model: Cluster) -> 
     assert not any(source.reached for source in result.sources)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "query",
     [
@@ -92,12 +94,14 @@ def test_a_stale_copy_turns_a_yes_into_unknown(model: Cluster, query: Query[Resu
     assert result.ok is None and "database.stale" in keys(result)
 
 
+@pytest.mark.slow
 def test_a_pod_gets_no_tick_from_a_stale_copy(model: Cluster) -> None:
     put_in_doubt(model)
     (row,) = Pods("~^default/client$").run(model).pods
     assert (row.network, row.check) == (Severity.UNKNOWN, "database.stale")
 
 
+@pytest.mark.sweep
 def test_a_snapshot_keeps_the_doubt(model: Cluster, tmp_path: Path) -> None:
     put_in_doubt(model)
     path = tmp_path / "stale.kosnap"
@@ -122,6 +126,7 @@ def test_a_running_sender_without_a_port_cannot_connect() -> None:
     assert reach_from(session, "default/client", "default/server", "icmp").reached is False
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("doubt", ["new pod", "stale copy"])
 def test_a_port_that_may_be_newer_than_the_copy_is_unknown(
     doubt: str, monkeypatch: pytest.MonkeyPatch
@@ -137,6 +142,7 @@ def test_a_port_that_may_be_newer_than_the_copy_is_unknown(
     assert reach_from(session, "default/client", "default/server", "icmp").reached is None
 
 
+@pytest.mark.slow
 def test_an_endpoint_without_a_port_has_a_next_step() -> None:
     report = TraceQuery(("default/client", "svc/kube-system/kube-dns", "udp", "53")).run(
         without_port("coredns-7d9c4-abcde.kube-system")
@@ -144,6 +150,7 @@ def test_an_endpoint_without_a_port_has_a_next_step() -> None:
     assert any("why kube-system/coredns-7d9c4-abcde" in finding.next_step for finding in report.findings)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("method", "name"), [("list", "networkpolicies"), ("database", "nb")])
 def test_reach_reports_a_failed_comparison(
     model: Cluster, monkeypatch: pytest.MonkeyPatch, method: str, name: str
@@ -170,6 +177,7 @@ def test_cancelled_pods_are_not_called_unreadable(model: Cluster, monkeypatch: p
     assert keys(Pods("~^default/client$").run(model, cancel)) == {"network.cancelled"}
 
 
+@pytest.mark.slow
 def test_bindings_are_read_despite_a_damaged_northbound_port() -> None:
     session = changed_model(("nb", "Logical_Switch_Port", "client.default", {"addresses": ["set", 1]}))
     assert port_bindings(session).ports["client.default"].addresses

@@ -42,6 +42,7 @@ def reached(model: Cluster, words: str) -> dict[str, Reach]:
     return {one.source.key: one for one in reach(model, parse_words(["everybody", *words.split()]))}
 
 
+@pytest.mark.slow
 def test_a_policy_lets_one_in_and_names_itself_to_the_others(model: Cluster) -> None:
     found = reached(model, "prod/api-6b9f7 tcp 80")
     assert found["default/client"].reached is True
@@ -55,6 +56,7 @@ def test_a_policy_lets_one_in_and_names_itself_to_the_others(model: Cluster) -> 
     )
 
 
+@pytest.mark.sweep
 def test_a_pod_sends_by_its_nic_in_the_receiver_s_subnet(model: Cluster) -> None:
     found = reached(model, "default/multi-peer@net1 icmp")
     assert found["default/multi"].reached is True and found["default/client"].reached is None
@@ -62,6 +64,7 @@ def test_a_pod_sends_by_its_nic_in_the_receiver_s_subnet(model: Cluster) -> None
     assert result.plan.source.key.startswith("default/multi@net1") and result.explained.arrives
 
 
+@pytest.mark.slow
 def test_an_unused_policy_for_the_pods_of_a_node_is_named(model: Cluster) -> None:
     match = "ip4.src == $ovn.default.kube.ovn.worker_ip4"
     rows = model.rows("sb", "Logical_Flow", ("_uuid", "match")).value
@@ -80,6 +83,7 @@ def test_a_virtual_address_that_only_port_security_has_gets_no_policy_of_the_nod
     assert explained.headline.startswith(told)
 
 
+@pytest.mark.sweep
 def test_a_pod_that_its_port_group_lacks_is_named() -> None:
     addresses = {"addresses": ["set", ["10.16.0.10", "10.16.0.31"]]}
     changed = changed_model(("sb", "Address_Set", "ovn.default.kube.ovn.worker_ip4", addresses))
@@ -95,6 +99,7 @@ def test_a_pod_that_its_port_group_lacks_is_named() -> None:
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("hop", "verdict"), [("100.64.0.2", "left"), ("100.64.0.99", "partly")])
 def test_a_route_with_several_next_hops_is_judged_by_all(model: Cluster, hop: str, verdict: str) -> None:
     """The policy for pods of a node selects between two next hops."""
@@ -130,6 +135,7 @@ def test_a_route_with_several_next_hops_is_judged_by_all(model: Cluster, hop: st
         assert "The route has 2 ECMP next hops; the trace shows one." in explained.notes
 
 
+@pytest.mark.slow
 def test_every_endpoint_of_a_service_counts(model: Cluster) -> None:
     found = reached(model, "svc/default/web tcp 80")
     assert found["default/server"].reached is True and found["default/server"].tried == 3
@@ -139,6 +145,7 @@ def test_every_endpoint_of_a_service_counts(model: Cluster) -> None:
     assert not any(key.startswith("node/") for key in found)
 
 
+@pytest.mark.slow
 def test_a_source_without_a_port_does_not_end_the_others() -> None:
     model = changed_model(("sb", "Port_Binding", "server.default", {"logical_port": "another"}))
     found = reached(model, "prod/api-6b9f7 tcp 80")
@@ -147,6 +154,7 @@ def test_a_source_without_a_port_does_not_end_the_others() -> None:
     assert found["default/server"].why == "It has no logical port in OVN."
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "packet",
     [
@@ -188,6 +196,7 @@ def test_the_name_in_a_reason_is_the_source_s_own() -> None:
     assert seen.cause is not None and seen.cause.path == "ns/b"
 
 
+@pytest.mark.slow
 def test_what_is_outside_is_not_judged_by_what_answers_there(model: Cluster) -> None:
     found = reached(model, "8.8.8.8 icmp")
     assert found["default/client"].reached is None and found["default/client"].key == "leaves"
@@ -208,6 +217,7 @@ def test_it_stops_when_it_is_cancelled(model: Cluster) -> None:
     assert seen[0][0] == 0 and seen[0][1] > 10
 
 
+@pytest.mark.slow
 def test_a_ping_is_called_one_and_vpcs_with_the_same_addresses_are_not_to_be_peered(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
@@ -220,6 +230,7 @@ def test_a_ping_is_called_one_and_vpcs_with_the_same_addresses_are_not_to_be_pee
     assert "These overlap and cannot be peered" in said.out and "ping" not in said.err
 
 
+@pytest.mark.slow
 def test_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([ON_MODEL, "why", "prod/api-6b9f7", "tcp", "80"]) == 1
     said = " ".join(capsys.readouterr().out.split())
@@ -227,6 +238,7 @@ def test_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([ON_MODEL, "why", "default/server", "tcp"]) == 2
 
 
+@pytest.mark.slow
 def test_sources_have_the_names_of_the_list_of_pods(capsys: pytest.CaptureFixture[str]) -> None:
     main([ON_MODEL, "why", "default/client", "icmp", "--all"])
     printed = capsys.readouterr().out
@@ -234,6 +246,7 @@ def test_sources_have_the_names_of_the_list_of_pods(capsys: pytest.CaptureFixtur
     assert "virt-launcher" not in printed and "net1.default.ovn" not in printed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "destination", "key"),
     [
@@ -246,6 +259,7 @@ def test_each_reason_has_a_key(model: Cluster, source: str, destination: str, ke
     assert reached(model, f"{destination} tcp 80")[source].key == key
 
 
+@pytest.mark.slow
 def test_a_trace_has_the_key_of_a_lost_reply(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([ON_MODEL, "trace", "default/dhcp-pod", "default/web-0", "tcp", "80", "--json"]) == 1
     found = json.loads(capsys.readouterr().out)
@@ -259,6 +273,7 @@ def test_a_trace_without_a_packet_has_a_key_too(capsys: pytest.CaptureFixture[st
     assert json.loads(capsys.readouterr().out)["reason"] == "unowned_address"
 
 
+@pytest.mark.slow
 def test_one_reason_is_one_sentence_for_all(model: Cluster, capsys: pytest.CaptureFixture[str]) -> None:
     found = reached(model, "fd00:10:96::64 tcp 80")
     without = {one.why for one in found.values() if not one.source.ip(6)}
@@ -272,6 +287,7 @@ def test_one_reason_is_one_sentence_for_all(model: Cluster, capsys: pytest.Captu
     assert "  No route.\n" in capsys.readouterr().out
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("packet", ["10.16.0.1 icmp", "prod/api-6b9f7 tcp 81", "default/server tcp 80"])
 def test_sources_with_the_same_ending_share_a_trace(
     model: Cluster, packet: str, monkeypatch: pytest.MonkeyPatch
@@ -285,6 +301,7 @@ def test_sources_with_the_same_ending_share_a_trace(
     assert sum(call.args[1] in in_subnet for call in trace.call_args_list) <= len(in_subnet) / 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("address", ["10.16.0.200", "fd00:10:16::c8"])
 def test_an_address_that_a_pod_may_have_added_is_not_checked(address: str) -> None:
     assert main(["--demo", "trace", "default/client", address, "tcp", "80"]) == 3

@@ -15,6 +15,7 @@ WORDS = st.text(alphabet="ab [/]中文ש=…", max_size=60)
 LINES = st.lists(st.tuples(WORDS, st.sampled_from(["", "bad", "dim"])), max_size=6)
 
 
+@pytest.mark.slow
 @given(LINES, st.integers(min_value=4, max_value=90))
 def test_rows_fit_and_no_letter_is_lost(line: Line, width: int) -> None:
     rows = fold(line, width)
@@ -47,6 +48,7 @@ def test_without_a_width_nothing_changes() -> None:
     assert folded(lines, 0) == lines
 
 
+@pytest.mark.slow
 @given(st.lists(LINES, max_size=4), st.integers(min_value=4, max_value=90))
 def test_what_a_static_shows_fits_and_has_the_height_it_says(lines: list[Line], width: int) -> None:
     text, height = FoldedText(lines).within(width)
@@ -76,6 +78,7 @@ def test_columns_are_kept_from_the_edge_on_too() -> None:
     ]
 
 
+@pytest.mark.slow
 def test_chinese_is_folded_between_characters() -> None:
     rows = [plain(row) for row in fold([("追踪从 client 出发的报文，然后（也许）送达。", "")], 16, hanging=0)]
     assert rows == ["追踪从 client 出", "发的报文，然后", "（也许）送达。"]

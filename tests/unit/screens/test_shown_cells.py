@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pyte
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from rich.cells import cell_len, set_cell_size
@@ -41,6 +42,7 @@ def cells(screen: pyte.Screen) -> list[list[pyte.screens.Char]]:
     return [[screen.buffer[line][column] for column in range(COLUMNS)] for line in range(LINES)]
 
 
+@pytest.mark.slow
 @given(frames)
 def test_the_terminal_shows_the_same(frames: list[dict[tuple[int, bool], list[tuple[str, str]]]]) -> None:
     whole, changed = pyte.Screen(COLUMNS, LINES), pyte.Screen(COLUMNS, LINES)
@@ -65,6 +67,7 @@ def test_what_did_not_change_is_not_sent() -> None:
     assert "ready" in shown.changes(line.format("web-1"))
 
 
+@pytest.mark.sweep
 def test_only_the_colour_that_differs_is_sent() -> None:
     frame = "\x1b[1;1H\x1b[31;44ma\x1b[0m\x1b[31;44mb\x1b[0m\x1b[32;44mc\x1b[0m\x1b[1;4H"
     assert ShownCells().changes(frame) == "\x1b[1;1H\x1b[31;44mab\x1b[32mc\x1b[0m"

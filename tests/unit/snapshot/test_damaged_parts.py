@@ -74,6 +74,7 @@ OUTPUTS = {
 }
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("command", OUTPUTS)
 def test_a_damaged_output_is_named(command: str, tmp_path: Path) -> None:
     path = save(tmp_path, "exec/1.out", OUTPUTS[command], command)
@@ -96,12 +97,14 @@ DATABASES = {
 }
 
 
+@pytest.mark.sample(every=3, rest="sweep")
 @pytest.mark.parametrize("name", DATABASES)
 def test_a_damaged_database_is_named(name: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["snapshot", "show", str(save(tmp_path, "db/nb.db", DATABASES[name]))]) == 2
     assert "bad.kosnap: db/nb.db" in capsys.readouterr().err
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("transaction", [5, {"_date": "x"}, {"_date": 10**18}, {"ACL": 5}, {"ACL": {"a": 5}}])
 def test_a_damaged_log_is_named(transaction: Any) -> None:
     with pytest.raises(DatabaseFileError, match=r"nb\.db"):
@@ -149,6 +152,7 @@ def damaged_demo(folder: Path, word: str) -> Path:
     return path
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("word", "command"),
     [

@@ -41,6 +41,7 @@ def trace(cluster: Cluster, line: str, **options: Any) -> Any:
     return TraceQuery((line,), **options).run(cluster)
 
 
+@pytest.mark.slow
 def test_a_recorded_connection_is_delivered_by_any_name(demo: Cluster) -> None:
     for line in (
         "client svc/kube-system/kube-dns udp 53",
@@ -53,6 +54,7 @@ def test_a_recorded_connection_is_delivered_by_any_name(demo: Cluster) -> None:
         assert not report.attempt
 
 
+@pytest.mark.slow
 def test_each_fault_has_a_probe_and_counts(demo: Cluster) -> None:
     for line, reason in {
         "server prod/api tcp 80": "acl",
@@ -66,6 +68,7 @@ def test_each_fault_has_a_probe_and_counts(demo: Cluster) -> None:
         assert report.counts[0].requests and not report.counts[0].replies
 
 
+@pytest.mark.slow
 def test_similar_connections_get_only_the_answer_of_ovn(demo: Cluster) -> None:
     for line in (
         "server host-agent tcp 9100",
@@ -86,12 +89,14 @@ def test_similar_connections_get_only_the_answer_of_ovn(demo: Cluster) -> None:
             trace(demo, line, ovs=True)
 
 
+@pytest.mark.slow
 def test_the_probe_of_an_address_is_not_that_of_a_host_name(demo: Cluster) -> None:
     assert trace(demo, "client svc/web tcp 80", probe=True).attempt.succeeded
     with pytest.raises(UsageError):
         trace(demo, "client web.default:80", probe=True)
 
 
+@pytest.mark.slow
 def test_a_replay_that_differs_from_the_live_trace_is_not_checked(demo: Cluster) -> None:
     recorded = uncached(demo).recorded
     for key in (PING, FIREWALLED):
@@ -101,6 +106,7 @@ def test_a_replay_that_differs_from_the_live_trace_is_not_checked(demo: Cluster)
             assert (report.ok, report.reason) == (None, "recorded.differs")
 
 
+@pytest.mark.sweep
 def test_a_path_without_a_fault_is_not_delivered_after_a_failed_probe(demo: Cluster) -> None:
     recorded = uncached(demo).recorded
     recorded[PING] = replace(recorded[PING], packets=recorded[FIREWALLED].packets)
@@ -132,6 +138,7 @@ def test_options_without_an_effect_are_rejected() -> None:
             query.validate(SessionOptions())
 
 
+@pytest.mark.slow
 def test_only_the_policy_drops_now_in_each_reading(demo: Cluster) -> None:
     first = Drops().run(demo).report
     for report in (first, Drops(previous=first).run(demo).report):
@@ -139,6 +146,7 @@ def test_only_the_policy_drops_now_in_each_reading(demo: Cluster) -> None:
         assert dropping == ["NetworkPolicy prod/np1"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_refused", [True, False])
 @pytest.mark.parametrize(
     ("kind", "line"), [(DAEMONSETS, "client server icmp"), (PODS, "underlay svc/kube-system/kube-dns udp 53")]
@@ -163,6 +171,7 @@ def test_a_list_that_fails_leaves_a_gap_in_the_path(
     )
 
 
+@pytest.mark.sweep
 def test_a_pod_in_another_vpc_does_not_get_the_recording_of_its_address(demo: Cluster) -> None:
     line = "client vpc2/tenant-b icmp"
     assert trace(demo, line).reason == "other_vpc"
@@ -188,11 +197,13 @@ def test_packets_overrule_only_the_path_that_they_were_sent_on(demo: Cluster) ->
     assert trace(demo, line, probe=True).ok
 
 
+@pytest.mark.sweep
 def test_why_asks_which_owner_of_an_address_is_meant(demo: Cluster) -> None:
     with pytest.raises(UsageError, match="2 pods"):
         Why("dial tcp 10.16.0.11:8080: i/o timeout").run(demo)
 
 
+@pytest.mark.slow
 def test_one_table_is_taken_from_the_saved_dump(demo: Cluster) -> None:
     def dump(*words: str) -> list[str]:
         return demo.run(demo.ovs("kube-ovn-worker"), ("ovs-ofctl", "dump-flows", *words)).stdout.splitlines()
@@ -202,6 +213,7 @@ def test_one_table_is_taken_from_the_saved_dump(demo: Cluster) -> None:
         dump("br-int", "table=8,tcp")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("client", ["--help", "default/client --help"])
 def test_a_recorded_connection_names_no_option(client: str) -> None:
     with pytest.raises(msgspec.ValidationError):

@@ -47,6 +47,7 @@ def test_public_text_stays(text: str) -> None:
     assert redacted(text) == text
 
 
+@pytest.mark.sample(every=3, rest="sweep")
 @pytest.mark.parametrize(
     ("text", "private"),
     [
@@ -70,6 +71,7 @@ def test_private_text_is_replaced(text: str, private: str) -> None:
     assert not re.search(private, redacted(text))
 
 
+@pytest.mark.sample(every=3, rest="sweep")
 @pytest.mark.parametrize("name", ["pay-roll.v2", "9lives", "1-a", "48151623", "router", "deadbeef-01"])
 def test_the_rows_of_a_policy_are_named_after_its_replacement(name: str) -> None:
     text = redactor_for().text
@@ -85,6 +87,7 @@ def test_the_port_group_of_a_node_with_an_address_in_its_name(node: str) -> None
     assert text(group) == gateway_group("vlan-100", text(node))
 
 
+@pytest.mark.slow
 @given(st.lists(st.ip_addresses(network="10.16.0.0/20"), min_size=3, max_size=3), st.integers())
 def test_a_range_keeps_its_size_and_members(addresses: list[IPv4Address], seed: int) -> None:
     first, last = sorted(addresses[:2])
@@ -95,6 +98,7 @@ def test_a_range_keeps_its_size_and_members(addresses: list[IPv4Address], seed: 
     assert (new_first <= other <= new_last) == (first <= addresses[2] <= last)
 
 
+@pytest.mark.slow
 @given(
     st.ip_addresses(network="10.0.0.0/8") | st.ip_addresses(network="fd00:1::/100"),
     st.integers(1, 24),
@@ -180,6 +184,7 @@ def test_unknown_fields_annotations_and_comments_are_left_out() -> None:
     }
 
 
+@pytest.mark.slow
 def test_the_fields_and_annotations_that_the_code_reads_are_public() -> None:
     modules = Path(ko_tui.backend.__file__).parent.rglob("*.py")
     source = "".join(path.read_text() for path in modules if path.parent.name not in LIVE_ONLY)

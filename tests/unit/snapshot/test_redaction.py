@@ -42,8 +42,6 @@ from tests.support.replay.states import SettledState, settled_states
 from tests.support.saved import uncached
 from tests.unit.outputs.commands import TEXT_ONLY, WITH_JSON
 
-pytestmark = pytest.mark.sweep
-
 SNAPSHOTS = sorted(FOLDER.parent.rglob("*.kosnap"))
 LINES = {name: f"{line} --json" for name, line in WITH_JSON.items()} | TEXT_ONLY
 COSTLY = ("reach-services", "pods", "diagnose", "pods-wide")
@@ -152,6 +150,7 @@ class Planter:
             )
 
 
+@pytest.mark.slow
 def test_no_planted_word_or_address_stays(tmp_path: Path) -> None:
     planted = tmp_path / "planted.kosnap"
     Planter().in_snapshot(DEMO, planted)
@@ -172,7 +171,8 @@ def redacted_demo(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, Any]:
     return file, replacements
 
 
-@pytest.mark.sample(every=10)
+@pytest.mark.slow
+@pytest.mark.sample(every=5, rest="long")
 @pytest.mark.parametrize(
     "name", [pytest.param(name, marks=[pytest.mark.slow] * (name in COSTLY)) for name in LINES]
 )
@@ -198,6 +198,7 @@ def replays(file: Path, every: int) -> list[Any]:
     return facts
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("every", [4, pytest.param(1, marks=pytest.mark.slow)])
 def test_recorded_connections_replay_alike(every: int, redacted_demo: tuple[Path, Any]) -> None:
     assert replays(redacted_demo[0], every) == replays(DEMO, every) != []
@@ -243,6 +244,7 @@ def test_states_of_the_real_controller_keep_their_findings(cases: str, tmp_path:
     assert differences == {}
 
 
+@pytest.mark.slow
 def test_an_earlier_snapshot_is_redacted_and_its_replacements_stay_private(tmp_path: Path) -> None:
     folder = tmp_path / "shared"
     folder.mkdir()
@@ -267,6 +269,7 @@ def test_a_member_that_cannot_be_redacted_leaves_no_file(tmp_path: Path) -> None
     assert not target.exists()
 
 
+@pytest.mark.sweep
 def test_the_original_is_never_replaced_by_its_redacted_copy(tmp_path: Path) -> None:
     file = tmp_path / "incident.kosnap"
     file.write_bytes(DEMO.read_bytes())
@@ -296,6 +299,7 @@ def test_a_snapshot_with_an_altered_match_has_a_warning(tmp_path: Path) -> None:
     assert TraceQuery(("default/client", "default/server", "icmp")).run(session).ok is None
 
 
+@pytest.mark.sweep
 def test_a_dormant_table_stays_dormant() -> None:
     header = "24000000 000a 0200 00000000 00000000 02000000"
     line = bytes.fromhex(f"{header} 08000100 72617700 08000200 00000001").hex()

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
+from syrupy.assertion import SnapshotAssertion
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
@@ -18,11 +19,13 @@ from ko_tui.backend.commands.pods.query import Pods
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.snapshot.query import SnapshotQuery
 from ko_tui.backend.commands.status.query import Status
+from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.cli.entry import main
 from tests.support.changed_rows import ChangedCluster
 from tests.support.cluster_results import read_results, trace
 from tests.support.folders import FIXTURES
+from tests.support.summaries import trace_summary
 
 SNAPSHOTS = sorted((FIXTURES / "clusters").glob("*.kosnap"))
 CASES = {f"{path.stem}-{result.name}": (path, result) for path in SNAPSHOTS for result in read_results(path)}
@@ -37,7 +40,18 @@ def saved() -> Iterator[Callable[[Path], Cluster]]:
         )
 
 
-@pytest.mark.sample(every=29)
+@pytest.mark.sample(every=4, rest="sweep")
+@pytest.mark.parametrize("name", [name for name in CASES if CASES[name][1].outcome != "refused"][::5])
+def test_the_hops_are_the_recorded_ones(
+    saved: Callable[[Path], Cluster], name: str, snapshot: SnapshotAssertion
+) -> None:
+    path, live = CASES[name]
+    result = TraceQuery(tuple(live.line.split())).run(saved(path))
+    assert replace(live, outcome=result.outcome.value).grade != "wrong"
+    assert trace_summary(result) == snapshot
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("name", CASES)
 def test_the_verdict_agrees_with_the_real_connection(saved: Callable[[Path], Cluster], name: str) -> None:
     path, live = CASES[name]
@@ -101,6 +115,7 @@ def test_ovn_alone_does_not_decide_a_local_service_with_ipvs() -> None:
     assert main([f"--snapshot={path}", "trace", "--ovn-only", *live.line.split()]) == 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", ["trace", "trace --ovn-only"])
 @pytest.mark.parametrize(
     ("line", "status"),

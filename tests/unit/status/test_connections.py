@@ -41,6 +41,7 @@ DNS_POD = "kube-system/coredns-1"
 POLICY = ObjectRef("NetworkPolicy", "np1", namespace="prod")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("unbound", "severity", "state"), [(1, "warning", "warning"), (2, "critical", "critical")]
 )
@@ -57,6 +58,7 @@ def test_dns_pods_without_a_node_are_the_root_cause(unbound: int, severity: str,
     assert (pod.key, pod.severity) == ("connection.dns", state)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("file", ["real-v1.16.2.kosnap", "installs/cilium.kosnap"])
 def test_what_an_object_is_meant_to_block_is_no_problem(file: str) -> None:
     """A private Subnet, an egress policy, and an ACL of a Subnet that drops the replies."""
@@ -65,6 +67,7 @@ def test_what_an_object_is_meant_to_block_is_no_problem(file: str) -> None:
     assert not connection_findings(connections)
 
 
+@pytest.mark.slow
 def test_an_install_with_policies_is_healthy() -> None:
     result = Status().run(ChangedCluster(str(FOLDER / "installs/kube-proxy.kosnap")).session)
     assert (result.exit_status, result.findings) == (0, [])
@@ -119,6 +122,7 @@ def test_a_root_is_as_serious_as_its_consequences_and_comes_before_them() -> Non
     ]
 
 
+@pytest.mark.sweep
 def test_the_release_is_known_without_a_pod_of_the_controller() -> None:
     cluster = ChangedCluster()
     for pod in cluster.session.app_pods("kube-ovn-controller"):
@@ -127,6 +131,7 @@ def test_the_release_is_known_without_a_pod_of_the_controller() -> None:
     assert controller_release(cluster.session) == (1, 16)
 
 
+@pytest.mark.slow
 def test_a_service_with_none_of_its_endpoints_is_critical() -> None:
     cluster = ChangedCluster()
     vips = ["map", [["10.96.0.10:53", "10.16.0.99:53"]]]
@@ -141,12 +146,14 @@ def test_a_path_to_the_physical_network_is_allowed_with_a_remark() -> None:
     assert path.outcome == "allowed" and "physical network" in path.why
 
 
+@pytest.mark.slow
 def test_an_egress_policy_does_not_mark_the_destinations() -> None:
     """9lives/cat may send only DNS queries, and the subnet of priv/vault is private."""
     result = Why("default/client").run(ChangedCluster().session)
     assert "connection.blocked" not in [finding.key for finding in result.findings]
 
 
+@pytest.mark.slow
 def test_an_unchanged_cluster_is_traced_once_whatever_its_size() -> None:
     session = changed_model()
     large = Health(0.0, plane=ControlPlane(logical_flows=10**6))
@@ -164,6 +171,7 @@ def test_why_traces_to_the_gateway() -> None:
     assert "connection.gateway" in [finding.key for finding in result.findings]
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("conditions", "minutes", "is_lost"),
     [
@@ -204,6 +212,7 @@ def _edit_dns_slice(cluster: ChangedCluster, *endpoints: dict[str, Any]) -> None
     cluster.edit_object("EndpointSlice", "kube-system/kube-dns-67c7j", edit)
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("started", "unready", "waiting", "is_lost"),
     [(5, 5, [], False), (20, 5, [], True), (20, 0, [], False), (200, 90, [], False), (5, 5, [DNS_POD], True)],
@@ -224,6 +233,7 @@ def test_a_service_that_ovn_never_had_needs_other_evidence(
     assert bool(_lost(cluster, *waiting)) == is_lost
 
 
+@pytest.mark.slow
 def test_a_selector_that_no_longer_matches_is_not_a_service_scaled_to_zero() -> None:
     cluster = ChangedCluster()
     _edit_dns_slice(cluster)

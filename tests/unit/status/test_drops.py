@@ -42,6 +42,7 @@ def trend_of(packets: int, age: float, growth: Sequence[int]) -> DropTrend:
     return trend
 
 
+@pytest.mark.sample(every=3, rest="sweep")
 @pytest.mark.parametrize(
     ("packets", "age", "growth", "novelty"),
     [

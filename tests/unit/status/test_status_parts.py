@@ -160,6 +160,7 @@ def test_one_node_of_a_thousand_is_in_the_map(place: int) -> None:
     assert plain(line).count("✖") == 1
 
 
+@pytest.mark.sweep
 def test_nodes_that_were_not_queried_are_not_called_connected() -> None:
     nodes = [ChassisHealth(f"n{number}", True, lag=0) for number in range(1000)]
     assert plain(model_of(overview(chassis=nodes)).tile("nodes", 17, 3).lines[0]) == "· 1,000 ready"
@@ -198,6 +199,7 @@ def test_a_service_that_has_just_lost_its_endpoints_is_a_warning() -> None:
     assert model_of(overview(15), overview(findings=[EMPTY])).headline().state == "ok"
 
 
+@pytest.mark.sample(every=6, rest="sweep")
 @pytest.mark.parametrize("height", [20, 28, 44])
 @pytest.mark.parametrize("words", [1, 40, 100, 140])
 def test_the_selected_problem_is_whole(height: int, words: int) -> None:
@@ -225,6 +227,7 @@ def test_the_timeline_has_one_row_until_it_has_data() -> None:
     assert model_of(*map(overview, range(600, 0, -60))).heights(156, 44, 0).timeline == 3
 
 
+@pytest.mark.sample(every=6, rest="sweep")
 @pytest.mark.parametrize("state", STATE_LABELS)
 @pytest.mark.parametrize(("width", "height"), [(20, 1), (80, 3), (80, 5), (160, 5)])
 def test_the_banner_fits(state: str, width: int, height: int) -> None:

@@ -72,6 +72,7 @@ class Worker:
         return deciding.verdict, deciding.key
 
 
+@pytest.mark.sample(every=3, rest="sweep")
 @pytest.mark.parametrize(
     ("state", "ports", "expected"),
     [
@@ -95,6 +96,7 @@ def test_the_userspace_datapath_needs_no_device() -> None:
     assert broken_device([*parse_links(links("deleted")), Link(9, "ovs-netdev", 1500)], [TUNNEL]) is None
 
 
+@pytest.mark.slow
 def test_a_device_that_is_down_in_status_trace_and_drops() -> None:
     node = Worker("down")
     assert node.tunnel_faults() == [("chassis.tunnel_device", WORKER, Severity.CRITICAL)]
@@ -105,6 +107,7 @@ def test_a_device_that_is_down_in_status_trace_and_drops() -> None:
     assert [finding.key for finding in result.findings] == ["chassis.tunnel_device", "drops.found"]
 
 
+@pytest.mark.slow
 def test_no_route_to_one_node_in_status_trace_and_reach() -> None:
     node = Worker(routes=UNREACHABLE)
     assert node.tunnel_faults() == [("chassis.tunnel_route", WORKER, Severity.CRITICAL)]
@@ -115,6 +118,7 @@ def test_no_route_to_one_node_in_status_trace_and_reach() -> None:
     assert [reached[f"default/{name}"] for name in ("server", "web-0", "web-1")] == [True, False, True]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("routes", "works", "key"), [(CONNECTED, True, ""), (UNREACHABLE, False, "chassis.tunnel_route")]
 )
@@ -151,6 +155,7 @@ def test_an_unused_table_does_not_hide_a_missing_route(monkeypatch: pytest.Monke
     assert peers_without_route(node.session, WORKER, {"a": ["172.18.0.2"], "b": ["172.18.0.4"]}) == {"b"}
 
 
+@pytest.mark.slow
 def test_a_node_has_the_address_of_its_peer() -> None:
     local = "local 172.18.0.4 dev kube-ipvs0 table local proto kernel scope host src 172.18.0.4 \n"
     node = Worker(routes=CONNECTED + local, route_found='[{"type":"local","dst":"172.18.0.4","dev":"lo"}]')

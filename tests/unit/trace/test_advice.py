@@ -51,6 +51,7 @@ def traced(session: Cluster, line: str) -> Connection:
     return trace_request(session, parse_line(line))
 
 
+@pytest.mark.sample(every=3, rest="sweep")
 @pytest.mark.parametrize(
     ("line", "words"),
     [
@@ -83,6 +84,7 @@ def test_where_to_look_now(model: Cluster, line: str, words: list[str]) -> None:
     assert steps and all(word in steps[0] for word in words), steps
 
 
+@pytest.mark.sweep
 def test_nobody_replies_to_all(model: Cluster) -> None:
     group = traced(model, "default/client 224.0.0.5 udp 99")
     assert group.explained.arrives and not trace_reply(model, group).path.reply
@@ -99,6 +101,7 @@ def test_port_security_names_the_annotation_of_the_nic(model: Cluster) -> None:
     assert "net1.default.ovn.kubernetes.io/port_vips" in steps[1]
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("masquerades", "words"), [(True, "natOutgoing rules"), (False, "replies need a route"), (None, "when")]
 )
@@ -110,6 +113,7 @@ def test_the_node_is_asked_by_what_the_subnet_does(
     assert words in steps[0]
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("kind", "in_subnet", "in_verdict"),
     [("pod", True, True), ("pod", False, False), ("pod", None, None), ("node", True, None)],
@@ -134,10 +138,12 @@ def test_a_policy_whose_name_is_not_told_is_not_guessed(model: Cluster) -> None:
     assert "kubectl get networkpolicy -n prod" in steps[0]
 
 
+@pytest.mark.sweep
 def test_nothing_is_said_where_ovn_answers(model: Cluster) -> None:
     assert traced(model, "default/client 10.16.0.1 icmp").explained.next_steps == []
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("line", "words"),
     [
@@ -159,6 +165,7 @@ def test_the_headline_names_the_addresses(model: Cluster, line: str, words: str)
     assert words in traced(model, f"default/client {line}").explained.headline
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("line", "words"),
     [
@@ -184,6 +191,7 @@ def test_each_drop_of_a_router_by_its_match(match: str, words: str) -> None:
     assert words in explain_trace(parse(ending("ingress", "r", "lr_in_ip_input", match, 50))).headline
 
 
+@pytest.mark.slow
 def test_a_given_endpoint_is_the_destination_from_then_on(model: Cluster) -> None:
     line = "default/client svc/default/web tcp 80 backend=10.16.0.13:8080"
     hops = traced(model, line).explained.hops
@@ -191,6 +199,7 @@ def test_a_given_endpoint_is_the_destination_from_then_on(model: Cluster) -> Non
     assert hops[2].note == "next hop 10.16.0.13"
 
 
+@pytest.mark.sweep
 def test_the_headline_names_the_next_hop_that_is_asked_for(model: Cluster) -> None:
     explained = traced(model, "default/web-0 8.8.8.8 icmp").explained
     assert "assuming that next hop 203.0.113.1 replies to ARP" in explained.headline
@@ -202,6 +211,7 @@ def test_a_headline_without_a_packet_has_the_plain_reason() -> None:
     assert "port security: address not allowed" in explained.headline
 
 
+@pytest.mark.sample(every=6, rest="sweep")
 @pytest.mark.parametrize(
     ("line", "words"),
     [
@@ -243,6 +253,7 @@ def test_what_is_odd_about_the_packet_is_told_first_and_once(model: Cluster, lin
     assert words in " ".join(told[:2]) and sum(words in text for text in told) == 1, told
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     "line",
     [
@@ -262,16 +273,19 @@ def test_of_a_usual_packet_nothing_odd_is_told(model: Cluster, line: str) -> Non
     assert not any("ip route get" in note for note in result.explained.notes)
 
 
+@pytest.mark.slow
 def test_a_random_endpoint_says_of_how_many_and_how_to_choose(model: Cluster) -> None:
     notes = traced(model, "default/client svc/kube-system/kube-dns udp 53").explained.notes
     assert "Endpoint 10.16.0.4 picked at random from 2. Choose another with --backend." in notes
 
 
+@pytest.mark.sweep
 def test_dropped_copies_are_counted_by_reason(model: Cluster) -> None:
     notes = traced(model, "default/client 224.0.0.251 udp 5353").explained.notes
     assert any("1 in ls_out_acl (blocked by NetworkPolicy prod/np1), 1 in ls_in_l2_lkup" in n for n in notes)
 
 
+@pytest.mark.slow
 def test_a_port_that_a_service_has_not_is_told(model: Cluster) -> None:
     for line, told in (("svc/kube-system/kube-dns tcp 80", True), ("svc/kube-system/kube-dns tcp 53", False)):
         explained = traced(model, f"default/client {line}").explained
@@ -302,6 +316,7 @@ ENDINGS = {
 }  # fmt: skip
 
 
+@pytest.mark.sample(every=3, rest="sweep")
 @pytest.mark.parametrize("lang", ["en", "zh"])
 @pytest.mark.parametrize("case", ENDINGS)
 def test_every_ending_has_its_place(model: Cluster, case: str, lang: str) -> None:
@@ -332,6 +347,7 @@ def test_a_ping_of_a_service_names_its_own_ports(model: Cluster) -> None:
     assert "Trace one of its ports: udp 53, tcp 53, tcp 9153." in explained.headline
 
 
+@pytest.mark.sweep
 def test_a_load_balancer_that_rejects_is_no_acl() -> None:
     text = ending(
         "ingress", "net", "ls_in_lb", "ct.new && ip4.dst == 10.96.0.3 && tcp.dst == 80", 120, "reject { };"

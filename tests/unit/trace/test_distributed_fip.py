@@ -8,6 +8,7 @@ from ko_tui.cli.entry import main
 from tests.support.recordings import FOLDER
 
 
+@pytest.mark.slow
 def test_a_request_from_outside_arrives_at_the_pod(capsys: pytest.CaptureFixture[str]) -> None:
     main(
         [f"--snapshot={FOLDER / 'real-v1.16.2.kosnap'}", "trace", "198.51.100.7", "tenant-a/a1", "tcp", "80"]

@@ -10,6 +10,7 @@ from ko_tui.ovn import DEMO
 from tests.support.changed_rows import ChangedCluster
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("priority", "is_lost"), [(90, True), pytest.param(73, False, marks=pytest.mark.slow)]
 )

@@ -13,6 +13,7 @@ from ko_tui.backend.model.outcome import Outcome
 FOLDER = Path(__file__).parents[2] / "fixtures" / "features"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "line", "outcome", "key"),
     [
@@ -44,6 +45,7 @@ def test_an_eip_needs_an_interface_in_its_subnet() -> None:
     assert report.findings[0].facts["subnet"] == "out-2"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("target", "is_noted"), [("shop/web-1", False), ("10.96.9.9", True)])
 def test_a_missing_address_set_is_noted_only_if_its_rule_may_match(target: str, is_noted: bool) -> None:
     with closing(open_session(SessionOptions(snapshot=str(FOLDER / "lb-off.kosnap")))) as cluster:

@@ -17,6 +17,7 @@ GATEWAY = "kube-system/vpc-nat-gw-gw1-0"
 DNS = "svc/kube-system/kube-dns udp 53"
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("line", "verdict", "key"),
     [
@@ -32,6 +33,7 @@ def test_an_address_of_the_service_range_is_not_sent_out(line: str, verdict: Ver
     assert (diagnosis.verdict, diagnosis.deciding.key) == (verdict, key)
 
 
+@pytest.mark.sweep
 def test_another_pod_as_the_next_hop_may_translate_a_cluster_ip() -> None:
     cluster = ChangedCluster(SNAPSHOT)
     cluster.edit_object("Pod", GATEWAY, lambda fields: fields["metadata"].update(labels={}))
@@ -39,6 +41,7 @@ def test_another_pod_as_the_next_hop_may_translate_a_cluster_ip() -> None:
     assert (diagnosis.verdict, diagnosis.deciding.key) == (Verdict.UNKNOWN, "cluster_ip_at_pod")
 
 
+@pytest.mark.slow
 def test_all_pods_of_the_vpc_get_the_same_note_on_dns() -> None:
     checks = {row.key: row.check for row in Pods().run(ChangedCluster(SNAPSHOT).session).pods}
     assert checks[WITH_SNAT]

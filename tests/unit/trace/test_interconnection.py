@@ -34,6 +34,7 @@ def traced(zones: Path, line: str) -> Connection:
     return result
 
 
+@pytest.mark.sweep
 def test_the_headline_names_the_zone(zones: Path) -> None:
     result = traced(zones, "client 10.17.0.12 tcp 80")
     assert result.works is None
@@ -44,6 +45,7 @@ def test_a_packet_that_stays_is_delivered(zones: Path) -> None:
     assert traced(zones, "client 10.16.0.12 tcp 80").explained.verdict == "delivered"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "field", "verdict"),
     [

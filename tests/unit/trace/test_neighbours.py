@@ -46,6 +46,7 @@ def test_a_virtual_address_that_no_port_has_claimed_names_those_that_may() -> No
     assert "web-0.default, web-1.default" in caught.value.next_step
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "key"),
     [
@@ -63,6 +64,7 @@ def test_facts_of_the_ends_need_no_mac_address(line: str, key: str) -> None:
     assert (found.reached, found.why) == (False, diagnosis.headline)
 
 
+@pytest.mark.sweep
 def test_a_look_at_what_is_learned_leaves_the_packet_as_it_is() -> None:
     session = open_model()
     result = trace_request(session, parse_line("default/server 10.16.0.1 arp-reply"))
@@ -70,6 +72,7 @@ def test_a_look_at_what_is_learned_leaves_the_packet_as_it_is() -> None:
     assert "eth.dst" not in step.changed and not step.assumptions
 
 
+@pytest.mark.sweep
 def test_a_southbound_database_alone_has_the_neighbours(tmp_path: Path) -> None:
     """vpc2 has the address too."""
     file = tmp_path / "sb.db"
@@ -79,6 +82,7 @@ def test_a_southbound_database_alone_has_the_neighbours(tmp_path: Path) -> None:
     assert result.explained.trace.outputs == ["server.default"]
 
 
+@pytest.mark.slow
 def test_a_pod_whose_gateway_has_changed_cannot_leave_its_subnet() -> None:
     router = {"mac": "00:00:00:63:d8:e3 10.17.0.254/16"}
     session = changed_model(("sb", "Port_Binding", "ovn-cluster-dhcp-net", router))
@@ -96,6 +100,7 @@ def test_a_pod_whose_gateway_has_changed_cannot_leave_its_subnet() -> None:
     assert "uses gateway 10.17.0.1" in found["default/client"].why
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "line", ["default/client default/dhcp-pod tcp 80", "default/client 10.17.0.5 tcp 80"]
 )
@@ -116,6 +121,7 @@ def test_a_route_past_the_subnet_of_the_receiver_is_named(line: str) -> None:
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("column", "value", "cause"),
     [
@@ -134,6 +140,7 @@ def test_a_receiver_whose_port_or_mac_address_ovn_lacks_is_named(column: str, va
     assert cause in explained.headline
 
 
+@pytest.mark.sweep
 def test_a_wrong_gateway_is_a_verdict_and_not_an_error(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

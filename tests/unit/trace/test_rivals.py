@@ -58,6 +58,7 @@ def rivals_at(cluster: Cluster, line: str, table: str) -> tuple[Leg, list[Listed
     return trace.leg, [flow for table in tables for flow in table.flows]
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("line", "reason", "nearest"),
     [
@@ -83,6 +84,7 @@ def test_nearest_rival_of_a_drop_is_the_rule_that_would_allow_it(
     assert nearest_request(demo, leg, rival.rival).line() == nearest
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("line", "table", "match", "nearest"),
     [
@@ -122,6 +124,7 @@ def test_flow_that_is_always_outranked_has_no_packet(demo: Cluster) -> None:
         nearest_request(demo, leg, flows[1].rival)
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("a", "b", "fork", "loss"),
     [
@@ -137,6 +140,7 @@ def test_fork_of_two_switches_skips_their_bookkeeping(
     assert "equivalent" not in plain(next(fork_rows(comparison, 80)).line)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("line", [DNS, "client svc/web tcp 80"])
 def test_recorded_outcome_is_the_same_for_each_shown_endpoint(demo: Cluster, line: str) -> None:
     trace = trace_request(demo, parse_line(line))
@@ -144,6 +148,7 @@ def test_recorded_outcome_is_the_same_for_each_shown_endpoint(demo: Cluster, lin
     assert {complete_connection(demo, each, cancel=None).outcome for each in shown} == {Outcome.DELIVERED}
 
 
+@pytest.mark.sweep
 def test_rows_have_no_control_characters(demo: Cluster) -> None:
     _, (_, rival, *_) = rivals_at(demo, BLOCKED, "ls_out_acl_eval")
     rival.stage.objects = [ObjectRef("ACL", "a\x1b[31m")]
@@ -151,6 +156,7 @@ def test_rows_have_no_control_characters(demo: Cluster) -> None:
     assert all(plain(line).isprintable() for line in why_not_lines([table], 80))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "table", "mark"),
     [
@@ -172,6 +178,7 @@ def test_watch_marks_where_a_name_is_used(demo: Cluster, name: str, table: str, 
     )
 
 
+@pytest.mark.slow
 def test_a_lookup_changes_no_address() -> None:
     """``lookup_arp`` only looks whether the binding is known; ``get_arp`` writes the MAC address."""
     model = open_model()

@@ -38,6 +38,7 @@ def traced(session: Cluster, line: str) -> Connection:
     return trace_request(session, parse_line(line))
 
 
+@pytest.mark.slow
 def test_a_service_with_session_affinity_is_reached(model: Cluster) -> None:
     result = traced(model, "default/client svc/default/sticky tcp 80")
     assert result.explained.verdict is Verdict.DELIVERED
@@ -46,6 +47,7 @@ def test_a_service_with_session_affinity_is_reached(model: Cluster) -> None:
     assert len(result.endpoints) == 2 and all(path.responds for path in result.paths)
 
 
+@pytest.mark.slow
 def test_a_switch_in_userspace_loses_the_first_connection() -> None:
     """The next one arrives, so that a rule to block it is not kept either."""
     session, line = changed_model(), "default/client svc/default/sticky tcp 80"
@@ -59,6 +61,7 @@ def test_a_switch_in_userspace_loses_the_first_connection() -> None:
     assert main([ON_MODEL, "trace", *line.split()]) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("allowed", "verdict", "key"),
     [
@@ -86,6 +89,7 @@ def test_a_trace_that_ends_before_any_endpoint_lists_all_of_them(model: Cluster)
     assert len(result.endpoints) == 2 and all("TTL" in why_not(path) for path in result.paths)
 
 
+@pytest.mark.slow
 def test_affinity_changes_nothing_in_reach(model: Cluster) -> None:
     """sticky has two of the three endpoints of web."""
     found = {
@@ -96,6 +100,7 @@ def test_affinity_changes_nothing_in_reach(model: Cluster) -> None:
     assert not any("affinity" in one.why for one in found.values())
 
 
+@pytest.mark.sweep
 def test_an_endpoint_with_affinity_may_reach_itself(model: Cluster) -> None:
     line = "default/web-1 svc/default/sticky tcp 80"
     for backend in ("10.16.0.12:8080", "10.16.0.13:8080"):
@@ -104,6 +109,7 @@ def test_an_endpoint_with_affinity_may_reach_itself(model: Cluster) -> None:
         assert result.explained.verdict is Verdict.DELIVERED, backend
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("family", "request_type", "reply_type"),
     [(4, "icmp4.type == 8 ", "icmp4.type == 0 "), (6, "icmp6.type == 128 ", "icmp6.type == 129 ")],
@@ -125,6 +131,7 @@ def test_a_reply_that_waits_for_a_next_hop_is_not_lost(model: Cluster) -> None:
     assert result.explained.verdict is Verdict.DELIVERED and not trace_reply(model, result).path.reply
 
 
+@pytest.mark.slow
 def test_the_sender_as_its_own_endpoint_is_named(model: Cluster) -> None:
     """A load balancer with several endpoints chose the sender."""
     result = trace_one_path(

@@ -31,16 +31,19 @@ def assert_warning(cluster: ChangedCluster, pod: str, key: str) -> None:
     assert result.ok is False
 
 
+@pytest.mark.slow
 def test_a_pod_that_is_not_ready_is_listed_before_the_healthy_ones() -> None:
     rows = Pods().run(saved("not-ready").session).pods
     first = next(row for row in rows if not row.cells.has_problem)
     assert (first.key, first.network, first.cells.is_marked) == ("secure/sweb", Severity.UNKNOWN, True)
 
 
+@pytest.mark.slow
 def test_a_pod_that_a_repeated_error_names() -> None:
     assert_warning(saved("probe-in-custom-vpc"), "tenant-b/checker", "log.object")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("phase", "field"), [("Running", "containerStatuses"), ("Pending", "initContainerStatuses")]
 )
@@ -57,16 +60,19 @@ def test_a_crashing_pod_on_the_host_network(phase: str, field: str) -> None:
     assert_warning(cluster, pod, "component.failed")
 
 
+@pytest.mark.slow
 def test_only_faults_count_against_a_service() -> None:
     assert Why("svc/demo/web").run(saved("dual-stack-gateways").session).ok is True
     assert Why("svc/default/web").run(ChangedCluster(DEMO).session).ok is False
 
 
+@pytest.mark.slow
 def test_a_service_without_pods_is_a_note() -> None:
     first = Why("svc/empty").run(ChangedCluster(DEMO).session).findings[0]
     assert (first.key, first.severity) == ("service.empty", Severity.INFO)
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("allocated", "expected"),
     [("true", ["Logical switch port", "Interface"]), ("", ["Address allocated", "Logical switch port"])],
@@ -81,6 +87,7 @@ def test_the_failed_step_of_a_pod_without_a_port(allocated: str, expected: list[
     assert [step.title for step in steps if step.key == "pod.step"][:2] == expected
 
 
+@pytest.mark.slow
 def test_the_status_tab_has_a_sign_until_the_checks_have_passed() -> None:
     session = saved("ipv6-nftables").session
     overview = read_overview(session)
@@ -92,12 +99,14 @@ def test_the_status_tab_has_a_sign_until_the_checks_have_passed() -> None:
     assert not model.tab_mark()
 
 
+@pytest.mark.slow
 def test_a_vpc_shows_the_lost_connections_of_its_own_pods() -> None:
     result = Why("vpc/ovn-cluster").run(ChangedCluster(DEMO).session)
     assert [(item.key, item.object) for item in result.findings] == [("unreachable.dns", "default/web-0")]
     assert Why("vpc/ovn-cluster").run(saved("dual-stack-gateways").session).ok is True
 
 
+@pytest.mark.slow
 def test_a_fault_on_the_node_of_a_dns_server_leaves_its_clients_unchecked() -> None:
     cluster = ChangedCluster(DEMO)
     status = {"conditions": [{"type": "Ready", "status": "Unknown"}]}
@@ -106,12 +115,14 @@ def test_a_fault_on_the_node_of_a_dns_server_leaves_its_clients_unchecked() -> N
     assert (result.ok, result.pods[0].network) == (None, Severity.UNKNOWN)
 
 
+@pytest.mark.sweep
 def test_each_nic_on_one_network_has_its_own_name() -> None:
     session = saved("fields").session
     names = [end.display_key for end in session.inventory().endpoints if end.name == "twice"]
     assert [find_endpoint(session, name, "").ips[0] for name in names[1:]] == ["10.39.0.61", "10.39.0.62"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("unbound", [0, 2])
 def test_an_underlay_pod_depends_on_the_dns_servers(unbound: int) -> None:
     cluster = ChangedCluster()

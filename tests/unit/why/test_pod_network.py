@@ -28,6 +28,7 @@ SANDBOX = (
 )
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("row", "title"),
     [
@@ -88,6 +89,7 @@ def test_a_trace_from_a_pod_without_a_network_names_the_command(capsys: pytest.C
     assert "ko-tui why default/pending" in capsys.readouterr().err
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("error", "text"),
     [
@@ -131,6 +133,7 @@ def test_a_node_that_does_not_exist_is_the_cause() -> None:
     )
 
 
+@pytest.mark.slow
 def test_an_assumed_path_is_only_allowed(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["--demo", "why", "default/client"]) == 0
     lines = capsys.readouterr().out.splitlines()
@@ -138,6 +141,7 @@ def test_an_assumed_path_is_only_allowed(capsys: pytest.CaptureFixture[str]) -> 
     assert max(map(len, lines[: lines.index("Events and logs")])) < 78
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("nat_outgoing", [True, False])
 def test_the_way_out_has_a_remark_without_nat(nat_outgoing: bool) -> None:
     cluster = ChangedCluster()
@@ -147,6 +151,7 @@ def test_the_way_out_has_a_remark_without_nat(nat_outgoing: bool) -> None:
     assert (step.facts["outcome"], "physical network" in step.evidence) == ("allowed", not nat_outgoing)
 
 
+@pytest.mark.slow
 def test_the_steps_continue_with_the_failed_one(capsys: pytest.CaptureFixture[str]) -> None:
     main(["--demo", "why", "vpc2/tenant-b", "--json"])
     steps = json.loads(capsys.readouterr().out)["checks"]
@@ -154,6 +159,7 @@ def test_the_steps_continue_with_the_failed_one(capsys: pytest.CaptureFixture[st
     assert rows == [("Interface", "fails"), ("Port binding", None), ("Pod IP", None)]
 
 
+@pytest.mark.sweep
 def test_a_crashing_controller_is_named_beside_another_cause() -> None:
     cluster = ChangedCluster(MODEL_FILE)
     crashing = {
@@ -176,6 +182,7 @@ def test_a_crashing_controller_is_named_beside_another_cause() -> None:
         assert [check.severity for check in checks if check.key == "component.failed"] == ["critical"]
 
 
+@pytest.mark.sweep
 def test_a_drop_by_the_conntrack_state_at_a_router_port_is_not_checked() -> None:
     flows = changed_model().rows("sb", "Logical_Flow", ("_uuid", "external_ids", "priority")).value
     commits = (
@@ -188,6 +195,7 @@ def test_a_drop_by_the_conntrack_state_at_a_router_port_is_not_checked() -> None
     assert Why("default/client", ("default/server", "icmp")).run(session).ok is False
 
 
+@pytest.mark.slow
 def test_a_failed_read_is_named_by_its_own_kind(monkeypatch: pytest.MonkeyPatch) -> None:
     session = ChangedCluster().session
     list_objects = session.source.list

@@ -51,6 +51,7 @@ def effects(cluster: ChangedCluster, kind: str, key: str) -> dict[str, FieldEffe
         return {setting.field: setting.effect for setting in object_settings(model, item)}
 
 
+@pytest.mark.sweep
 def test_every_field_that_works_is_listed_and_not_blamed(cluster: ChangedCluster) -> None:
     rows = list(csv.DictReader((FOLDER / "fields.tsv").read_text().splitlines(), delimiter="\t"))
     found = {name: effects(cluster, *name) for name in {(row["kind"], row["name"]) for row in rows}}
@@ -63,6 +64,7 @@ def test_every_field_that_works_is_listed_and_not_blamed(cluster: ChangedCluster
         ), row
 
 
+@pytest.mark.sample(every=3, rest="sweep")
 @pytest.mark.parametrize(
     ("subnet", "field", "value", "effect"),
     [
@@ -102,6 +104,7 @@ def test_an_annotation_of_a_pod(cluster: ChangedCluster, key: str, value: str, e
     assert effects(cluster, "Pod", "default/in-mtu")[key] is effect
 
 
+@pytest.mark.sweep
 def test_a_missing_row_marks_only_its_own_item(cluster: ChangedCluster) -> None:
     table = "Logical_Router_Static_Route"
     (route,) = cluster.database.find(table, (), ['nexthop="169.254.0.2"'])
@@ -152,6 +155,7 @@ def test_a_trace_notes_the_fields_on_its_path(words: str, field: str) -> None:
     assert field in [finding.facts["field"] for finding in findings if finding.key == UNMET_SETTING]
 
 
+@pytest.mark.slow
 def test_a_pod_with_another_mtu_does_not_pass() -> None:
     result = Why("shop/sized").run(ChangedCluster(str(FOLDER / "second-external-subnet.kosnap")).session)
     assert (result.ok, result.findings[0].key) == (False, DIFFERING_FIELD)
@@ -162,6 +166,7 @@ def gateways() -> ChangedCluster:
     return ChangedCluster(str(FOLDER / "second-external-subnet.kosnap"))
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("hop", "effect"), [("10.50.0.1", FieldEffect.IN_EFFECT), ("10.50.0.7", FieldEffect.DIFFERS)]
 )
@@ -195,11 +200,13 @@ def test_a_failed_read_is_told_from_an_unknown_field(gateways: ChangedCluster) -
     assert effects(gateways, "VpcNatGateway", "gw-a")["spec.routes[0]"] is FieldEffect.READ_FAILED
 
 
+@pytest.mark.slow
 def test_an_eip_is_not_blamed_for_the_route_of_its_gateway(gateways: ChangedCluster) -> None:
     findings = Why("second").run(gateways.session).findings
     assert [each.cause.name for each in findings if each.key == DIFFERING_FIELD and each.cause] == ["second"]
 
 
+@pytest.mark.slow
 def test_an_annotation_of_the_workload_has_no_effect(cluster: ChangedCluster) -> None:
     cluster.add_object(
         "StatefulSet",
@@ -227,6 +234,7 @@ def test_a_subnet_with_its_own_problem_is_not_buried_in_a_diagnosis(cluster: Cha
     assert {finding.object or finding.key for finding in findings} == {"basic", DIFFERING_FIELD}
 
 
+@pytest.mark.slow
 def test_a_trace_notes_an_affinity_that_the_rows_lack() -> None:
     cluster = ChangedCluster()
     cluster.patch_object("Service", "shop/web", spec={"sessionAffinity": "ClientIP"})

@@ -64,6 +64,7 @@ def findings(cluster: ChangedCluster, pod: str) -> dict[str, Finding]:
     return {finding.key: finding for finding in reversed(Why(pod).run(cluster.session).findings)}
 
 
+@pytest.mark.sample(every=3, rest="sweep")
 @pytest.mark.parametrize(
     ("changes", "cause"),
     [
@@ -94,6 +95,7 @@ def test_no_available_address(pooled: ChangedCluster, changes: list[Any], cause:
         assert type(find_refusal(state, PendingPod.of(pod), pod, NO_ADDRESS)) is cause
 
 
+@pytest.mark.slow
 def test_a_full_subnet_shows_who_has_its_addresses(pooled: ChangedCluster) -> None:
     for kind, key, parts in (UNBOUND, FULL):
         pooled.patch_object(kind, key, **parts)
@@ -104,6 +106,7 @@ def test_a_full_subnet_shows_who_has_its_addresses(pooled: ChangedCluster) -> No
     ]
 
 
+@pytest.mark.slow
 def test_an_acl_that_drops_the_gateway_check_is_named_without_an_interface(fenced: ChangedCluster) -> None:
     fail_sandbox(fenced, STUCK, NO_PING_REPLY.format("10.30.0.1"))
     fenced.set_south("Port_Binding", "logical_port=stuck-a.shop.fenced.shop.ovn", chassis=["set", []])
@@ -114,6 +117,7 @@ def test_an_acl_that_drops_the_gateway_check_is_named_without_an_interface(fence
     assert in_status["port.unbound"].facts["caused_by"] == SetupFailed.key
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "error", [NO_ARP_REPLY.format("10.30.0.1"), NO_PING_REPLY.format("10.16.0.1"), "failed to open netns"]
 )
@@ -138,6 +142,7 @@ def test_an_error_is_over_once_images_are_pulled(fenced: ChangedCluster) -> None
     assert findings(fenced, STUCK).keys().isdisjoint((SetupFailed.key, "pod.started"))
 
 
+@pytest.mark.slow
 def test_records_that_disagree_are_side_by_side(model: ChangedCluster) -> None:
     model.patch_object("IP", "server.default", spec={"ipAddress": "10.16.0.77,FD00:10:16:0::B"})
     facts = findings(model, "default/server")["pod.records"].facts
@@ -148,6 +153,7 @@ def test_records_that_disagree_are_side_by_side(model: ChangedCluster) -> None:
     }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("provider", "is_reported"), [("net1.default", True), ("other.default.ovn", False)])
 def test_a_nic_in_the_default_subnet(model: ChangedCluster, provider: str, is_reported: bool) -> None:
     model.patch_object("Subnet", "attach-net", spec={"provider": provider})
@@ -156,10 +162,12 @@ def test_a_nic_in_the_default_subnet(model: ChangedCluster, provider: str, is_re
     assert any(item.key == "pod.provider" for item in Status().run(model.session).findings) == is_reported
 
 
+@pytest.mark.sweep
 def test_a_pod_without_its_way_out_does_not_pass(fenced: ChangedCluster) -> None:
     assert findings(fenced, "shop/saver")["connection.outside"].severity == "warning"
 
 
+@pytest.mark.slow
 def test_a_default_network_of_multus_is_the_way_to_dns(model: ChangedCluster) -> None:
     def replace_first_nic(pod: dict[str, Any]) -> None:
         kept = {
@@ -185,6 +193,7 @@ def _request(cluster: ChangedCluster, error: str, *earlier: str, **annotations: 
     return Why("pooled/app").run(cluster.session).findings[0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("logged", "is_quoted"), [("10.16.0.101", True), ("10.16.0.10", False)])
 def test_the_error_about_its_own_address_names_the_holder(
     pooled: ChangedCluster, logged: str, is_quoted: bool
@@ -194,12 +203,14 @@ def test_the_error_about_its_own_address_names_the_holder(
     assert (line in cause.evidence) is is_quoted
 
 
+@pytest.mark.slow
 def test_a_subnet_without_a_status_is_the_cause(pooled: ChangedCluster) -> None:
     pooled.add_object("Subnet", {"metadata": {"name": "new"}, "spec": {"cidrBlock": "10.9.0.0/24"}})
     cause = _request(pooled, "AddressOutOfRange", logical_switch="new", ip_address="10.9.0.5")
     assert (cause.key, cause.facts["subnet"]) == ("pod.parent", "new")
 
 
+@pytest.mark.sweep
 def test_a_leftover_in_a_list_of_addresses_is_the_cause(pooled: ChangedCluster) -> None:
     spec = {"subnet": "ovn-default", "namespace": "pooled", "podName": "gone", "ipAddress": "10.16.0.101"}
     pooled.add_object("IP", {"metadata": {"name": "gone.pooled"}, "spec": spec})
@@ -207,6 +218,7 @@ def test_a_leftover_in_a_list_of_addresses_is_the_cause(pooled: ChangedCluster) 
     assert cause.facts["ip"] == "gone.pooled"
 
 
+@pytest.mark.sweep
 def test_the_port_of_a_deleted_pod_has_the_same_address(model: ChangedCluster) -> None:
     model.set("Logical_Switch_Port", "client.default", addresses="02:00:00:00:00:01 10.16.0.11")
     model.set_south("Port_Binding", "logical_port=client.default", mac="02:00:00:00:00:01 10.16.0.11")
@@ -217,12 +229,14 @@ def test_the_port_of_a_deleted_pod_has_the_same_address(model: ChangedCluster) -
     assert "default/client" in found[SetupFailed.key].evidence
 
 
+@pytest.mark.slow
 def test_a_subnet_that_only_counts_as_full(pooled: ChangedCluster) -> None:
     for kind, key, parts in (UNBOUND, FULL):
         patched(kind, key, **parts)(pooled)
     assert Why("pooled/app").run(pooled.session).findings[0].key == "subnet.counter"
 
 
+@pytest.mark.slow
 def test_a_vip_has_the_address_of_a_running_pod(model: ChangedCluster) -> None:
     vip = {"spec": {"subnet": "ovn-default"}, "status": {"v4ip": "10.16.0.11"}}
     model.add_object("Vip", {"metadata": {"name": "twin", **ESTABLISHED}, **vip})
@@ -230,6 +244,7 @@ def test_a_vip_has_the_address_of_a_running_pod(model: ChangedCluster) -> None:
     assert "address.duplicate" in findings(model, "default/server")
 
 
+@pytest.mark.slow
 def test_a_second_name_server_makes_the_loss_partial(model: ChangedCluster) -> None:
     without_endpoints = "10.96.0.102"
     spec = {"dnsPolicy": "None", "dnsConfig": {"nameservers": [without_endpoints, "10.96.0.10"]}}
@@ -248,6 +263,7 @@ def test_a_snapshot_has_no_credentials_of_a_vm() -> None:
     assert spec == {"volumes": [{"networkData": "omitted"}, {"networkDataBase64": "omitted"}, volumes[2]]}
 
 
+@pytest.mark.slow
 def test_a_way_out_that_cannot_be_read_does_not_pass(
     model: ChangedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -82,6 +82,7 @@ def cause_of(log: str) -> str:
     return ending.message.key if ending and ending.message else ""
 
 
+@pytest.mark.sample(every=3, rest="sweep")
 @pytest.mark.parametrize(("name", "key"), CAUSES.items())
 def test_the_cause_in_a_recorded_log_is_found_also_after_redaction(name: str, key: str) -> None:
     assert cause_of(RECORDS[name]) == key
@@ -100,10 +101,12 @@ def test_a_stack_does_not_hide_the_panic() -> None:
     )
 
 
+@pytest.mark.sweep
 def test_a_healthy_cluster_costs_no_request(broken: Broken) -> None:
     assert (broken.findings(), broken.requests) == ([], [])
 
 
+@pytest.mark.sweep
 def test_the_previous_log_is_explained_and_read_once_for_each_restart(broken: Broken) -> None:
     pod = broken.fail(CONTROLLER, RECORDS["cidr-overlap"])
     broken.set_available(CONTROLLER, 0)
@@ -139,6 +142,7 @@ def test_a_container_that_is_not_ready_has_its_cause_in_the_previous_run(broken:
     assert broken.findings()[0].facts["message"] == "unauthorized"
 
 
+@pytest.mark.sweep
 def test_the_termination_message_replaces_the_log(broken: Broken) -> None:
     ended = broken.ended()
     ended["terminated"]["message"] = "unknown flag: --new"
@@ -146,6 +150,7 @@ def test_the_termination_message_replaces_the_log(broken: Broken) -> None:
     assert broken.findings()[0].facts["message"] == "bad_flag"
 
 
+@pytest.mark.sweep
 def test_the_log_file_of_a_stopped_container_is_read_in_another_pod(broken: Broken) -> None:
     broken.fail(CENTRAL, RECORDS["central-alone"])
     node = min(pod.node for pod in component_pods(broken.session, CENTRAL))
@@ -154,6 +159,7 @@ def test_the_log_file_of_a_stopped_container_is_read_in_another_pod(broken: Brok
     assert broken.findings()[0].facts["message"] == "cannot_listen"
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("name", ["kube-ovn-webhook", "ovn-ic-server", "vpc-dns", "gateway"])
 def test_an_optional_component_is_read(broken: Broken, name: str) -> None:
     labels = {"ovn.kubernetes.io/vpc-nat-gw": "true"} if name == "gateway" else {}
@@ -165,6 +171,7 @@ def test_an_optional_component_is_read(broken: Broken, name: str) -> None:
     assert (finding.facts["name"], finding.facts["line"]) == (name, "[FATAL] something new")
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(("peer", "key"), [("tcp:10.0.0.1:6642", "refused"), ("unix:/run/db.sock", "")])
 def test_a_switch_pod_without_its_database(broken: Broken, peer: str, key: str) -> None:
     broken.fail(
@@ -174,6 +181,7 @@ def test_a_switch_pod_without_its_database(broken: Broken, peer: str, key: str) 
     assert broken.findings()[0].facts["message"] == key
 
 
+@pytest.mark.sweep
 def test_an_init_container_is_read(broken: Broken) -> None:
     broken.fail(
         "ovs-ovn", "modprobe: FATAL: Module openvswitch not found in directory /lib/modules\n", init="init"
@@ -182,12 +190,14 @@ def test_an_init_container_is_read(broken: Broken) -> None:
     assert (finding.facts["container"], finding.facts["message"]) == ("init", "module_not_loaded")
 
 
+@pytest.mark.sweep
 def test_a_log_is_not_blamed_for_a_lack_of_memory(broken: Broken) -> None:
     broken.fail(CONTROLLER, RECORDS["nb-retries"], lastState=broken.ended("OOMKilled"))
     (finding,) = broken.findings()
     assert not finding.facts["message"] and "memory limit" in finding.next_step
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("log", [None, "unable to retrieve container logs for containerd://0f3a"])
 def test_a_log_that_cannot_be_read_is_reported(broken: Broken, log: str | None) -> None:
     broken.fail(CNI, log)
@@ -202,6 +212,7 @@ def test_a_pod_without_its_image_needs_no_request(broken: Broken) -> None:
     assert finding.facts["failure"] == "image" and "kube-ovn:v9" in finding.evidence and not broken.requests
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("restarts", "ago", "ran", "failures"),
     [(7, 20, 30, ["restarted"]), (7, 200, 30, []), (7, 20, 90_000, []), (1, 20, 30, [])],
@@ -214,6 +225,7 @@ def test_a_ready_container_is_reported_until_it_outlives_its_last_run(
     assert [finding.facts["failure"] for finding in broken.findings()] == failures
 
 
+@pytest.mark.sweep
 def test_the_component_that_failed_first_is_the_cause_of_the_others(broken: Broken) -> None:
     broken.fail(
         CNI, "W0112 07:00:30.000000 7 init.go:64] no ovn0 address for node a, please check the logs\n"
@@ -230,6 +242,7 @@ def test_the_component_that_failed_first_is_the_cause_of_the_others(broken: Brok
     ]
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(("ovs_number", "is_consequence"), [(0, True), (1, False)])
 def test_only_the_switch_of_its_own_node_stops_the_cni(
     broken: Broken, ovs_number: int, is_consequence: bool
@@ -240,6 +253,7 @@ def test_only_the_switch_of_its_own_node_stops_the_cni(
     assert ("caused_by" in cni.facts) is is_consequence
 
 
+@pytest.mark.sweep
 def test_a_node_without_its_plugin_follows_from_the_cni(broken: Broken) -> None:
     broken.fail(CNI, "Failed to install cni config\n", init="install-cni")
     (node,) = {pod.node for pod in all_failed_pods(Model(broken.session))}
@@ -247,6 +261,7 @@ def test_a_node_without_its_plugin_follows_from_the_cni(broken: Broken) -> None:
     assert (root.facts["message"], effect.facts["caused_by"]) == ("cni_install", root.key)
 
 
+@pytest.mark.sweep
 def test_only_some_pods_of_a_component_are_read(broken: Broken, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("ko_tui.backend.network.control_plane.failed_pods.MAX_PODS", MAX_PODS - 1)
     for number in range(MAX_PODS):
@@ -320,6 +335,7 @@ def test_a_selector_that_omits_a_node_is_the_cause(broken: Broken) -> None:
     assert [effect.facts.get("caused_by") for effect in effects] == [root.key] * 3
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("operator", "is_omitted"), [("Exists", True), ("DoesNotExist", False), ("Gt", False)]
 )
@@ -330,6 +346,7 @@ def test_an_affinity_that_omits_a_node(broken: Broken, operator: str, is_omitted
     assert omitted(broken) == [(CNI, node)] * is_omitted
 
 
+@pytest.mark.sweep
 def test_a_windows_node_needs_no_pod(broken: Broken) -> None:
     (node,) = omit(broken, CNI)
     broken.changed.edit_object(
@@ -338,6 +355,7 @@ def test_a_windows_node_needs_no_pod(broken: Broken) -> None:
     assert not omitted(broken)
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(("count", "expected"), [(1, 0), (3, 3)])
 def test_taints_count_for_the_pinger_only_if_it_has_no_pod(broken: Broken, count: int, expected: int) -> None:
     taints = [{"key": "dedicated", "effect": "NoSchedule"}]
@@ -388,6 +406,7 @@ def test_the_log_of_an_older_node_is_needed(broken: Broken, tag: str, is_read: b
         assert not list(check_release(Model(broken.session), NodeSubject.named(pod.node)))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_scaled_down", [False, True])
 @pytest.mark.parametrize(
     ("log", "follows"),

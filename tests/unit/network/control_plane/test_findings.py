@@ -52,6 +52,7 @@ def keys(given: Given) -> list[str]:
     return [f.key for f in findings_for(given)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("release", RELEASES)
 @pytest.mark.parametrize("database", ["nb", "sb"])
 def test_recorded_raft_clusters(release: int, database: DatabaseName) -> None:
@@ -73,6 +74,7 @@ def alone(name: str, *more: RaftMember) -> Given:
     return given
 
 
+@pytest.mark.sweep
 def test_recorded_members_in_trouble() -> None:
     full = findings_for(alone("raftedge-cluster-status-storage-full"))
     assert [(f.key, f.severity) for f in full] == [
@@ -116,6 +118,7 @@ def healthy() -> Given:
     return given
 
 
+@pytest.mark.sweep
 def test_a_healthy_cluster_has_no_finding() -> None:
     assert not keys(healthy())
 
@@ -224,6 +227,7 @@ def restoring(given: Given, state: Any, *, central_stopped: bool = False) -> Non
     )
 
 
+@pytest.mark.sweep
 def test_what_stopped_ovn_central_is_said_first_and_alone() -> None:
     given = healthy()
     restoring(given, "stopped", central_stopped=True)
@@ -267,6 +271,8 @@ def test_many_nodes_with_one_trouble_are_one_finding() -> None:
     assert found["chassis.silent"].evidence.startswith("sn00: no ovs pod; sn01: timed out; ")
 
 
+@pytest.mark.sweep
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize(
     ("key", "severity", "break_it"), CASES, ids=lambda v: v if isinstance(v, str) else None
 )
@@ -312,6 +318,7 @@ def looks(*states: tuple[float, int, int, int]) -> tuple[list[Finding], Trends]:
     return findings_for(given), given.trends
 
 
+@pytest.mark.slow
 def test_what_grows_and_what_does_not() -> None:
     steady, _ = looks((0, 9_000, 50_000, 3), (60, 9_900, 52_000, 3))
     assert steady == []
@@ -323,6 +330,7 @@ def test_what_grows_and_what_does_not() -> None:
     assert looks((0, 1, 1, 3))[0] == []
 
 
+@pytest.mark.slow
 def test_terms_in_which_nobody_was_elected_are_no_elections() -> None:
     """A member that is cut off raises its term with each attempt, and the cluster takes that over when it is back."""
     assert looks((0, 1, 1, 3), (90, 1, 1, 19))[0] == []
@@ -489,6 +497,7 @@ def test_the_kind_of_a_silence(stderr: str, kind: str) -> None:
     assert silence_kind("", stderr) == kind
 
 
+@pytest.mark.sweep
 def test_the_previous_log_is_advised_for_a_crashing_pod() -> None:
     given = healthy()
     for database, members in given.members.items():
@@ -530,6 +539,7 @@ def test_services_that_lead_nowhere_are_one_finding() -> None:
     assert "-L ovn-nb-leader -L ovn-sb-leader -L ovn-northd-leader" in finding.next_step
 
 
+@pytest.mark.sweep
 def test_a_node_that_is_lost_is_the_only_cause() -> None:
     """With what runs there: a server of both databases, Open vSwitch, a pod of each component."""
     given = healthy()
@@ -577,6 +587,7 @@ def test_what_a_stopped_controller_leaves_undone_is_below_it(available: int, cau
     assert not is_consequence(findings[NoFlows.key])
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("reasons", "seconds", "warns"),
     [
@@ -602,6 +613,7 @@ def test_routine_transfers_of_leadership_are_no_problem(
     assert keys(given) == ["raft.elections"] * warns
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("release", RELEASES)
 def test_the_reason_of_a_recorded_election_is_read(release: int) -> None:
     statuses = {

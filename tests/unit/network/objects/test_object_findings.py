@@ -44,6 +44,7 @@ def found(monkeypatch: pytest.MonkeyPatch, **objects: dict[str, Any]) -> list[Fi
     return [finding for finding in findings if not finding.key.startswith("drift.")]
 
 
+@pytest.mark.slow
 def test_an_eip_without_its_gateway_stops_its_rules_too(monkeypatch: pytest.MonkeyPatch) -> None:
     finding, rule = found(
         monkeypatch,
@@ -56,12 +57,14 @@ def test_an_eip_without_its_gateway_stops_its_rules_too(monkeypatch: pytest.Monk
     assert finding.next_step == "Create VpcNatGateway gw1, or correct natGwDp of IptablesEIP shop."
 
 
+@pytest.mark.slow
 def test_an_eip_that_gives_no_reason(monkeypatch: pytest.MonkeyPatch) -> None:
     (finding,) = found(monkeypatch, ovn_eips__eip7={"spec": {"type": "nat"}, "status": {"ready": False}})
     assert finding.title == "OvnEip eip7 is not ready"
     assert "app=kube-ovn-controller --tail=2000 | grep eip7" in finding.next_step
 
 
+@pytest.mark.slow
 def test_a_rule_names_what_it_translates(monkeypatch: pytest.MonkeyPatch) -> None:
     findings = found(
         monkeypatch,
@@ -71,6 +74,7 @@ def test_a_rule_names_what_it_translates(monkeypatch: pytest.MonkeyPatch) -> Non
     assert [(one.object, one.facts["serves"]) for one in findings] == [("eip1", ""), ("fip1", "10.16.0.12")]
 
 
+@pytest.mark.slow
 def test_what_is_well_or_not_in_use_is_no_finding(monkeypatch: pytest.MonkeyPatch) -> None:
     full = {"v4availableIPs": 0, "v4usingIPs": 0, "v6availableIPs": 0, "v6usingIPs": 0}
     ready = {"type": "Ready", "status": "Unknown", "reason": "Init", "message": "Not Observed"}
@@ -84,6 +88,7 @@ def test_what_is_well_or_not_in_use_is_no_finding(monkeypatch: pytest.MonkeyPatc
     )
 
 
+@pytest.mark.slow
 def test_full_and_rejected_subnets(monkeypatch: pytest.MonkeyPatch) -> None:
     failed = {
         "type": "Validated",
@@ -102,6 +107,7 @@ def test_full_and_rejected_subnets(monkeypatch: pytest.MonkeyPatch) -> None:
     assert (full.object, full.facts["used"], full.facts["caused_by"]) == ("join", 253, miscounted.key)
 
 
+@pytest.mark.slow
 def test_a_network_that_is_not_ready_on_a_lost_node_is_told_of_the_node(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -112,6 +118,7 @@ def test_a_network_that_is_not_ready_on_a_lost_node_is_told_of_the_node(
     assert "node.not_ready" in keys and "object.not_ready" not in keys
 
 
+@pytest.mark.slow
 def test_what_the_controller_could_not_apply(monkeypatch: pytest.MonkeyPatch) -> None:
     failed = {
         "node": "n2",
@@ -136,6 +143,7 @@ def test_what_the_controller_could_not_apply(monkeypatch: pytest.MonkeyPatch) ->
 GONE = {"name": "gone", "external_ids": ["map", []]}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("table", "row", "kind", "name"),
     [
@@ -150,6 +158,7 @@ def test_an_object_without_a_row_is_missing(table: str, row: str, kind: str, nam
     assert causes == [(kind, name)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("table", "record", "columns", "evidence"),
     [
@@ -185,6 +194,7 @@ def test_the_status_names_what_connects_no_subnet(
     assert finding.evidence == evidence
 
 
+@pytest.mark.sweep
 def test_nat_rules_without_their_row() -> None:
     session = changed_model()
     rows = session.rows("nb", "NAT", ("_uuid",)).value
@@ -197,6 +207,7 @@ def test_nat_rules_without_their_row() -> None:
     }
 
 
+@pytest.mark.slow
 def test_gateways_and_vpcs_that_do_not_work(monkeypatch: pytest.MonkeyPatch) -> None:
     central = {"gatewayType": "centralized", "gatewayNode": "kube-ovn-worker:172.18.0.3, lost:172.18.0.9"}
     gone = {"gatewayType": "centralized", "gatewayNode": "lost, kube-ovn-worker9"}
@@ -216,6 +227,7 @@ def test_gateways_and_vpcs_that_do_not_work(monkeypatch: pytest.MonkeyPatch) -> 
     ]
 
 
+@pytest.mark.slow
 def test_a_default_router_without_policies() -> None:
     """The status and diagnose tell it once."""
     session = changed_model(("nb", "Logical_Router", "ovn-cluster", {"policies": ["set", []]}))
@@ -224,6 +236,7 @@ def test_a_default_router_without_policies() -> None:
         assert found.evidence == "0 policies, 4 routes" and found.severity is Severity.WARNING
 
 
+@pytest.mark.slow
 def test_a_node_without_a_bridge_to_a_physical_network() -> None:
     """kube-ovn-worker2 has an underlay pod and the external gateway, the others have neither."""
     session = changed_model()
@@ -235,6 +248,7 @@ def test_a_node_without_a_bridge_to_a_physical_network() -> None:
     assert finding.evidence == "ovn-bridge-mappings lacks external"
 
 
+@pytest.mark.slow
 def test_policies_that_kube_ovn_ignores_are_not_missing() -> None:
     """With --enable-np=false it writes no groups or sets for policies, and no ACLs for nodes."""
     cluster = ChangedCluster(MODEL_FILE)
@@ -250,6 +264,7 @@ def test_policies_that_kube_ovn_ignores_are_not_missing() -> None:
     assert "NetworkPolicy" in {item.kind for item in uncompared(health.checked)}
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(("cidr", "cause"), [("172.18.0.0/16", "object.not_ready"), ("10.16.0.0/16", None)])
 def test_a_rejected_subnet_is_the_cause_for_nodes_inside_it(
     cluster: ChangedCluster, cidr: str, cause: str | None

@@ -52,6 +52,7 @@ def edited(case: str, changes: dict[str, dict[str, Any] | None], *more: Object) 
     return [*objects.values(), *more]
 
 
+@pytest.mark.sample(every=3, rest="sweep")
 @pytest.mark.parametrize(
     ("case", "key", "name", "facts"),
     [
@@ -79,6 +80,7 @@ def test_a_broken_state_is_one_finding(case: str, key: str, name: str | None, fa
     assert {fact: finding.facts[fact] for fact in facts} == facts
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("case", ["pod-takes-vip", PINNED_POD, "ip-reserved"])
 def test_an_intended_state_is_no_finding(case: str) -> None:
     assert not object_findings(stuck_objects()[case].after.objects.values())
@@ -98,6 +100,7 @@ def test_every_field_of_a_reference_is_in_the_crds() -> None:
             assert schema.get("items", schema)["type"] == "string"
 
 
+@pytest.mark.sweep
 def test_a_subnet_whose_vpc_is_missing() -> None:
     (finding,) = object_findings(edited(PINNED_POD, {"Subnet//new-net": {"spec|vpc": "gone"}}))
     assert (finding.key, finding.object, finding.facts["target"]) == ("object.reference", "new-net", "Vpc")
@@ -121,6 +124,7 @@ def test_a_subnet_that_only_its_counter_holds(since: str, cases: list[str]) -> N
     ] == cases
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("fields", "is_orphan"),
     [
@@ -152,6 +156,7 @@ def test_two_ip_objects_with_one_address() -> None:
     assert summary(objects) == [("address.duplicate", "p1.shop"), ("ip.unrecorded", "shop/p1")]
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("used", "free", "keys"),
     [(1, 9, []), (2, 9, ["subnet.counter"]), (1, 0, ["subnet.counter", "subnet.full"])],
@@ -162,12 +167,14 @@ def test_a_counter_that_is_too_high(used: int, free: int, keys: list[str]) -> No
     assert [key for key, _ in summary(edited(PINNED_POD, {"Subnet//new-net": counters}))] == keys
 
 
+@pytest.mark.sweep
 def test_a_counter_that_was_just_written() -> None:
     writers = [{"manager": "kube-ovn-controller", "time": JUST_BEFORE, "subresource": "status"}]
     changes = {"status|v4usingIPs": 9, "metadata|managedFields": writers}
     assert not object_findings(edited(PINNED_POD, {"Subnet//new-net": changes}))
 
 
+@pytest.mark.sweep
 def test_a_condition_counts_for_every_kind() -> None:
     failed = [{"type": "Ready", "status": "False", "reason": "Failed", "lastTransitionTime": LONG_BEFORE}]
     assert summary(edited("pod-takes-vip", {"Vip//v1": {"status|conditions": failed}})) == [
@@ -190,6 +197,7 @@ def warning(kind: str, name: str, uid: str = "", **fields: Any) -> Object:
     }
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("event", "is_fault"),
     [
@@ -256,6 +264,7 @@ class LiveCluster:
         return [problem.key for problem in check_objects(self.model).problems]
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("gone", "keys"),
     [((), ["ip.orphan"] * 2), (("IP//p1.shop",), ["ip.orphan"]), (("IP//p1.shop", "IP//a1.tenant-a"), [])],
@@ -275,6 +284,7 @@ def test_a_new_object_is_checked_once_it_is_a_minute_old(monkeypatch: pytest.Mon
     assert [live.keys_at(seconds) for seconds in (0, 20, 40)] == [[], [], ["ip.orphan"]]
 
 
+@pytest.mark.slow
 def test_an_open_screen_reads_events_only_after_a_change(monkeypatch: pytest.MonkeyPatch) -> None:
     live = LiveCluster(monkeypatch, edited(PINNED_POD, {}))
 
@@ -291,6 +301,7 @@ def test_an_open_screen_reads_events_only_after_a_change(monkeypatch: pytest.Mon
     assert lists_until(280, 350, 900) == 3
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(("network", "is_missing"), [("net1", False), ("shop/net1", True), ("net2", True)])
 def test_a_default_network_may_be_in_the_namespace_of_multus(network: str, is_missing: bool) -> None:
     annotations = {
@@ -306,6 +317,7 @@ def test_a_default_network_may_be_in_the_namespace_of_multus(network: str, is_mi
     assert (("object.reference", "shop/multi") in findings) == is_missing
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("used", "free", "expected"),
     [
@@ -321,6 +333,7 @@ def test_used_addresses_without_an_owner(used: str, free: str, expected: list[tu
     assert [(finding.severity, finding.facts["leaked"]) for finding in findings] == expected
 
 
+@pytest.mark.sweep
 def test_a_duplicate_names_the_excluded_addresses_in_use() -> None:
     twin = deepcopy(stuck_objects()[PINNED_POD].after.objects["IP//p1.shop"])
     twin["metadata"]["name"] = "vm.shop"
@@ -361,6 +374,7 @@ def test_a_pod_that_the_webhook_refuses(error: str, last_seen: str, cases: list[
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("pod", "count"), [({"status|podIP": ""}, 0), (None, 1)])
 def test_a_changed_pod_repeats_at_most_its_shard(pod: dict[str, Any] | None, count: int) -> None:
     source = ObjectSource(edited(PINNED_POD, {}))

@@ -64,12 +64,14 @@ def differences(cluster: ChangedCluster) -> set[tuple[str, str, str]]:
     return {(item.key, item.case, item.label) for item in items if item.table in (BALANCER, SWITCH)}
 
 
+@pytest.mark.slow
 def test_working_services_and_an_unused_empty_balancer_are_not_reported(cluster: ChangedCluster) -> None:
     assert not differences(cluster)
     cluster.insert(BALANCER, {"name": "cluster-tcp-loadbalancer", "protocol": "tcp"})
     assert not differences(cluster)
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("case", "change"),
     [
@@ -86,6 +88,7 @@ def test_fault_names_the_service(cluster: ChangedCluster, case: str, change: Cha
     assert differences(cluster) == {("drift.service", case, "shop/web")}
 
 
+@pytest.mark.sweep
 def test_pod_depends_on_a_service_that_its_switch_lacks(cluster: ChangedCluster) -> None:
     detached(SWITCH, "ovn-default", OWN)(cluster)
     nics = [nic for nic in cluster.session.inventory().endpoints if nic.key == "default/client"]

@@ -8,6 +8,7 @@ from __future__ import annotations
 from contextlib import closing
 
 import msgspec
+import pytest
 
 from ko_tui.backend.network.control_plane.southbound import mismatches, read_southbound
 from tests.support.drift.mutation_run import (
@@ -20,6 +21,8 @@ from tests.support.drift.mutation_run import (
 )
 from tests.support.drift.probes import Network, Probe, read_hosts
 from tests.support.recordings import read_records
+
+pytestmark = pytest.mark.slow
 
 QUICK_KINDS = ("ACL deleted", "Load_Balancer.vips key removed", "Logical_Switch_Port deleted")
 

@@ -105,6 +105,7 @@ CHANGES: dict[str, Change] = {
 }
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("expected", CHANGES)
 def test_a_changed_row_names_its_owner_and_its_effect(shared: ChangedCluster, expected: str) -> None:
     assert new_differences(shared, CHANGES[expected]) == {expected}
@@ -189,6 +190,7 @@ def test_an_egress_gateway() -> None:
     assert "deleted_owner VpcEgressGateway shop/out" in of_gateway()
 
 
+@pytest.mark.sweep
 def test_objects_that_the_controller_has_not_applied() -> None:
     cluster = ChangedCluster()
     before = differences(cluster)
@@ -252,6 +254,7 @@ def test_a_node_with_two_addresses_of_one_family_is_not_checked(shared: ChangedC
     assert "Node" in {item.kind for item in unchecked}
 
 
+@pytest.mark.slow
 def test_a_lost_reply_names_the_missing_row() -> None:
     cluster = ChangedCluster()
     session = cluster.session
@@ -268,6 +271,7 @@ def test_a_lost_reply_names_the_missing_row() -> None:
     )
 
 
+@pytest.mark.sweep
 def test_a_source_route_to_the_router_itself_is_not_blamed(shared: ChangedCluster) -> None:
     request = replace(parse_line("tenant-b/b1 198.51.100.7 icmp"), ct=("est,rpl",) * 4)
     diagnosis = trace_request(shared.session, request).diagnosis
@@ -275,6 +279,7 @@ def test_a_source_route_to_the_router_itself_is_not_blamed(shared: ChangedCluste
     assert "198.51.100.7" in diagnosis.causes[0].title
 
 
+@pytest.mark.slow
 def test_a_trace_to_a_peer_names_what_the_peering_lacks() -> None:
     cluster = ChangedCluster()
     assert not trace_notes(cluster, "tenant-b/b1 tenant-a/a1 icmp")

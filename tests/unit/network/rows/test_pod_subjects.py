@@ -16,6 +16,8 @@ from tests.support.changed_rows import ChangedCluster
 from tests.support.differences import all_differences, check_all_rows
 from tests.support.drift.mutations import Mutation, all_mutations
 
+pytestmark = pytest.mark.slow
+
 QUICK_KINDS = ("Port_Group.ports member added", "Address_Set.addresses member added")
 
 
@@ -59,6 +61,5 @@ def test_a_set_that_should_not_have_the_pod(changed: ChangedCluster) -> None:
     assert _compare_affected(changed, mutations[:4])
 
 
-@pytest.mark.slow
 def test_differences_of_a_pod_after_mutations(changed: ChangedCluster) -> None:
     assert _compare_affected(changed, list(all_mutations(changed.database))[::5]) > 10

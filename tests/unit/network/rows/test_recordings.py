@@ -13,11 +13,11 @@ from tests.support.recordings import FOLDER, SUFFIX, load_recordings
 from tests.support.replay.drift import compare
 from tests.support.replay.states import SettledState, settled_states
 
-pytestmark = pytest.mark.sweep
 FILES = [
     (path.parent.name, path.name.removesuffix(SUFFIX))
     for path in sorted(FOLDER.glob(f"recordings/*/*{SUFFIX}"))
 ]
+NEWEST = FILES[-1][0]
 NO_GATEWAY_NODES = "no external gw nodes"
 """The error of the controller in the set-up of most NAT cases. The Vpc then lacks its external port."""
 LEFT_WRONG = {
@@ -39,11 +39,19 @@ def differences(state: SettledState, model: Model) -> list[Difference]:
     return [item for item in compare(state, model) if isinstance(item, Difference)]
 
 
-@pytest.mark.sample(every=6)
-@pytest.mark.parametrize(("release", "file"), FILES)
-def test_rows_differ_only_where_the_controller_failed(release: str, file: str) -> None:
+@pytest.mark.parametrize(
+    ("release", "file", "every"),
+    [
+        *((release, file, 10) for release, file in FILES if release == NEWEST),
+        *(
+            pytest.param(*names, 1, marks=pytest.mark.sweep if names[0] == NEWEST else pytest.mark.slow)
+            for names in FILES
+        ),
+    ],
+)
+def test_rows_differ_only_where_the_controller_failed(release: str, file: str, every: int) -> None:
     model = Model(None)
-    for recording in load_recordings(release, file):
+    for recording in list(load_recordings(release, file))[::every]:
         states = settled_states(recording)
         lacks_gateway = any(NO_GATEWAY_NODES in text for state in states for text in state.complaints)
         for state in states:
@@ -53,7 +61,7 @@ def test_rows_differ_only_where_the_controller_failed(release: str, file: str) -
                 assert keys == LEFT_WRONG.get(state.name, set()), state.name
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.slow
 @pytest.mark.parametrize("file", ["vpcs", "subnets-new", "nat", "services-new", "network-policies", "pods"])
 def test_a_step_that_the_controller_has_not_applied_is_noticed(file: str) -> None:
     """Some steps change only what does not affect packets, such as logging. That is not compared."""

@@ -1,0 +1,90 @@
+"""Check the structure of the package, and what its documents state about it: ``python -m lint.architecture``."""
+
+from __future__ import annotations
+
+import ast
+import re
+import sys
+import tomllib
+from collections.abc import Iterator
+from graphlib import CycleError, TopologicalSorter
+from pathlib import Path
+from pkgutil import resolve_name
+
+import grimp
+
+from lint.limits import PACKAGE
+
+
+def unknown_names(text: str) -> Iterator[str]:
+    """Yield a message for each path or dotted name in docs/architecture.md that does not exist."""
+    for span in sorted(set(re.findall(r"`([\w./]+)`", text)) - {"ko_tui/", "pyproject.toml"}):
+        is_path = "/" in span or span.endswith(".py")
+        if not ((PACKAGE / span).exists() if is_path else "." not in span or _is_defined(span)):
+            yield f"docs/architecture.md names {span}, which does not exist."
+
+
+def _is_defined(name: str) -> bool:
+    try:
+        return resolve_name(f"ko_tui.{name}") is not None
+    except (ImportError, AttributeError):
+        return False
+
+
+def layers() -> list[Path]:
+    """Return the packages that are layers in the import contracts, from the top down."""
+    settings = tomllib.loads((PACKAGE.parent / "pyproject.toml").read_text())["tool"]["importlinter"]
+    order = {item["containers"][0]: item["layers"] for item in settings["contracts"] if "layers" in item}
+    top = " | ".join(order["ko_tui"]).split(" | ")
+    at = top.index("backend")
+    names = [*top[:at], *(f"backend/{name}" for name in order["ko_tui.backend"]), *top[at + 1 :], "util"]
+    return [PACKAGE / name for name in names if (PACKAGE / name).is_dir()]
+
+
+def imports_from_outside(package: Path) -> set[Path]:
+    """Return the paths, without a suffix, of the other modules of ko-tui that a package imports."""
+    source = "".join(path.read_text() for path in package.rglob("*.py"))
+    names = set(re.findall(r"from ko_tui\.([\w.]+) import", source))
+    paths = (PACKAGE.joinpath(*name.split(".")) for name in names)
+    return {path for path in paths if not path.is_relative_to(package)}
+
+
+def untrue_layers() -> Iterator[str]:
+    """Yield a message for each package whose docstring lacks the highest layer that it imports."""
+    order = layers()
+    for path in PACKAGE.rglob("__init__.py"):
+        docstring = ast.get_docstring(ast.parse(path.read_text())) or ""
+        stated = re.search(r"\n\nMay import ``(\w+)``", docstring)
+        if not stated:
+            yield f"{path} needs a summary, and a paragraph 'May import ``LAYER`` ...'."
+            continue
+        at = [layer.name for layer in order].index(stated[1])
+        if not set(path.parents).isdisjoint(order[at + 1 :]):
+            yield f"{path} allows more than the contracts."
+        imported = {folder for name in imports_from_outside(path.parent) for folder in (name, *name.parents)}
+        if not imported.isdisjoint(order[:at]):
+            yield f"{path.parent} imports from above {stated[1]}."
+
+
+def eager_packages(package: Path) -> Iterator[str]:
+    """Yield a message for each ``__init__`` that imports a module of ko-tui. Two threads could deadlock on it."""
+    for path in sorted(package.rglob("__init__.py")):
+        if re.search(r"^(from|import) (ko_tui|\.)", path.read_text(), re.MULTILINE):
+            yield f"{path} imports a module of ko-tui. Import it where it is used: see util/imports.py."
+
+
+def import_cycles() -> Iterator[str]:
+    """Yield a message for a cycle. Imports within functions and under ``TYPE_CHECKING`` count too."""
+    graph = grimp.build_graph("ko_tui", cache_dir=None)
+    try:
+        TopologicalSorter(
+            {name: graph.find_modules_directly_imported_by(name) for name in graph.modules}
+        ).prepare()
+    except CycleError as error:
+        yield f"These modules import each other: {', '.join(error.args[1])}."
+
+
+if __name__ == "__main__":
+    described = (PACKAGE.parent / "docs" / "architecture.md").read_text()
+    found = [*unknown_names(described), *untrue_layers(), *eager_packages(PACKAGE), *import_cycles()]
+    sys.exit("\n".join(found) or 0)
