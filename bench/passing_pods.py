@@ -28,7 +28,7 @@ def resident_megabytes() -> float:
 
 
 def replay() -> None:
-    """Print the memory at the start and at its peak, and the CPU seconds. Each round ends as a refresh of Status does."""
+    """Print the first and the peak memory, and the CPU seconds. Each round ends as a refresh of Status does."""
     gc.set_threshold(5000)  # as in the app
     pods = PassingPods()
     pods.replace(AT_ONCE)
