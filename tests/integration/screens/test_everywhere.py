@@ -412,13 +412,14 @@ async def test_text_of_several_lines_is_explained_where_it_is_pasted(
 @pytest.mark.slow
 @drives("explanation.object", "explanation.trace")
 async def test_an_explanation_leads_to_its_objects_and_its_packet(running: Running) -> None:
-    ends = (
-        "src=10.16.0.13 dst=10.16.0.12 sport=4000 dport=80 src=10.16.0.12 dst=10.16.0.13 sport=80 dport=4000"
+    line = (
+        '2026-12-31T20:00:00.000Z|00010|acl_log(ovn_pinctrl0)|INFO|name="test", verdict=drop, severity=info, '
+        "direction=to-lport: tcp,nw_src=10.16.0.13,nw_dst=10.16.0.12,nw_ttl=64,tp_src=4000,tp_dst=80,tcp_flags=syn"
     )
     async with running((100, 30), open_session=open_model) as driven:
         await driven.press("colon")  # also where a line is typed
-        driven.app.post_message(Paste(f"$ conntrack -L\ntcp 6 118 SYN_SENT {ends}\n"))
-        await driven.sees("Tracked connections: 1", "Pod default/web-1")
+        driven.app.post_message(Paste(f"{line}\n{line}\n"))
+        await driven.sees("Pod default/web-1")
         await driven.press("o")
         await driven.sees("name: web-1")
         await driven.press("escape", "t")
