@@ -149,7 +149,7 @@ def test_different_faults_of_both_dns_pods_are_an_outage(running_lab: RunningLab
         assert ("connection.dns", "critical") in [
             (item["key"], item["severity"]) for item in answer["findings"]
         ]
-    assert trace["verdict"] == "dropped"
+    assert trace["verdict"] == "stops"
 
 
 @pytest.mark.slow

@@ -162,7 +162,7 @@ def test_cluster_is_healthy_and_its_policies_apply() -> None:
             ko_tui("trace", "default/client", *service).stdout.split()
         )
         lost = ko_tui("trace", "default/server", *service, "--json").stdout
-        assert json.loads(lost)["verdict"] == "dropped" and "10.16.0.11/32 on ovn-cluster" in lost
+        assert json.loads(lost)["verdict"] == "stops" and "10.16.0.11/32 on ovn-cluster" in lost
 
 
 def test_many_rules_has_its_proportions_and_splits_workloads() -> None:

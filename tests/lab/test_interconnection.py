@@ -33,7 +33,7 @@ def assert_only_routed_packets_have(answers: Answers, key: str, verdict: str) ->
     sources = answers.json("why", "default/server", "icmp")["sources"]
     assert key in str(next(source for source in sources if source["source"] == NODE))
     assert answers.pings(NEIGHBOR, SERVER)
-    assert answers.json("trace", NEIGHBOR, SERVER, "icmp")["verdict"] == "delivered"
+    assert answers.json("trace", NEIGHBOR, SERVER, "icmp")["verdict"] == "passes"
 
 
 def test_same_network_is_named_while_it_still_works(zone: OtherZone, answers: Answers) -> None:
@@ -43,7 +43,7 @@ def test_same_network_is_named_while_it_still_works(zone: OtherZone, answers: An
     assert answers.pings(WORKER, SERVER)
     assert answers.findings("route.", "status") == {"route.learned_local": "warning"}
     assert not answers.findings("unreachable.api", "status")
-    assert_only_routed_packets_have(answers, "route.learned_local", "unknown")
+    assert_only_routed_packets_have(answers, "route.learned_local", "may_stop")
 
 
 def test_longer_prefix_is_an_outage(zone: OtherZone, answers: Answers) -> None:
@@ -55,7 +55,7 @@ def test_longer_prefix_is_an_outage(zone: OtherZone, answers: Answers) -> None:
     assert answers.findings("route.", "status") == {"route.diverted": "critical"}
     why = {item["key"]: item["title"] for item in answers.json("why", NEIGHBOR)["findings"]}
     assert "10.16.0.0/24" in why["connection.gateway"]
-    assert_only_routed_packets_have(answers, "route.diverted", "dropped")
+    assert_only_routed_packets_have(answers, "route.diverted", "stops")
 
 
 def test_subnet_on_the_denylist_removes_only_its_routes(zone: OtherZone, answers: Answers) -> None:

@@ -13,7 +13,7 @@ from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.kernel import NodeKernel, _nat_problems
-from ko_tui.ovn.explain.model import Effect
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.linux.netlink import parse_nft_tables
 from ko_tui.ovn.linux.nft_statements import STATEMENTS
 from ko_tui.ovn.linux.routing import ROUTE_ATTRIBUTES, RULE_ACTIONS, SELECTORS

@@ -14,7 +14,7 @@ from ko_tui.backend.model.simulator import load_simulator
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.simulator_cache import lock_simulator
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 
@@ -54,20 +54,20 @@ def test_a_session_that_stays_gets_what_is_written_and_nothing_else(running_lab:
     nbctl = running_lab.cluster.nbctl
     request = replace(parse_line("default/client default/server tcp 8080"), engine="local")
 
-    def verdict() -> Verdict:
+    def verdict() -> Effect:
         session.cache.renew()
-        return trace_request(session, request).explained.verdict
+        return trace_request(session, request).explained.effect
 
     acl = ("ovn-default", "to-lport", "3999", "tcp.dst == 8080")
     vlan = "other_config:vlan-passthru=true"
     try:
-        assert verdict() is Verdict.DELIVERED
+        assert verdict() is Effect.PASSES
         first, asked = load_simulator(session).value, len(running_lab.audit)
         nbctl("--wait=sb", "acl-add", *acl, "drop")
-        until(lambda: verdict() is Verdict.DROPPED, "the new ACL to be seen")
+        until(lambda: verdict() is Effect.STOPS, "the new ACL to be seen")
         assert load_simulator(session).value is not first
         nbctl("--wait=sb", "acl-del", *acl, "--", "set", "Logical_Switch", "ovn-default", vlan)
-        until(lambda: verdict() is Verdict.DELIVERED, "the ACL to be gone")
+        until(lambda: verdict() is Effect.PASSES, "the ACL to be gone")
         fetched = [r.query for r in running_lab.audit[asked:] if "command=gzip" in r.query]
         # No object explains the ACL, so the northbound database is fetched to compare it.
         assert ["ovnnb_db" in query for query in fetched] == [True], "what is followed is not fetched again"
@@ -80,5 +80,5 @@ def test_a_session_that_stays_gets_what_is_written_and_nothing_else(running_lab:
 def test_the_local_engine_says_how_old_its_contents_are(session: Cluster) -> None:
     request = replace(parse_line("default/client default/server icmp"), engine="local")
     result = trace_request(session, request)
-    assert result.explained.verdict is Verdict.DELIVERED
+    assert result.explained.effect is Effect.PASSES
     assert any("a copy of the SB database from" in note for note in result.explained.notes)

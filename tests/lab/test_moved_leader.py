@@ -22,7 +22,7 @@ from ko_tui.backend.model.flows.logical import logical_flows
 from ko_tui.backend.paths.connection.tracing import trace_whole_path
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from tests.integration.source_lab import opened
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
@@ -96,7 +96,7 @@ def test_rows_and_a_trace_follow(moving: Moving) -> None:
     session.leader("nb")
     for database in ("nb", "sb"):
         moving.move(database)
-    assert trace_whole_path(session, plan).explained.verdict is Verdict.DELIVERED
+    assert trace_whole_path(session, plan).explained.effect is Effect.PASSES
     assert session.rows("nb", "Logical_Router", ("name",)).value
     [traced] = moving.of("ovn-trace")  # it runs on any current member, so it is not repeated
     assert traced.exit_code == 0 and "--no-leader-only" in traced.argv
@@ -154,7 +154,7 @@ def test_a_leader_that_dies_under_a_trace(moving: Moving) -> None:
     cluster.kill_raft_member(dead, "sb")
     try:
         result = trace_whole_path(session, plan)
-        assert result.explained.verdict is Verdict.DELIVERED
+        assert result.explained.effect is Effect.PASSES
         assert not [note for note in result.explained.notes if "out of date" in note]
         assert result.leg.commands[-1].pod.name != moving.pod(dead)
     finally:

@@ -22,7 +22,6 @@ from ko_tui.backend.model.flows.logical import logical_flows
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.config import Settings
-from ko_tui.ovn.verdict import Verdict
 from tests.integration.screens.conftest import Driven, own_files
 from tests.integration.source_lab import opened
 from tests.lab.command_line import CommandLine
@@ -128,7 +127,7 @@ def test_every_member_is_in_the_table(left: RunningLab, line: CommandLine, datab
 def test_a_trace_is_made_of_what_is_left_and_says_so(left: RunningLab) -> None:
     with session_on(left) as session:
         result = trace_request(session, parse_line("default/client default/server icmp"))
-    assert result.leg.flows.verdict is Verdict.DELIVERED and result.leg.engine == "local"
+    assert result.leg.flows.arrives and result.leg.engine == "local"
     assert result.works is None
     notes = "\n".join([result.explained.headline, *result.explained.notes])
     assert "has lost quorum" in notes and "may be stale" in notes and central(left)[SURVIVOR] in notes

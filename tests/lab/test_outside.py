@@ -21,7 +21,7 @@ from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import STOPPING, Effect
 from tests.support.generated_faults.states import run_json
 from tests.support.lab.cluster import Lab
 from tests.support.lab.places import NETNS, run, script, until
@@ -88,7 +88,7 @@ def test_a_node_port(running_lab: RunningLab, session: Cluster) -> None:
     result = traced(session, "192.0.2.7 172.18.0.3 tcp 30080")
     change(None)
     assert result.plan.source.key == "node/kube-ovn-worker" and result.plan.packet.dst_port == 8080
-    assert result.explained.verdict is Verdict.DELIVERED
+    assert result.explained.effect is Effect.PASSES
     assert any("kube-proxy on kube-ovn-worker" in reason.why for reason in result.plan.reasons)
 
 
@@ -245,7 +245,7 @@ def test_a_missing_rule_is_named(lab_cluster: Lab, session: Cluster, gateway: st
     found = reach(session, parse_words(["all", OUTSIDE, "icmp"]))
     run(*enter, "-A", *SNAT.split())
     assert not reached, "the trace must say what real packets do"
-    assert result.explained.verdict is Verdict.DROPPED
+    assert result.explained.effect in STOPPING
     assert "it has no SNAT rule for 10.16.0.10" in result.explained.headline
     assert result.explained.next_steps == ["Add an IptablesSnatRule for 10.16.0.10."]
     lost = {one.source.key for one in found if one.reached is False}
@@ -257,7 +257,7 @@ def test_a_gateway_without_a_route(session: Cluster, gateway: str) -> None:
     run("ip", "-n", gateway, "route", "del", "default")
     result = traced(session, "vpc2/tenant-a 192.0.2.7 icmp")
     run("ip", "-n", gateway, "route", "add", "default", "via", OUTSIDE, "dev", "net1")
-    assert result.explained.verdict is Verdict.DROPPED
+    assert result.explained.effect in STOPPING
     assert result.explained.headline.endswith("it has no route to 192.0.2.7.")
 
 
@@ -344,7 +344,7 @@ def test_an_eip_from_inside(
     own = lab_cluster.netns("vpc2/tenant-a")
     assert not connects(own, 8022, seconds=0.2), "the trace must say what real packets do"
     lost = traced(session, f"vpc2/tenant-a {EIP} tcp 8022")
-    assert lost.explained.verdict is Verdict.DROPPED and "bypasses the gateway" in lost.explained.headline
+    assert lost.explained.effect in STOPPING and "bypasses the gateway" in lost.explained.headline
     run("ip", "netns", "exec", gateway, *NAT.split(), "-A", *HAIRPIN.split())
     session.refresh()
     assert connects(own, 8022)
@@ -365,7 +365,7 @@ def test_an_eip_from_inside(
     assert lost.reached is None and "10.16.0.250" in lost.why  # a pod may have added that address
     assert not connects(own, 8024, seconds=0.2)  # now the gateway's ARP request has had no reply
     session.refresh()
-    assert traced(session, f"vpc2/tenant-a {EIP} tcp 8024").explained.verdict is Verdict.DROPPED
+    assert traced(session, f"vpc2/tenant-a {EIP} tcp 8024").explained.effect in STOPPING
     assert not connects(own, 99, seconds=0.2)
     lost = traced(session, f"vpc2/tenant-a {EIP} tcp 99")
     assert "no DNAT rule" in lost.explained.headline

@@ -29,7 +29,7 @@ from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.errors import KoError
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from ko_tui.util.login import retry_login
 from tests.integration.screens.conftest import own_files
 from tests.integration.source_lab import changed_config, opened
@@ -211,7 +211,7 @@ def test_between_the_commands_of_a_trace(running_lab: RunningLab, tmp_path: Path
         session = Cluster(source, SessionOptions(), audit=note)
         session.pool = cast("ThreadPoolExecutor", OneByOne())
         result = trace_request(session, parse_line("default/client default/server icmp"))
-        assert result.explained.verdict is Verdict.DELIVERED
+        assert result.explained.effect is Effect.PASSES
         assert "ovn-trace" in ran and issuer.runs >= 2
         session.close()
 

@@ -19,8 +19,8 @@ from ko_tui.backend.model.database_log.log import read_database_log
 from ko_tui.backend.model.facts.daemon_logs import read_daemon_logs
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.ovn.effects import UNCERTAIN
 from ko_tui.ovn.simulate.random_choices import strip_flow_line
-from ko_tui.ovn.verdict import Verdict
 from tests.support.crash_check import recording_crashes
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NODES
@@ -57,8 +57,8 @@ def sessions(
 def test_a_saved_cluster_gives_the_live_clusters_trace(sessions: tuple[Cluster, Cluster], line: str) -> None:
     request = parse_line(line)
     live, saved = (trace_request(session, request).explained for session in sessions)
-    assert live.verdict is not Verdict.UNKNOWN
-    assert saved.verdict is live.verdict
+    assert live.effect not in UNCERTAIN
+    assert saved.effect is live.effect
     assert strip_flow_line(saved.trace.text) == strip_flow_line(live.trace.text)
     assert [s.title for s in saved.stages] == [s.title for s in live.stages]
 

@@ -19,7 +19,7 @@ from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.paths.connection import service
 from ko_tui.backend.paths.trace import engine, ovn_trace
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from tests.support.folders import FIXTURES
 from tests.support.lab.pingers import UNKNOWN_WITHOUT_PINGERS
 from tests.support.lab.round_trips import PATIENT, DelayedSource
@@ -157,7 +157,7 @@ def test_nodes_beyond_the_limit_make_the_verdict_unknown(
     monkeypatch.setattr(service, "MAX_NODES", 0)
     with command(running_lab) as session:
         deciding = session.report("default/client svc/kube-system/kube-dns udp 53").trace.diagnosis.deciding
-    assert deciding.verdict is Verdict.UNKNOWN and deciding.facts["nodes"]
+    assert deciding.verdict is Effect.NOT_READ and deciding.facts["nodes"]
 
 
 @pytest.mark.slow

@@ -17,7 +17,7 @@ from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.single_packet import NO_QUORUM
 from ko_tui.cli.entry import main
 from ko_tui.errors import KoError
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import UNCERTAIN, Effect
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 
@@ -34,8 +34,8 @@ def session(running_lab: RunningLab) -> Iterator[Cluster]:
     running_lab.labels.follow()
 
 
-def trace(session: Cluster) -> Verdict:
-    return trace_request(session, parse_line(LINE)).explained.verdict
+def trace(session: Cluster) -> Effect:
+    return trace_request(session, parse_line(LINE)).explained.effect
 
 
 @pytest.mark.sample(every=6)
@@ -64,12 +64,12 @@ def test_faults_are_told(
     assert isinstance(caught.value, error) or error is interface.ForbiddenError
     assert caught.value.title and caught.value.what and caught.value.next_step
     session.cache.renew()  # the error of a node is kept for some seconds
-    assert trace(session) is Verdict.DELIVERED  # the session is still alive
+    assert trace(session) is Effect.PASSES  # the session is still alive
 
 
 def test_one_cut_stream_is_asked_again(running_lab: RunningLab, session: Cluster) -> None:
     with running_lab.faults.active("cut_stream", command="ovn-trace", after=500, times=1) as fault:
-        assert trace(session) is Verdict.DELIVERED
+        assert trace(session) is Effect.PASSES
         assert fault.hits == 1
 
 
@@ -96,7 +96,7 @@ def test_leader_labels_may_be_wrong(running_lab: RunningLab, session: Cluster, f
     session.cache.forget()
     found = session.leader("sb")
     assert found.pod.name == real and found.certain
-    assert trace(session) is Verdict.DELIVERED
+    assert trace(session) is Effect.PASSES
 
 
 @pytest.mark.slow
@@ -114,7 +114,7 @@ def test_ovn_trace_spares_the_leader_whatever_the_labels(
 def test_the_label_may_be_left_on_a_dead_pod(running_lab: RunningLab, session: Cluster) -> None:
     running_lab.labels.on_dead_pod("sb")
     session.cache.forget()
-    assert trace(session) is Verdict.DELIVERED
+    assert trace(session) is Effect.PASSES
 
 
 @pytest.mark.slow
@@ -137,13 +137,13 @@ def test_a_dead_leader_and_then_no_quorum() -> None:
     with RunningLab() as lab:
         session = open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), context="admin"))
         try:
-            assert trace(session) is Verdict.DELIVERED
+            assert trace(session) is Effect.PASSES
             first = lab.cluster.leader("sb")
             lab.labels.freeze()
             lab.cluster.kill_raft_member(first, "sb")
             left = [i for i in range(3) if i != first]
             until(lambda: any(lab.cluster.role(i, "sb") == "leader" for i in left), "a new leader")
-            assert trace(session) is Verdict.DELIVERED
+            assert trace(session) is Effect.PASSES
             second = next(i for i in left if lab.cluster.role(i, "sb") == "leader")
             lab.cluster.kill_raft_member(second, "sb")
             last = next(i for i in left if i != second)
@@ -154,8 +154,8 @@ def test_a_dead_leader_and_then_no_quorum() -> None:
             )
             session.cache.forget()
             result = trace_request(session, parse_line(LINE))
-            assert result.explained.verdict is Verdict.UNKNOWN
-            assert result.leg.flows.verdict is Verdict.DELIVERED
+            assert result.explained.effect in UNCERTAIN
+            assert result.leg.flows.arrives
             assert "may be stale" in " ".join((result.explained.headline, *result.explained.notes))
             # The last member serves ovn-trace only until it detects that it is cut off.
             assert result.diagnosis.find({NO_QUORUM}) or "--no-leader-only" in result.leg.commands[-1].argv

@@ -14,8 +14,8 @@ from ko_tui.backend.paths.connection.reply import reply_request
 from ko_tui.backend.paths.connection.tracing import trace_reply, trace_request, trace_whole_path
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.output.ovn_trace import parse
-from ko_tui.ovn.verdict import Verdict
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.vips import vip_without_backends
@@ -41,36 +41,36 @@ def session(running_lab: RunningLab) -> Iterator[Cluster]:
 
 JOURNEYS = [
     # what is traced, changes of the request, the verdict, where it ends (port) or why it is dropped
-    ("default/client default/server icmp", {}, Verdict.DELIVERED, "server.default"),
-    ("default/client default/web-0 tcp 8080", {}, Verdict.DELIVERED, "web-0.default"),
-    ("default/client svc/kube-system/kube-dns udp 53", {}, Verdict.DELIVERED, "coredns-"),
-    ("default/client svc/kube-system/kube-dns tcp 53", {}, Verdict.DELIVERED, "coredns-"),
-    ("default/client 10.96.0.10 udp 53", {}, Verdict.DELIVERED, "coredns-"),
-    ("default/client default/web-0 icmp", {"family": 6}, Verdict.DELIVERED, "web-0.default"),
-    ("default/client svc/default/web:http tcp", {"family": 6}, Verdict.DELIVERED, ""),
-    ("default/client 10.16.0.1 arp request", {}, Verdict.REPLIED, "client.default"),
-    ("default/server prod/api-6b9f7 tcp 80", {}, Verdict.DROPPED, "acl"),
-    ("default/client prod/api-6b9f7 tcp 80", {}, Verdict.DELIVERED, "api-6b9f7.prod"),
-    ("default/client prod/db-0 tcp 80", {}, Verdict.DROPPED, "acl"),
-    ("default/client default/server icmp", {"src_ip": "10.16.0.99"}, Verdict.DROPPED, "port_security"),
-    ("default/client 100.64.0.3 icmp", {}, Verdict.DELIVERED, "node-kube-ovn-worker"),
-    ("default/dhcp-pod 198.51.100.7 tcp 443", {}, Verdict.LEFT, "localnet.ovn-external"),
-    ("default/dhcp-pod 203.0.113.1 icmp", {}, Verdict.LEFT, "localnet.ovn-external"),
-    ("default/client svc/default/hairpin tcp 80", {}, Verdict.DELIVERED, "client.default"),
-    ("default/client svc/default/empty tcp 80", {}, Verdict.DROPPED, "no_backend"),
-    ("default/client 10.16.77.77 00:00:00:ff:ff:fe icmp", {}, Verdict.DROPPED, "unknown_mac"),
-    ("vpc2/tenant-a vpc2/tenant-b icmp", {}, Verdict.DELIVERED, "tenant-b.vpc2"),
-    ("default/underlay 192.168.100.1 icmp", {}, Verdict.LEFT, "localnet.vlan100"),
-    ("default/client default/virt-launcher-vm1-x7k2p icmp", {}, Verdict.DELIVERED, "vm1.default"),
-    ("default/vm1 default/client icmp", {}, Verdict.DELIVERED, "client.default"),
+    ("default/client default/server icmp", {}, Effect.PASSES, "server.default"),
+    ("default/client default/web-0 tcp 8080", {}, Effect.PASSES, "web-0.default"),
+    ("default/client svc/kube-system/kube-dns udp 53", {}, Effect.PASSES, "coredns-"),
+    ("default/client svc/kube-system/kube-dns tcp 53", {}, Effect.PASSES, "coredns-"),
+    ("default/client 10.96.0.10 udp 53", {}, Effect.PASSES, "coredns-"),
+    ("default/client default/web-0 icmp", {"family": 6}, Effect.PASSES, "web-0.default"),
+    ("default/client svc/default/web:http tcp", {"family": 6}, Effect.PASSES, ""),
+    ("default/client 10.16.0.1 arp request", {}, Effect.PASSES, "client.default"),
+    ("default/server prod/api-6b9f7 tcp 80", {}, Effect.BLOCKS, "acl"),
+    ("default/client prod/api-6b9f7 tcp 80", {}, Effect.PASSES, "api-6b9f7.prod"),
+    ("default/client prod/db-0 tcp 80", {}, Effect.BLOCKS, "acl"),
+    ("default/client default/server icmp", {"src_ip": "10.16.0.99"}, Effect.STOPS, "port_security"),
+    ("default/client 100.64.0.3 icmp", {}, Effect.PASSES, "node-kube-ovn-worker"),
+    ("default/dhcp-pod 198.51.100.7 tcp 443", {}, Effect.LEAVES, "localnet.ovn-external"),
+    ("default/dhcp-pod 203.0.113.1 icmp", {}, Effect.LEAVES, "localnet.ovn-external"),
+    ("default/client svc/default/hairpin tcp 80", {}, Effect.PASSES, "client.default"),
+    ("default/client svc/default/empty tcp 80", {}, Effect.STOPS, "no_backend"),
+    ("default/client 10.16.77.77 00:00:00:ff:ff:fe icmp", {}, Effect.STOPS, "unknown_mac"),
+    ("vpc2/tenant-a vpc2/tenant-b icmp", {}, Effect.PASSES, "tenant-b.vpc2"),
+    ("default/underlay 192.168.100.1 icmp", {}, Effect.LEAVES, "localnet.vlan100"),
+    ("default/client default/virt-launcher-vm1-x7k2p icmp", {}, Effect.PASSES, "vm1.default"),
+    ("default/vm1 default/client icmp", {}, Effect.PASSES, "client.default"),
     (
         "default/multi@net1 default/multi-peer@net1 icmp",
         {},
-        Verdict.DELIVERED,
+        Effect.PASSES,
         "multi-peer.default.net1.default.ovn",
     ),
-    ("node//kube-ovn-worker default/web-0 tcp 8080", {}, Verdict.DELIVERED, "web-0.default"),
-    ("default/host-agent default/web-0 tcp 8080", {}, Verdict.DELIVERED, "web-0.default"),
+    ("node//kube-ovn-worker default/web-0 tcp 8080", {}, Effect.PASSES, "web-0.default"),
+    ("default/host-agent default/web-0 tcp 8080", {}, Effect.PASSES, "web-0.default"),
 ]
 
 
@@ -78,7 +78,7 @@ JOURNEYS = [
 @pytest.mark.sample(every=9)
 @pytest.mark.parametrize(("line", "changes", "verdict", "end"), JOURNEYS, ids=lambda v: str(v)[:40])
 def test_journeys(
-    session: Cluster, line: str, changes: dict[str, object], verdict: Verdict | None, end: str
+    session: Cluster, line: str, changes: dict[str, object], verdict: Effect | None, end: str
 ) -> None:
     plan = prepare_trace(session, replace(parse_line(line), **changes))  # type: ignore[arg-type]
     result = trace_whole_path(session, plan)
@@ -86,7 +86,7 @@ def test_journeys(
     printed = result.leg.commands[-1].stdout
     assert holds_lines(parse(printed), printed) and explained.trace.text == printed
     if verdict is not None:
-        assert explained.verdict is verdict, explained.trace.text
+        assert explained.effect is verdict, explained.trace.text
     deciding = [o for o in explained.outcomes if o.verdict is explained.trace.verdict]
     assert any(end in (o.port or "") or end == o.reason for o in deciding)
     assert explained.stages

@@ -20,7 +20,7 @@ from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
 from ko_tui.errors import KoError
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from tests.support.lab.places import send_signal, until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import EIP_TARGET, LISTENERS, SERVICES, pod
@@ -84,7 +84,7 @@ def test_a_pod_with_a_floating_address_answers_other_subnets_through_it(
     """Its route by source address is longer than the way to the other subnet: a request arrives, its reply does not."""
     line = "default/dhcp-pod default/web-0 tcp 8080"
     there = trace_request(session, parse_line(line))
-    assert there.explained.verdict is Verdict.DELIVERED
+    assert there.explained.effect is Effect.PASSES
     assert "Static route src-ip 10.16.0.12/32" in traced(session, line)
     assert running_lab.cluster.ask("default/dhcp-pod", EIP_TARGET, 8080, seconds=0.3) == ""
 
@@ -120,7 +120,7 @@ def test_a_ping_does_what_the_trace_says_or_the_trace_says_why_not(
     cluster = running_lab.cluster
     assert (cluster.ping if arrives else cluster.unanswered)(source.removeprefix("node/"), address)
     told = " ".join([explained.headline, *explained.notes[:1]])
-    assert why in told if why else explained.verdict in (Verdict.DELIVERED, Verdict.REPLIED)
+    assert why in told if why else explained.effect is Effect.PASSES
 
 
 @pytest.mark.sample(every=6)
@@ -227,7 +227,7 @@ def test_a_service_of_the_overlay_called_from_the_underlay(running_lab: RunningL
     ) as session:
         plan = prepare_trace(session, parse_line("default/underlay svc/kube-system/kube-dns udp 53"))
         diagnosis = trace_whole_path(session, plan).diagnosis
-    assert (diagnosis.verdict, diagnosis.deciding.key) == (Verdict.UNKNOWN, "behind_nodes")
+    assert (diagnosis.verdict, diagnosis.deciding.key) == (Effect.MAY_STOP, "behind_nodes")
 
 
 @pytest.mark.slow
@@ -237,7 +237,7 @@ def test_what_nodes_lose_is_told() -> None:
         try:
             (address,) = next(service.ips for service in SERVICES if service.session)
             there = trace_request(session, parse_line(f"default/client {address} tcp 80")).explained
-            assert there.verdict is Verdict.PARTLY
+            assert there.effect is Effect.STOPS_SOME
             assert "first connection of each client times out" in there.headline
             answers = [bool(lab.cluster.ask("default/client", address, 80)) for _ in range(2)]
             assert answers == [False, True]

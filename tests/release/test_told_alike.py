@@ -14,7 +14,7 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.follow.packets import follow
 from ko_tui.backend.paths.connection.tracing import trace_reply, trace_request
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from ko_tui.render.follow import follow_lines
 from ko_tui.render.lines import plain
 from tests.support.lab.running import RunningLab
@@ -186,8 +186,8 @@ def test_the_same_is_told(running_lab: RunningLab, name: str) -> None:
                 assert (cluster.ping if state.arrives else cluster.unanswered)(source, address)
             else:
                 assert cluster.confirms(source, address, port, works=state.arrives)
-    verdict, key = result.explained.verdict, result.diagnosis.reason_key
-    traced = verdict in (Verdict.DELIVERED, Verdict.REPLIED) and not back.failed_reply
-    told = None if verdict is Verdict.LEFT or key == "nic_answers" else traced
+    verdict, key = result.explained.effect, result.diagnosis.reason_key
+    traced = verdict is Effect.PASSES and not back.failed_reply
+    told = None if verdict is Effect.LEAVES or key == "nic_answers" else traced
     assert (told, one.reached) == (state.arrives, state.arrives)
     assert key == state.reason and state.followed in followed

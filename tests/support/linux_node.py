@@ -31,9 +31,8 @@ from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.kernel import Kernel, Routed
 from ko_tui.backend.paths.connection.record import PathRecord, reading
 from ko_tui.backend.paths.connection.sockets import accept
-from ko_tui.ovn.explain.model import Effect
+from ko_tui.ovn.effects import UNCERTAIN, Effect
 from ko_tui.ovn.linux.packet import KernelPacket, OwnerId, SocketOwner
-from ko_tui.ovn.verdict import Verdict
 from tests.support.lab.sockets import CLONE_NEWNET
 
 OPEN_PORT = 8080
@@ -202,8 +201,8 @@ def _reply(kernel: Kernel, routed: Routed) -> Routed:
 
 def outcome(record: PathRecord) -> str:
     """Return works, fails, partly or unread."""
-    if record.finding and record.finding.verdict is not Verdict.UNKNOWN:
-        return "partly" if record.finding.verdict is Verdict.PARTLY else "fails"
+    if record.finding and record.finding.verdict not in UNCERTAIN:
+        return "partly" if record.finding.verdict is Effect.STOPS_SOME else "fails"
     if any(step.effect is Effect.NOT_READ for step in record.hops):
         return "unread"
     assert record.is_whole

@@ -9,7 +9,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.paths.connection.tracing import trace_reply, trace_request
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.errors import KoError
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 
 
 def traced(session: Cluster, line: str) -> str:
@@ -18,7 +18,7 @@ def traced(session: Cluster, line: str) -> str:
         there = trace_request(session, parse_line(line))
     except KoError as error:
         return error.what
-    if there.explained.verdict is not Verdict.DELIVERED:
+    if there.explained.effect is not Effect.PASSES:
         return there.explained.headline
     back = trace_reply(session, there)
     return back.diagnosis.headline if back.works is False else ""

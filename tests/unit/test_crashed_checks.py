@@ -20,6 +20,7 @@ from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.paths.diagnosis import places
 from ko_tui.backend.paths.diagnosis.places import Place
 from ko_tui.errors import ClusterError
+from ko_tui.ovn.effects import Part
 from ko_tui.render.status.observations import StatusObservations
 from ko_tui.render.status.problems import assess
 from ko_tui.util.crash_log import crash_log_path
@@ -105,12 +106,12 @@ def test_other_checks_still_answer(
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "verdict"),
-    [(PING, "unknown"), (TO_SERVICE, "unknown"), ("trace default/server prod/api tcp 80", "dropped")],
+    [(PING, "not_read"), (TO_SERVICE, "not_read"), ("trace default/server prod/api tcp 80", "blocks")],
 )
 def test_a_trace_keeps_only_a_loss(
     demo: EditableDemo, monkeypatch: pytest.MonkeyPatch, command: str, verdict: str
 ) -> None:
-    monkeypatch.setattr(places, "BEFORE_TABLES", (Place("port", [fail]), *places.BEFORE_TABLES))
+    monkeypatch.setattr(places, "BEFORE_TABLES", (Place(Part.PORT, [fail]), *places.BEFORE_TABLES))
     result = run(demo.open(), command)
     assert_one_crash(result)
     assert to_json(result)["verdict"] == verdict
@@ -120,7 +121,7 @@ def test_a_trace_keeps_only_a_loss(
 def test_no_source_reaches_a_service_by_a_crashed_trace(
     demo: EditableDemo, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(places, "BEFORE_TABLES", (Place("port", [fail]), *places.BEFORE_TABLES))
+    monkeypatch.setattr(places, "BEFORE_TABLES", (Place(Part.PORT, [fail]), *places.BEFORE_TABLES))
     result = run(demo.open(), "why svc/default/web tcp 80")
     assert_one_crash(result)
     assert isinstance(result, SourcesResult)

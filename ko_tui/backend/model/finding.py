@@ -10,8 +10,8 @@ from typing import Any
 from msgspec import Struct, field
 from msgspec.structs import replace
 
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import Phrase, join, plural, tr
 
 
@@ -37,7 +37,7 @@ class Finding(Struct, frozen=True):
     Code decides by ``key``, ``severity``, ``facts`` and ``verdict``, and never by the texts. ``key`` is stable and
     appears in JSON. ``object`` is the name of the node, pod or other object that the finding is about, or "".
     ``facts`` holds plain values only, since they appear in JSON. ``cause`` is the object that a person would change.
-    ``verdict`` is set if the finding decides what happens to a packet.
+    ``verdict`` is the effect of the hop, if the finding decides what happens to a packet.
     """
 
     severity: Severity
@@ -49,7 +49,7 @@ class Finding(Struct, frozen=True):
     object: str = ""
     facts: Mapping[str, Any] = field(default_factory=dict)
     cause: ObjectRef | None = None
-    verdict: Verdict | None = None
+    verdict: Effect | None = None
 
     def __hash__(self) -> int:
         """Hash without ``facts`` and ``cause``, which are not hashable."""

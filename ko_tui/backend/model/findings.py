@@ -15,7 +15,7 @@ from ko_tui.backend.model.packet_findings import SEVERITY_OF
 from ko_tui.backend.model.problem import DaemonProblem, LoggedError, Problem
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.errors import KoError
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import english, join, tr
 
 MAX_NAMES = 10  # objects that one finding lists
@@ -135,17 +135,16 @@ def in_brief(finding: Finding) -> Finding:
     )
 
 
-def path_finding(problem: Problem, verdict: Verdict | None, namespace: str) -> Finding:
+def path_finding(problem: Problem, verdict: Effect | None, namespace: str) -> Finding:
     """Return the finding for a packet that a problem affects. Its title is whole sentences."""
     finding = finding_of(problem, namespace)
     title = tr("{text}.", text=finding.title)
     for logged in _logged([problem]):
         if logged.cause or logged.line:
             title = join(" ", (title, logged.cause or logged.evidence))
-    if verdict is not Verdict.DROPPED and finding.effect:
+    if verdict is not Effect.STOPS and finding.effect:
         title = join(" ", (title, finding.effect))
-    severity = Severity.WARNING if verdict is None else SEVERITY_OF[verdict]
-    return replace(finding, severity=severity, title=title, verdict=verdict)
+    return replace(finding, severity=SEVERITY_OF[verdict], title=title, verdict=verdict)
 
 
 def is_of_problem(finding: Finding) -> bool:

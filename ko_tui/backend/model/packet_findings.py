@@ -3,30 +3,32 @@
 from __future__ import annotations
 
 from ko_tui.backend.model.finding import Finding, Severity
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import Phrase
 
 SKIPS_POLICY = "skips_policy"  # the fact that a connection meets a policy that is not enforced as specified
 SEVERITY_OF = {
-    Verdict.DELIVERED: Severity.OK,
-    Verdict.REPLIED: Severity.OK,
-    Verdict.LEFT: Severity.INFO,
-    Verdict.PARTLY: Severity.WARNING,
-    Verdict.CONTROLLER: Severity.UNKNOWN,
-    Verdict.UNKNOWN: Severity.UNKNOWN,
-    Verdict.DROPPED: Severity.CRITICAL,
+    None: Severity.WARNING,
+    Effect.PASSES: Severity.OK,
+    Effect.REWRITES: Severity.OK,
+    Effect.COPIES: Severity.OK,
+    Effect.LEAVES: Severity.INFO,
+    Effect.NOT_READ: Severity.UNKNOWN,
+    Effect.MAY_STOP: Severity.UNKNOWN,
+    Effect.STOPS_SOME: Severity.WARNING,
+    Effect.STOPS: Severity.CRITICAL,
+    Effect.BLOCKS: Severity.CRITICAL,
 }
 
 
 def verdict_finding(
-    key: str, verdict: Verdict | None, title: str, next_step: str = "", /, **facts: object
+    key: str, verdict: Effect | None, title: str, next_step: str = "", /, **facts: object
 ) -> Finding:
     """Return a finding that decides a verdict; without one, a warning. The values in its texts are facts too."""
-    severity = Severity.WARNING if verdict is None else SEVERITY_OF[verdict]
     for text in (title, next_step):
         if isinstance(text, Phrase) and not text.context:
             facts = {**text.named_values, **facts}
-    return Finding(severity, key, title, next_step=next_step, facts=facts, verdict=verdict)
+    return Finding(SEVERITY_OF[verdict], key, title, next_step=next_step, facts=facts, verdict=verdict)
 
 
 def warning_note(key: str, text: str, /, **facts: object) -> Finding:

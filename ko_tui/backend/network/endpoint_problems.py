@@ -14,8 +14,8 @@ from ko_tui.backend.network.nodes.devices import NicDown, NoBridgeMapping
 from ko_tui.backend.network.ports.binding import GatewayUnbound
 from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.network.subnets.rows.differences import NatRows
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.verdict import Verdict
 
 _BrokenExit = GatewayUnbound | NatRows | NatWithoutGateway | NicDown | NoBridgeMapping
 """The problems whose NAT ``rules`` do not work. The pods of those rules show them."""
@@ -39,7 +39,7 @@ class EndpointProblems:
             if (
                 isinstance(subject, Nic)
                 and subject.endpoint.kind == "node"
-                and problem.verdict is Verdict.DROPPED
+                and problem.verdict is Effect.STOPS
             ):
                 self._of_node_ports[subject.endpoint.vpc, subject.node].append(problem)
         for difference in differences_in(result.problems):

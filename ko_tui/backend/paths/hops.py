@@ -9,23 +9,12 @@ from msgspec.structs import replace
 
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packet_findings import verdict_finding
-from ko_tui.ovn.explain.model import Basis, Effect, ExplainedStage, PathStep
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import LOSING, Basis, Effect, Part
+from ko_tui.ovn.explain.model import ExplainedStage, PathStep
 from ko_tui.texts.i18n import tr
 
 PATH_UNREAD = "path_unread"  # the key for a part of the path that could not be read
 PHYSICAL_ROUTE = "physical_route"  # the key for a path that returns to the cluster by a router outside of it
-
-_EFFECTS: dict[Verdict | None, Effect] = {
-    Verdict.DELIVERED: Effect.PASSES,
-    Verdict.REPLIED: Effect.PASSES,
-    Verdict.LEFT: Effect.LEAVES,
-    Verdict.PARTLY: Effect.STOPS_SOME,
-    Verdict.DROPPED: Effect.STOPS,
-}
-_VERDICTS = {effect: verdict for verdict, effect in reversed(_EFFECTS.items())} | {
-    Effect.BLOCKS: Verdict.DROPPED
-}
 
 
 class NextStep(Struct, frozen=True):
@@ -49,32 +38,29 @@ class Hop(PathStep, frozen=True):
     stage: ExplainedStage | None = None
 
     @classmethod
-    def of(cls, part: str, place: str, finding: Finding, text: str = "", basis: Basis = Basis.READ) -> Hop:
+    def of(cls, part: Part, place: str, finding: Finding, text: str = "", basis: Basis = Basis.READ) -> Hop:
         """Return the hop for a finding that has a verdict."""
-        effect = _EFFECTS.get(finding.verdict, Effect.MAY_STOP)
         steps = (NextStep(finding.key, finding.next_step),) if finding.next_step else ()
-        return cls(part, place, text, effect, basis, finding, next_steps=steps)
+        return cls(part, place, text, finding.verdict or Effect.MAY_STOP, basis, finding, next_steps=steps)
 
     @classmethod
-    def unread(cls, part: str, place: str, finding: Finding, text: str = "") -> Hop:
+    def unread(cls, part: Part, place: str, finding: Finding, text: str = "") -> Hop:
         """Return the hop for a part that could not be read."""
-        hop = cls.of(part, place, replace(finding, verdict=Verdict.UNKNOWN), text)
-        return replace(hop, effect=Effect.NOT_READ)
+        return cls.of(part, place, replace(finding, verdict=Effect.NOT_READ), text)
 
     @property
     def is_loss(self) -> bool:
         """Whether it is known to lose some or all packets."""
-        return (self.stops or self.effect is Effect.STOPS_SOME) and self.basis is not Basis.ASSUMED
+        return self.effect in LOSING and self.basis is not Basis.ASSUMED
 
     @property
     def statement(self) -> Finding:
         """Its finding, or else one that is made of its row."""
         if self.finding:
             return self.finding
-        key = PATH_UNREAD if self.effect is Effect.NOT_READ else self.part
-        verdict = _VERDICTS.get(self.effect, Verdict.DELIVERED if self.passes else Verdict.UNKNOWN)
+        key = PATH_UNREAD if self.effect is Effect.NOT_READ else self.part.value
         return verdict_finding(
-            key, verdict, tr("{name}: {text}", name=self.place, text=self.text), place=self.place
+            key, self.effect, tr("{name}: {text}", name=self.place, text=self.text), place=self.place
         )
 
     def in_doubt(self, doubt: Finding) -> Hop:
@@ -120,7 +106,7 @@ def physical_route(address: str, exit_hop: Hop | None = None) -> Hop:
 
     It keeps the explanation and the advice of the ``exit_hop`` that sends the packet there.
     """
-    hop = Hop("wire", address, tr("its route on the physical network is unknown"), Effect.NOT_READ)
+    hop = Hop(Part.WIRE, address, tr("its route on the physical network is unknown"), Effect.NOT_READ)
     title = tr("The route to {address} on the physical network is unknown.", address=address)
     if exit_hop is None:
         return replace(hop, finding=replace(hop.statement, key=PHYSICAL_ROUTE, title=title))

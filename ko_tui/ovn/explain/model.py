@@ -6,11 +6,12 @@ Every text is plain, without markup, and may contain names from the cluster.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from enum import IntEnum, StrEnum
+from enum import IntEnum
 from typing import ClassVar, Literal
 
 from msgspec import Struct, field
 
+from ko_tui.ovn.effects import ARRIVING, PASSING, STOPPING, Basis, Effect, Part
 from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import Block, Outcome, Stage, Trace
@@ -123,35 +124,13 @@ class Waypoint(Struct):
     translates: bool = False  # it rewrote an address
 
 
-class Effect(StrEnum):
-    """What a part of the path does with a packet. The values appear in JSON."""
-
-    PASSES = "passes"
-    REWRITES = "rewrites"
-    COPIES = "copies"  # the packet itself passes
-    LEAVES = "leaves"  # OVN hands it to a node or a physical network
-    NOT_READ = "not_read"  # a read has failed, or its result was not understood
-    MAY_STOP = "may_stop"
-    STOPS_SOME = "stops_some"
-    STOPS = "stops"
-    BLOCKS = "blocks"  # a policy stops it, on purpose
-
-
-class Basis(StrEnum):
-    """How an effect is known. The values appear in JSON."""
-
-    READ = "read"
-    ASSUMED = "assumed"
-    OBSERVED = "observed"  # with real packets
-
-
 class PathStep(Struct, frozen=True):
     """What a ``part`` of the path, such as ``firewall``, does at a ``place``: a pod, node, switch or router.
 
     ``text`` has a few words for its row. A step that a stage or the headline describes needs none.
     """
 
-    part: str
+    part: Part
     place: str
     text: str = ""
     effect: Effect = Effect.PASSES
@@ -160,34 +139,32 @@ class PathStep(Struct, frozen=True):
     @property
     def passes(self) -> bool:
         """Whether every packet continues."""
-        return self.effect in _PASSING
+        return self.effect in PASSING
 
     @property
     def stops(self) -> bool:
         """Whether no packet continues."""
-        return self.effect in (Effect.STOPS, Effect.BLOCKS)
+        return self.effect in STOPPING
 
     @property
     def is_routine(self) -> bool:
         """Whether it is a check of a host that passes."""
         is_plain = (self.effect, self.basis) == (Effect.PASSES, Basis.READ)
-        return is_plain and self.part != "meter"
-
-
-_PASSING = frozenset({Effect.PASSES, Effect.REWRITES, Effect.COPIES, Effect.LEAVES})
+        return is_plain and self.part is not Part.METER
 
 
 class ExplainedTrace(Struct, frozen=True):
     """A trace as it is shown.
 
-    ``explain_trace`` gives the verdict and the texts of the flows alone, and no cause or next steps. For a trace in a
+    ``explain_trace`` gives the effect and the texts of the flows alone, and no cause or next steps. For a trace in a
     cluster, ``Connection.explained`` has those of its diagnosis instead.
     """
 
     trace: Trace
-    verdict: Verdict
+    verdict: Verdict  # of the flows alone
     headline: str  # one sentence: what happens to the packet, and why
-    rule_verdict: Verdict | None = None  # on this one packet, if something other than its flows decides
+    diagnosed: Effect | None = None  # on the whole connection, for a trace in a cluster
+    rule_effect: Effect | None = None  # on this one packet, if something other than its flows decides
     reason: str = ""  # the same without the place: "blocked by NetworkPolicy prod/np1"
     cause: str = ""  # the policy rule or route that decided, in Kubernetes terms
     cause_object: ObjectRef | None = None  # the object that has this rule or route
@@ -222,7 +199,22 @@ class ExplainedTrace(Struct, frozen=True):
     @property
     def arrives(self) -> bool:
         """Whether OVN delivers the packet to a port, also to one of a node or a physical network."""
-        return self.verdict in (Verdict.DELIVERED, Verdict.LEFT, Verdict.PARTLY)
+        return self.effect in ARRIVING and not self.is_answered
+
+    @property
+    def effect(self) -> Effect:
+        """The effect that the headline states."""
+        return self.diagnosed or self.verdict.effect
+
+    @property
+    def is_answered(self) -> bool:
+        """Whether OVN itself replies to the packet."""
+        return self.verdict is Verdict.REPLIED and self.effect is Effect.PASSES
+
+    @property
+    def waits(self) -> bool:
+        """Whether the path ends where the flows hand the packet to ovn-controller."""
+        return self.verdict is Verdict.CONTROLLER and self.effect is Effect.MAY_STOP and not self.rule_effect
 
 
 class ExplainedFlow(Struct):

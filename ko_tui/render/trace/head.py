@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 from rich.cells import cell_len
 
 from ko_tui.backend.model.outcome import Outcome
-from ko_tui.ovn.explain.model import Basis, EndpointRemark, Remark
+from ko_tui.ovn.effects import Basis, Effect
+from ko_tui.ovn.explain.model import EndpointRemark, Remark
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.folding import fold
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, plain, text_lines, warnings
@@ -85,7 +85,9 @@ def _advice(result: Connection, keys: Mapping[str, str]) -> str:
     if result.works is False and explained.cause_object is not None and "object" in keys:
         return _advice_to_open(explained.cause_object, keys)
     is_named = result.plan.destination.kind not in ("address", "node")
-    if not explained.next_steps or (is_named and result.works and explained.verdict is Verdict.DELIVERED):
+    if not explained.next_steps or (
+        is_named and result.works and explained.effect is Effect.PASSES and explained.arrives
+    ):
         return ""
     return replace_options_with_keys(explained.next_steps[0], keys)
 

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from msgspec.structs import replace
 from rich.cells import cell_len
 
+from ko_tui.ovn.effects import Part
 from ko_tui.ovn.explain.model import ExplainedTrace, Waypoint
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, Tone, cut
@@ -52,7 +53,9 @@ def path_lines(trace: ExplainedTrace, width: int) -> list[Line]:
 def whole_path_lines(trace: ExplainedTrace, width: int) -> list[Line]:
     """Return the picture of a path, and its steps outside of OVN. A last hop whose kernel drops it is marked."""
     hops = without_repeated_notes(trace.hops, trace.headline)
-    places = {step.place for step in trace.steps if step.stops and step.place and step.part != "socket"}
+    places = {
+        step.place for step in trace.steps if step.stops and step.place and step.part is not Part.SOCKET
+    }
     if hops and hops[-1].label in places:
         hops[-1] = replace(hops[-1], kind="drop", note="")
     return [*picture(hops, width, nodes=trace.nodes, is_underlay=trace.is_underlay), *step_lines(trace.steps)]

@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 from rich.cells import cell_len
 
+from ko_tui.ovn.effects import PASSING, STOPPING, Effect
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import earlier_stages, values_first
 from ko_tui.ovn.explain.labels import port_label
 from ko_tui.ovn.explain.model import PathStep, Weight
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace.symbolic_packet import RunningPacket
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.lines import Line, Piece, Tone, cut, cut_line, padded, plain
 from ko_tui.render.trace.stage_card import printed_card
@@ -185,10 +185,10 @@ def _sender(rail: Rail, index: int) -> tuple[Line, Piece]:
 def _receiver(rail: Rail, index: int) -> tuple[Line, Piece]:
     stage = rail.stages[index]
     address = RunningPacket(stage.packet).endpoint("dst")
-    if rail.verdict in (Verdict.DELIVERED, Verdict.REPLIED, Verdict.LEFT):
+    if rail.effect in PASSING:
         return _reached_receiver(rail, stage, address)
     name = rail.ending.target or tr("receiver")
-    if rail.verdict is Verdict.DROPPED:
+    if rail.effect in STOPPING:
         return _endpoint((glyphs().hollow, "dim"), name, address, "dim"), (tr("not reached"), "dim")
     return _endpoint((glyphs().unknown, "warn"), name, address, ""), (tr("not checked"), "warn")
 
@@ -197,10 +197,10 @@ def _reached_receiver(rail: Rail, stage: ExplainedStage, address: str) -> tuple[
     ending = rail.ending
     signs = glyphs()
     port = ending.hops[-1].label if ending.hops else ""
-    if rail.verdict is Verdict.LEFT:
+    if rail.effect is Effect.LEAVES:
         note = tr("leaves OVN via {port}", port=port)
         return _endpoint((signs.head, "accent"), ending.target or port, address, "strong"), (note, "dim")
-    if rail.verdict is Verdict.REPLIED:
+    if ending.is_answered:
         return _endpoint((signs.filled, "good"), port, address, "strong"), (tr("gets the reply"), "dim")
     note = (ending.hops[-1].note if port else "") or _on_node(stage)
     return _endpoint((signs.filled, "good"), port or ending.target, address, "strong"), (note, "dim")

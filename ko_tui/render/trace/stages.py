@@ -6,8 +6,8 @@ from collections.abc import Iterator, Sequence
 
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.trace.rail import make_rail
+from ko_tui.ovn.explain.trace.verdict import ending_label
 from ko_tui.ovn.output.trace_model import Outcome
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.flows.logical import (
     clause_lines,
     owner_lines,
@@ -23,17 +23,11 @@ from ko_tui.render.trace.path import whole_path_lines
 from ko_tui.render.trace.rail import verbose_rail_lines
 from ko_tui.render.trace.stage_card import read_items
 from ko_tui.render.trace.verdict import note_lines, packet_outcome, verdict_line
-from ko_tui.texts.catalog import text_for
-from ko_tui.texts.i18n import N_, tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import one_line, visible
 
 STATE_CELLS = 72
 MAX_REGISTER_CELLS = 18
-_ENDINGS = {
-    Verdict.DELIVERED: N_("OUTPUT"),  # a kernel may still drop it
-    Verdict.REPLIED: N_("ANSWERED BY OVN"),
-    Verdict.DROPPED: N_("DROPPED"),
-}
 
 
 def explained_trace_lines(explained: ExplainedTrace, width: int, *, everything: bool = False) -> list[Line]:
@@ -128,13 +122,10 @@ def _heading_lines(stage: ExplainedStage, outcomes: Sequence[Outcome]) -> list[L
 
 
 def _outcome_line(outcome: Outcome) -> Line:
-    sign, tone = outcome_sign(packet_outcome(outcome.verdict))
-    ending = tr(_ENDINGS.get(outcome.verdict, N_("UNKNOWN")))
-    if outcome.verdict is Verdict.CONTROLLER:
-        ending = text_for("pane.ended.controller")
+    sign, tone = outcome_sign(packet_outcome(outcome.verdict.effect))
     port = tr(" to {port}", port=one_line(outcome.port)) if outcome.port else ""
     cause = tr(" because no flow matched") if outcome.reason == "implicit" else ""
-    return [(f"{sign} {ending}{port}{cause}", tone)]
+    return [(f"{sign} {ending_label(outcome)}{port}{cause}", tone)]
 
 
 def _match_lines(stage: ExplainedStage) -> list[Line]:

@@ -6,26 +6,27 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from rich.cells import cell_len
 
-from ko_tui.ovn.explain.model import Basis, Effect, PathStep
+from ko_tui.ovn.effects import Basis, Effect, Part
+from ko_tui.ovn.explain.model import PathStep
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.lines import Line, Piece, padded, text_lines
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import one_line
 
-_PARTS: Mapping[str, str] = {
-    "dns": N_("DNS"),
-    "route": N_("kernel route"),
-    "device": N_("interface"),
-    "neighbour": N_("neighbour"),
-    "firewall": N_("firewall"),
-    "nat": N_("kernel NAT"),
-    "proxy": N_("proxy"),
-    "openflow": N_("OpenFlow"),
-    "meter": N_("meter"),
-    "wire": N_("network"),
-    "socket": N_("socket"),
-    "hosts": N_("hosts"),
-    "probe": N_("probe"),
+_PARTS: Mapping[Part, str] = {
+    Part.DNS: N_("DNS"),
+    Part.ROUTE: N_("kernel route"),
+    Part.DEVICE: N_("interface"),
+    Part.NEIGHBOUR: N_("neighbour"),
+    Part.FIREWALL: N_("firewall"),
+    Part.NAT: N_("kernel NAT"),
+    Part.PROXY: N_("proxy"),
+    Part.OPENFLOW: N_("OpenFlow"),
+    Part.METER: N_("meter"),
+    Part.WIRE: N_("network"),
+    Part.SOCKET: N_("socket"),
+    Part.HOSTS: N_("hosts"),
+    Part.PROBE: N_("probe"),
 }
 
 

@@ -6,8 +6,8 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.ovn.effects import PASSING, UNCERTAIN, Effect
 from ko_tui.ovn.explain.model import EndpointRemark, ExplainedTrace, Remark
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.lines import Line, Piece, text_lines, warnings
 from ko_tui.render.outcome import outcome_piece
 from ko_tui.texts.i18n import tr
@@ -37,13 +37,12 @@ def outcome_line(result: Connection, *, is_provisional: bool = False) -> Line:
 
 def verdict_line(explained: ExplainedTrace) -> Line:
     """Return what the flows do with a single packet, which is not traced as a connection."""
-    return [_headline_piece(packet_outcome(explained.verdict), explained.headline, explained)]
+    return [_headline_piece(packet_outcome(explained.effect), explained.headline, explained)]
 
 
-def packet_outcome(verdict: Verdict) -> Outcome:
+def packet_outcome(effect: Effect) -> Outcome:
     """Return the outcome whose symbol stands for what the flows do with a single packet."""
-    is_known = verdict not in (Verdict.UNKNOWN, Verdict.CONTROLLER)
-    return Outcome.of(verdict not in (Verdict.DROPPED, Verdict.PARTLY) if is_known else None)
+    return Outcome.of(None if effect in UNCERTAIN else effect in PASSING)
 
 
 def _headline_piece(outcome: Outcome, headline: str, explained: ExplainedTrace) -> Piece:

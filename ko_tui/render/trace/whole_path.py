@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 from rich.cells import cell_len
 
+from ko_tui.ovn.effects import Part
 from ko_tui.render import openflow
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import highlight
@@ -77,7 +78,7 @@ def _row_line(path: WholePath, row: RailRow, width: int, margin: int) -> Line:
     if row.kind == "checks" and row.step:
         parts = ", ".join(dict.fromkeys(step_pieces(step)[1] for step in _passed(path)))
         return step_line(
-            replace(row.step, part="hosts", place="", text=tr("OK: {parts}", parts=parts)), width, margin
+            replace(row.step, part=Part.HOSTS, place="", text=tr("OK: {parts}", parts=parts)), width, margin
         )
     if row.kind == "summary":
         return _summary_line(path, width - margin)

@@ -16,7 +16,7 @@ from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.outdated import trace_requested_datapath
 from ko_tui.backend.paths.trace.recorded import time_text
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect, Part
 from ko_tui.render.trace import export
 from ko_tui.render.trace.commands import shell_commands
 from ko_tui.render.trace.head import head_lines
@@ -112,7 +112,7 @@ class VerdictScreen(BaseScreen):
             return result
         title = tr("The last probe failed, and was not repeated: {why}", why=self.failed_probe.title)
         return result.depending_on(
-            Hop.of("probe", "", verdict_finding("probe.outdated", Verdict.UNKNOWN, title))
+            Hop.of(Part.PROBE, "", verdict_finding("probe.outdated", Effect.MAY_STOP, title))
         )
 
     def with_datapath(self, then: Callable[[DatapathTrace], object]) -> None:

@@ -311,7 +311,7 @@ def test_vip_with_the_mac_address_of_its_router() -> None:
     cluster = ChangedCluster(PEERING_FILE)
     add_vip(cluster, cluster.row("Logical_Router_Port", "ten-b-ten-b-net")["mac"])
     diagnosis = diagnosis_of(cluster, "tenant-b/b1 10.60.0.1 icmp")
-    assert (diagnosis.verdict, diagnosis.reason_key) == ("unknown", "port.shared_address")
+    assert (diagnosis.verdict, diagnosis.reason_key) == ("may_stop", "port.shared_address")
     for title in (diagnosis.headline, Why("tenant-b/b1").run(cluster.session).title):
         assert "router's MAC" in title and "Vip front" in title
 
@@ -326,7 +326,7 @@ def test_certain_loss_outranks_a_problem_of_the_guest() -> None:
     cluster = ChangedCluster(PEERING_FILE)
     make_vm(cluster, "tenant-a/a1", TAP)
     diagnosis = diagnosis_of(cluster, OUT)
-    assert (diagnosis.verdict, diagnosis.reason_key) == ("dropped", "no_route")
+    assert (diagnosis.verdict, diagnosis.reason_key) == ("stops", "no_route")
     assert "vm.no_address" in {note.key for note in diagnosis.notes}
     assert "no_route" in {
         check.facts.get("reason") for check in Why("vm/tenant-a/a1").run(cluster.session).checks

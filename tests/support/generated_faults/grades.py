@@ -56,7 +56,7 @@ def read_claim(document: dict[str, Any]) -> Claim:
     for finding in document.get("findings", ()):
         if finding.get("verdict") or finding["severity"] in ("critical", "warning"):
             parts += [finding.get(key) for key in ("title", "evidence", "object", "cause")]
-        if finding.get("verdict") == "dropped":
+        if finding.get("verdict") in ("stops", "blocks"):
             places.append(str(finding["facts"].get("place", "")))
     return Claim(
         outcome=document.get("outcome", ""),

@@ -24,7 +24,8 @@ from ko_tui.backend.paths.hops import last_described, obstacle
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.errors import PolicyRefusal
-from ko_tui.ovn.explain.model import Effect, ExplainedTrace
+from ko_tui.ovn.effects import Effect, Part
+from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.output.trace_model import Outcome, Trace
 from ko_tui.ovn.packet import Packet, Protocol
@@ -70,7 +71,7 @@ def diagnose(trace: TracedPacket) -> Diagnosis:
     return Diagnosis(obstacle(hops) or last_described(hops), notes)
 
 
-def finding_with(verdict: Verdict) -> Rule:
+def finding_with(verdict: Effect) -> Rule:
     return lambda _trace, _model: verdict_finding(str(verdict), verdict, "")
 
 
@@ -78,33 +79,34 @@ CASES = {
     "ended": (
         endpoint_rules.ended_pod,
         delivered(replace(SERVER, phase="Failed")),
-        Verdict.DROPPED,
+        Effect.STOPS,
     ),
     "other_vpc": (
         endpoint_rules.other_vpc,
         delivered(replace(SERVER, vpc="vpc2", switch="net2"), to="node-node1"),
-        Verdict.DROPPED,
+        Effect.STOPS,
     ),
-    "other_port": (endpoint_rules.other_port, delivered(to="third.default"), Verdict.DROPPED),
-    "to_itself": (endpoint_rules.to_itself, delivered(CLIENT), Verdict.DELIVERED),
+    "other_port": (endpoint_rules.other_port, delivered(to="third.default"), Effect.STOPS),
+    "to_itself": (endpoint_rules.to_itself, delivered(CLIENT), Effect.PASSES),
     "answer": (endpoint_rules.reply, delivered(ct=("est,rpl",)), None),
-    "leaves": (exit_rules.leaves_ovn, delivered(OUTSIDE, to="node-node1"), Verdict.LEFT),
+    "leaves": (exit_rules.leaves_ovn, delivered(OUTSIDE, to="node-node1"), Effect.LEAVES),
     "next_hops": (
         route_rules.unequal_next_hops,
         replace(
-            delivered(), observed=Observations(ecmp=verdict_finding("next_hops", Verdict.PARTLY, "No route."))
+            delivered(),
+            observed=Observations(ecmp=verdict_finding("next_hops", Effect.STOPS_SOME, "No route.")),
         ),
-        Verdict.PARTLY,
+        Effect.STOPS_SOME,
     ),
     "not_served": (
         service_rules.port_not_served,
         delivered(SERVICE, dst_port=81),
-        Verdict.DROPPED,
+        Effect.STOPS,
     ),
     "service_ping": (
         service_rules.ping,
         delivered(SERVICE, "node-node1", protocol=Protocol.ICMP),
-        Verdict.LEFT,
+        Effect.LEAVES,
     ),
 }
 
@@ -125,24 +127,24 @@ def test_no_rule_applies_to_a_healthy_packet() -> None:
     assert diagnosis.reason_key == ""
 
 
-@pytest.mark.parametrize("verdicts", list(permutations([Verdict.LEFT, Verdict.UNKNOWN, Verdict.DROPPED])))
-def test_the_order_of_checks_does_not_matter(
-    monkeypatch: pytest.MonkeyPatch, verdicts: list[Verdict]
-) -> None:
-    monkeypatch.setattr(places, "AFTER_TABLES", [Place("node", list(map(finding_with, verdicts)))])
+@pytest.mark.parametrize("verdicts", list(permutations([Effect.LEAVES, Effect.MAY_STOP, Effect.STOPS])))
+def test_the_order_of_checks_does_not_matter(monkeypatch: pytest.MonkeyPatch, verdicts: list[Effect]) -> None:
+    monkeypatch.setattr(places, "AFTER_TABLES", [Place(Part.NODE, list(map(finding_with, verdicts)))])
     assert diagnose(delivered()).hop.effect is Effect.STOPS
 
 
-@pytest.mark.parametrize(("found", "cause"), list(permutations([Verdict.DELIVERED, Verdict.DROPPED])))
+@pytest.mark.parametrize(("found", "cause"), list(permutations([Effect.PASSES, Effect.STOPS])))
 def test_a_cause_cannot_change_the_effect(
-    monkeypatch: pytest.MonkeyPatch, found: Verdict, cause: Verdict
+    monkeypatch: pytest.MonkeyPatch, found: Effect, cause: Effect
 ) -> None:
-    monkeypatch.setattr(places, "AFTER_TABLES", [Place("node", [finding_with(found)], [finding_with(cause)])])
+    monkeypatch.setattr(
+        places, "AFTER_TABLES", [Place(Part.NODE, [finding_with(found)], [finding_with(cause)])]
+    )
     assert diagnose(delivered()).verdict is found
 
 
 def test_a_place_that_is_not_reached_is_not_checked(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(places, "AFTER_TABLES", [Place("node", [lambda *_: pytest.fail("it ran")])])
+    monkeypatch.setattr(places, "AFTER_TABLES", [Place(Part.NODE, [lambda *_: pytest.fail("it ran")])])
     assert diagnose(delivered(replace(SERVER, phase="Succeeded"))).reason_key == "ended"
 
 
@@ -156,16 +158,16 @@ def raising(error: Exception) -> Any:
 @pytest.mark.parametrize(
     ("error", "notes", "verdict"),
     [
-        (NotFoundError("gone"), [], Verdict.DELIVERED),
-        (PolicyRefusal("strict"), ["unread"], Verdict.DELIVERED),
-        (ForbiddenError("denied"), ["unread"], Verdict.UNKNOWN),
-        (ExecTimeoutError("late", begun=False), ["unread"], Verdict.UNKNOWN),
+        (NotFoundError("gone"), [], Effect.PASSES),
+        (PolicyRefusal("strict"), ["unread"], Effect.PASSES),
+        (ForbiddenError("denied"), ["unread"], Effect.NOT_READ),
+        (ExecTimeoutError("late", begun=False), ["unread"], Effect.NOT_READ),
     ],
 )
 def test_failed_read_of_any_rule_is_reported(
-    monkeypatch: pytest.MonkeyPatch, error: Exception, notes: list[str], verdict: Verdict
+    monkeypatch: pytest.MonkeyPatch, error: Exception, notes: list[str], verdict: Effect
 ) -> None:
-    monkeypatch.setattr(places, "AFTER_TABLES", [Place("node", [raising(error)])])
+    monkeypatch.setattr(places, "AFTER_TABLES", [Place(Part.NODE, [raising(error)])])
     decision = diagnose(delivered())
     assert [note.key for note in decision.notes] == notes
     assert decision.verdict is verdict

@@ -29,6 +29,7 @@ from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError, ProbeNotAllowedError
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
+from ko_tui.ovn.effects import STOPPING, UNCERTAIN, Effect
 from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Trace
@@ -66,13 +67,13 @@ def traced(session: Cluster, line: str) -> Connection:
 def test_no_packet_goes_by_a_port_without_a_node(port: str, line: str, owner: str) -> None:
     session = changed_model(("sb", "Port_Binding", port, NO_NODE))
     result = traced(session, line)
-    assert result.explained.verdict is Verdict.DROPPED
+    assert result.explained.effect in STOPPING
     finding = result.diagnosis.deciding
     assert (finding.key, finding.object) == ("port.gateway" if port == GATEWAY else "port.unbound", owner)
     assert result.explained.hops[-1].name == port
     assert result.explained.next_steps and not trace_reply(session, result).path.reply
     document = json.loads(json.dumps(to_json(trace_report(result, session.info, 0.0))))
-    assert document["verdict"] == "dropped"
+    assert document["verdict"] == "stops"
 
 
 @pytest.mark.slow
@@ -91,7 +92,7 @@ def test_a_database_without_any_bound_port_is_no_cluster_without_network() -> No
     session = changed_model()
     ports = session.rows("sb", "Port_Binding", ("logical_port",)).value
     session = changed_model(*(("sb", "Port_Binding", str(row["logical_port"]), NO_NODE) for row in ports))
-    assert traced(session, "default/client default/server tcp 80").explained.verdict is Verdict.DELIVERED
+    assert traced(session, "default/client default/server tcp 80").explained.effect is Effect.PASSES
 
 
 @pytest.mark.slow
@@ -199,7 +200,7 @@ def test_whether_a_packet_reaches_an_address_of_two_ports_is_unknown(
     result = traced(session, line)
     explained = result.explained
     owners = f"{address} is assigned to several ports: default/server, default/web-0"
-    assert explained.verdict is Verdict.UNKNOWN and explained.headline.startswith(owners)
+    assert explained.effect in UNCERTAIN and explained.headline.startswith(owners)
     assert f"grep -w {address}" in explained.next_steps[0] and not trace_reply(session, result).path.reply
     source, *words = line.split()
     one = reach_from(session, source, *words)
@@ -224,19 +225,17 @@ def changed_chassis(node: str, columns: dict[str, Any], *ports: str) -> Cluster:
 @pytest.mark.parametrize(
     ("line", "verdict"),
     [
-        ("default/client default/server icmp", Verdict.DELIVERED),  # by the flows that the node has kept
-        ("default/client default/web-0 icmp", Verdict.DROPPED),
-        ("default/web-0 default/client icmp", Verdict.DROPPED),
-        ("default/client 8.8.8.8 icmp", Verdict.UNKNOWN),
+        ("default/client default/server icmp", Effect.PASSES),  # by the flows that the node has kept
+        ("default/client default/web-0 icmp", Effect.STOPS),
+        ("default/web-0 default/client icmp", Effect.STOPS),
+        ("default/client 8.8.8.8 icmp", Effect.MAY_STOP),
     ],
 )
-def test_pods_of_a_node_whose_ovn_controller_was_stopped_reach_each_other(
-    line: str, verdict: Verdict
-) -> None:
+def test_pods_of_a_node_whose_ovn_controller_was_stopped_reach_each_other(line: str, verdict: Effect) -> None:
     session = changed_chassis("kube-ovn-worker", {"hostname": "gone"}, "client.default", "server.default")
     explained = traced(session, line).explained
-    told = explained.headline if verdict is not Verdict.DELIVERED else explained.notes[0]
-    assert explained.verdict is verdict
+    told = explained.headline if verdict is not Effect.PASSES else explained.notes[0]
+    assert explained.effect is verdict
     assert told.startswith("Node kube-ovn-worker has no chassis.")
 
 
@@ -248,7 +247,7 @@ def test_nothing_leaves_by_a_node_without_the_physical_network(line: str) -> Non
     session = changed_chassis("kube-ovn-worker2", mappings)
     explained = traced(session, line).explained
     lacks = "Node kube-ovn-worker2 is not connected to physical network external"
-    assert explained.verdict is Verdict.DROPPED and explained.headline.startswith(lacks)
+    assert explained.effect in STOPPING and explained.headline.startswith(lacks)
     source, *words = line.split()
     one = reach_from(session, source, *words)
     assert (one.reached, one.key) == (False, "chassis.mapping")
@@ -371,7 +370,7 @@ def test_a_port_that_another_node_has_claimed_is_told() -> None:
         ("sb", "Port_Binding", "server.default", {"chassis": ["uuid", str(other["chassis"])]})
     )
     explained = traced(session, "default/web-1 default/server tcp 8080").explained
-    assert explained.verdict is Verdict.UNKNOWN
+    assert explained.effect in UNCERTAIN
     assert explained.headline.startswith(
         "default/server runs on kube-ovn-worker, but kube-ovn-worker2 has claimed"
     )
@@ -429,8 +428,8 @@ def test_a_load_balancer_of_a_router_serves_no_pods() -> None:
     ):
         explained = traced(session, f"{key} 203.0.113.50 tcp 80").explained
         assert (explained.headline, found[key].why, found[key].reached) == (told, told, reached)
-        assert explained.verdict is (Verdict.DROPPED if reached is False else Verdict.UNKNOWN)
-    assert traced(session, "default/client 203.0.113.51 tcp 80").explained.verdict is Verdict.LEFT
+        assert explained.effect is (Effect.STOPS if reached is False else Effect.MAY_STOP)
+    assert traced(session, "default/client 203.0.113.51 tcp 80").explained.effect is Effect.LEAVES
 
 
 @pytest.mark.slow
@@ -496,7 +495,7 @@ def test_what_leaves_without_an_snat_rule_has_the_address_of_the_pod() -> None:
         str(row["_uuid"]) for row in flows if "10.17.0.0/16" in row["match"] and row["priority"] == 145
     )
     explained = traced(model(("sb", "Logical_Flow", rule, {"match": "0"})), line).explained
-    assert explained.verdict is Verdict.LEFT
+    assert explained.effect is Effect.LEAVES
     assert "10.17.0.0/16 → 203.0.113.254" in explained.headline  # the rule exists, but has no flow
 
 
@@ -522,7 +521,7 @@ def test_an_address_that_no_port_has_is_nobodys() -> None:
     line = "default/dhcp-pod 10.16.0.99 tcp 80"
     assert traced(changed_model(), line).diagnosis.reason_key == "unowned_address"
     any_address = ("sb", "Port_Binding", "server.default", {"mac": "unknown"})
-    assert traced(changed_model(any_address), line).explained.verdict is Verdict.CONTROLLER
+    assert traced(changed_model(any_address), line).explained.waits
 
 
 @pytest.mark.slow

@@ -12,7 +12,7 @@ from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.nodes import NODE
 from tests.support.problem_examples import Example, all_examples, subclasses_in_network
@@ -62,7 +62,7 @@ def problem_types(cluster: ChangedCluster) -> list[type[Problem]]:
     return list(map(type, checked(cluster).problems))
 
 
-def traced(cluster: ChangedCluster, line: str) -> tuple[Verdict, str]:
+def traced(cluster: ChangedCluster, line: str) -> tuple[Effect, str]:
     """Return the verdict on a packet, and the key of its reason."""
     with question():
         diagnosis = trace_request(cluster.session, parse_line(line)).diagnosis

@@ -14,7 +14,7 @@ from ko_tui.backend.network.ports.row_differences import WrongPortSecurity
 from ko_tui.backend.paths.trace.request import check_request, parse_line
 from ko_tui.ovn.addresses import canonical_networks, canonical_port_entry, canonical_text, parse_address
 from ko_tui.ovn.canonical_rows import canonical_row
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from tests.support.changed_rows import ChangedCluster
 from tests.support.differences import row_differences
 from tests.unit.network.questions import POD, PORT, TO_POD, nic_of, traced
@@ -101,7 +101,7 @@ def test_trace_to_a_port_in_another_notation(cluster: ChangedCluster, family: in
     cluster.set(PORTS, PORT, addresses=entry, port_security=entry)
     cluster.set_south("Port_Binding", f"logical_port={PORT}", mac=entry, port_security=entry)
     address = nic_of(cluster).endpoint.ip(family)
-    assert traced(cluster, TO_POD.replace(POD, address))[0] is Verdict.DELIVERED
+    assert traced(cluster, TO_POD.replace(POD, address))[0] is Effect.PASSES
 
 
 def test_request_in_long_form() -> None:

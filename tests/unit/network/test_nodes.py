@@ -24,7 +24,7 @@ from ko_tui.backend.network.ports import binding, rows
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.nodes import NODE, log_errors, use_real_rules
 from tests.support.followed_paths import way
@@ -144,25 +144,25 @@ def test_disconnected_controller_concerns_only_its_node(cluster: ChangedCluster)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("datapath", "verdict"), [("netdev", Verdict.DROPPED), ("system", Verdict.UNKNOWN)])
-def test_stopped_switch(cluster: ChangedCluster, datapath: str, verdict: Verdict) -> None:
+@pytest.mark.parametrize(("datapath", "verdict"), [("netdev", Effect.STOPS), ("system", Effect.MAY_STOP)])
+def test_stopped_switch(cluster: ChangedCluster, datapath: str, verdict: Effect) -> None:
     make(cluster, daemons.UserspaceSwitchStopped)
     cluster.set_south("Chassis", f"hostname={NODE}", other_config=["map", [["datapath-type", datapath]]])
     for line in (TO_POD, OUTSIDE, f"default/multi-peer {POD} tcp 8080"):
         assert traced(cluster, line) == (verdict, daemons.Silent.key)
-    assert traced(cluster, f"vpc2/tenant-a {POD} tcp 8080") == (Verdict.DROPPED, "other_vpc")
-    assert traced(cluster, f"{POD} {POD} tcp 8080")[0] is Verdict.DELIVERED
+    assert traced(cluster, f"vpc2/tenant-a {POD} tcp 8080") == (Effect.STOPS, "other_vpc")
+    assert traced(cluster, f"{POD} {POD} tcp 8080")[0] is Effect.PASSES
 
 
 @pytest.mark.sweep
 @pytest.mark.parametrize(
     ("error", "verdict"),
     [
-        (ForbiddenError("No exec."), Verdict.UNKNOWN),
-        (ExecTimeoutError("No response.", begun=False), Verdict.UNKNOWN),
+        (ForbiddenError("No exec."), Effect.NOT_READ),
+        (ExecTimeoutError("No response.", begun=False), Effect.NOT_READ),
     ],
 )
-def test_unread_node_is_reported(cluster: ChangedCluster, error: Exception, verdict: Verdict) -> None:
+def test_unread_node_is_reported(cluster: ChangedCluster, error: Exception, verdict: Effect) -> None:
     fail_commands(cluster, "br-int", error)
     diagnosis = trace_request(cluster.session, parse_line(TO_POD)).diagnosis
     assert diagnosis.verdict is verdict
@@ -184,7 +184,7 @@ def test_bridge_with_one_working_nic_forwards(cluster: ChangedCluster) -> None:
     line = "default/web-0 8.8.8.8 tcp 443"
     healthy = traced(cluster, line)
     make(cluster, devices.NicDown)
-    assert traced(cluster, line) == (Verdict.DROPPED, devices.NicDown.key)
+    assert traced(cluster, line) == (Effect.STOPS, devices.NicDown.key)
     for node in all_node_names(Model(cluster.session)):
         cluster.edit_output(node, "=2 list-ifaces", lambda names: f"{names}eth8\n")
     assert traced(cluster, line) == healthy
@@ -194,14 +194,14 @@ def test_bridge_whose_nics_cannot_be_listed_is_unknown(cluster: ChangedCluster) 
     make(cluster, devices.NicDown)
     for node in all_node_names(Model(cluster.session)):
         cluster.edit_output(node, "=2 list-ifaces", lambda _: ExecResult(b"", b"Alarm clock", 142, 0.0))
-    assert traced(cluster, "default/web-0 8.8.8.8 tcp 443") == (Verdict.UNKNOWN, devices.NicDown.key)
+    assert traced(cluster, "default/web-0 8.8.8.8 tcp 443") == (Effect.MAY_STOP, devices.NicDown.key)
 
 
 @pytest.mark.slow
 def test_nothing_leaves_by_a_node_without_its_join_address(cluster: ChangedCluster) -> None:
     make(cluster, devices.NoJoinAddress)
-    assert traced(cluster, OUTSIDE) == (Verdict.DROPPED, devices.NoJoinAddress.key)
-    assert traced(cluster, FROM_POD)[0] is Verdict.DELIVERED
+    assert traced(cluster, OUTSIDE) == (Effect.STOPS, devices.NoJoinAddress.key)
+    assert traced(cluster, FROM_POD)[0] is Effect.PASSES
 
 
 @pytest.mark.sample(every=3, rest="sweep")
@@ -233,18 +233,18 @@ def test_tunnel_address_is_on_its_device(
 @pytest.mark.parametrize("problem", [tunnels.WrongTunnelAddress, tunnels.OtherTunnelType])
 def test_pods_of_one_node_need_no_tunnel(cluster: ChangedCluster, problem: type[Problem]) -> None:
     make(cluster, problem)
-    assert traced(cluster, TO_POD) == (Verdict.DROPPED, problem.key)
-    assert traced(cluster, f"default/multi-peer {POD} tcp 8080")[0] is Verdict.DELIVERED
+    assert traced(cluster, TO_POD) == (Effect.STOPS, problem.key)
+    assert traced(cluster, f"default/multi-peer {POD} tcp 8080")[0] is Effect.PASSES
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("device", "verdict"), [("eth0", Verdict.LEFT), ("ovn0", Verdict.DELIVERED)])
+@pytest.mark.parametrize(("device", "verdict"), [("eth0", Effect.LEAVES), ("ovn0", Effect.PASSES)])
 def test_kernel_has_the_routes_that_the_switch_omits(
-    cluster: ChangedCluster, device: str, verdict: Verdict
+    cluster: ChangedCluster, device: str, verdict: Effect
 ) -> None:
     cluster.edit_output(NODE, "ovs/route/show", lambda _: ROUTES)
     cluster.edit_output(NODE, "route get", lambda _: json.dumps([{"gateway": "172.18.0.1", "dev": device}]))
-    assert traced(cluster, f"node//{NODE} {POD} tcp 80")[0] is Verdict.DELIVERED
+    assert traced(cluster, f"node//{NODE} {POD} tcp 80")[0] is Effect.PASSES
     assert traced(cluster, f"node//{NODE} default/dhcp-pod tcp 80")[0] is verdict
 
 

@@ -16,7 +16,7 @@ from ko_tui.backend.network.ports import binding, interface, migration, rows
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.nodes import NODE
 from tests.support.examples.vms import make_vm
@@ -39,14 +39,14 @@ OTHER = "kube-ovn-worker"
 @pytest.mark.parametrize(
     ("problem", "verdict"),
     [
-        (rows.WrongMac, Verdict.DROPPED),
-        (interface.InterfaceDown, Verdict.DROPPED),
-        (binding.Misplaced, Verdict.UNKNOWN),
-        (binding.OnlyElsewhere, Verdict.DROPPED),
+        (rows.WrongMac, Effect.STOPS),
+        (interface.InterfaceDown, Effect.STOPS),
+        (binding.Misplaced, Effect.MAY_STOP),
+        (binding.OnlyElsewhere, Effect.STOPS),
     ],
 )
 def test_both_directions_are_affected(
-    cluster: ChangedCluster, problem: type[Problem], verdict: Verdict
+    cluster: ChangedCluster, problem: type[Problem], verdict: Effect
 ) -> None:
     make(cluster, problem)
     assert traced(cluster, TO_POD) == traced(cluster, FROM_POD) == (verdict, problem.key)
@@ -63,7 +63,7 @@ def test_mac_address_in_capitals_is_the_same(cluster: ChangedCluster) -> None:
     cluster.set("Logical_Switch_Port", PORT, addresses=addresses)
     cluster.set_south("Port_Binding", BINDING, mac=addresses)
     assert [finding.key for finding in collect_health(cluster.session).findings] == before
-    assert traced(cluster, TO_POD) == traced(cluster, FROM_POD) == (Verdict.DELIVERED, "")
+    assert traced(cluster, TO_POD) == traced(cluster, FROM_POD) == (Effect.PASSES, "")
 
 
 @pytest.mark.sweep

@@ -14,7 +14,7 @@ from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.diagnosis.places import visit_places
 from ko_tui.backend.paths.hops import obstacle
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.gateways import NODE, add_source_route, skip_node_policy
 from tests.unit.network.questions import make, traced
@@ -42,7 +42,7 @@ def test_own_next_hop_is_a_problem_only_on_a_gateway_port(
 def test_node_policy_is_not_called_missing_if_another_policy_decides(cluster: ChangedCluster) -> None:
     """Source: Kube-OVN issue 2072."""
     skip_node_policy(cluster)
-    assert traced(cluster, "default/server 8.8.8.8 tcp 443") == (Verdict.DROPPED, "own_hop")
+    assert traced(cluster, "default/server 8.8.8.8 tcp 443") == (Effect.STOPS, "own_hop")
 
 
 @pytest.mark.parametrize("field", ["logicalGateway", "u2oInterconnection"])
@@ -61,7 +61,7 @@ def test_route_to_another_pod_is_named_for_request_and_reply(cluster: ChangedClu
     cluster.set_south(
         "Logical_Flow", f"_uuid={flow['_uuid']}", priority=31500, actions=f"reg0 = 10.16.0.13;{rest}"
     )
-    assert traced(cluster, "default/server default/dhcp-pod icmp") == (Verdict.DROPPED, "diverted")
+    assert traced(cluster, "default/server default/dhcp-pod icmp") == (Effect.STOPS, "diverted")
     reply = TraceQuery(("default/dhcp-pod", "default/server", "icmp")).run(cluster.session).trace.diagnosis
     assert "10.16.0.13" in reply.headline
     assert [step.key for step in reply.next_steps] == ["diverted"]

@@ -10,7 +10,7 @@ from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.paths.connection.devices import pass_device
 from ko_tui.backend.paths.connection.record import PathRecord
-from ko_tui.ovn.explain.model import Effect
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.linux.packet import KernelPacket
 
 

@@ -100,7 +100,7 @@ def test_a_pod_that_its_port_group_lacks_is_named() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("hop", "verdict"), [("100.64.0.2", "left"), ("100.64.0.99", "partly")])
+@pytest.mark.parametrize(("hop", "verdict"), [("100.64.0.2", "leaves"), ("100.64.0.99", "stops_some")])
 def test_a_route_with_several_next_hops_is_judged_by_all(model: Cluster, hop: str, verdict: str) -> None:
     """The policy for pods of a node selects between two next hops."""
     flows = {str(row["match"]): row for row in model.rows("sb", "Logical_Flow").value}
@@ -123,14 +123,14 @@ def test_a_route_with_several_next_hops_is_judged_by_all(model: Cluster, hop: st
     both = changed_model(changed("ovn.default", str(policy["match"]), select, "lr_in_policy", 15), *members)
     found = reached(both, "8.8.8.8 icmp")["default/server"]
     explained = trace_request(both, parse_words(["default/server", "8.8.8.8", "icmp"])).explained
-    assert explained.verdict == verdict and found.reached is (False if verdict == "partly" else None)
-    if verdict == "partly":
+    assert explained.effect == verdict and found.reached is (False if verdict == "stops_some" else None)
+    if verdict == "stops_some":
         assert found.key == "next_hops" and found.why == explained.headline
         assert explained.headline.startswith(
             "Arrives via only 1 of 2 ECMP next hops: No port has 100.64.0.99"
         )
         chosen = parse_words(["default/server", "8.8.8.8", "icmp", "select-id=1"])
-        assert trace_request(both, chosen).explained.verdict == "left"
+        assert trace_request(both, chosen).explained.effect == "leaves"
     else:
         assert "The route has 2 ECMP next hops; the trace shows one." in explained.notes
 

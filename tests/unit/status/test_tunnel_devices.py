@@ -25,7 +25,7 @@ from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.paths.connection.tracing import trace_reply, trace_request
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.request import parse_words
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from tests.support.changed_model import model_in_kernel
 from tests.support.folders import FIXTURES
 
@@ -67,7 +67,7 @@ class Worker:
             if problem.key.startswith("chassis.tunnel")
         ]
 
-    def trace(self, line: str) -> tuple[Verdict | None, str]:
+    def trace(self, line: str) -> tuple[Effect | None, str]:
         deciding = trace_request(self.session, parse_words(line.split())).diagnosis.deciding
         return deciding.verdict, deciding.key
 
@@ -100,8 +100,8 @@ def test_the_userspace_datapath_needs_no_device() -> None:
 def test_a_device_that_is_down_in_status_trace_and_drops() -> None:
     node = Worker("down")
     assert node.tunnel_faults() == [("chassis.tunnel_device", WORKER, Severity.CRITICAL)]
-    assert node.trace("default/web-0 default/client icmp") == (Verdict.DROPPED, "chassis.tunnel_device")
-    assert node.trace("default/client default/server icmp")[0] is Verdict.DELIVERED  # on one node
+    assert node.trace("default/web-0 default/client icmp") == (Effect.STOPS, "chassis.tunnel_device")
+    assert node.trace("default/client default/server icmp")[0] is Effect.PASSES  # on one node
     result = DropsResult.of(read_drop_counters(node.session, only=[WORKER]))
     assert result.ok is False
     assert [finding.key for finding in result.findings] == ["chassis.tunnel_device", "drops.found"]
@@ -111,8 +111,8 @@ def test_a_device_that_is_down_in_status_trace_and_drops() -> None:
 def test_no_route_to_one_node_in_status_trace_and_reach() -> None:
     node = Worker(routes=UNREACHABLE)
     assert node.tunnel_faults() == [("chassis.tunnel_route", WORKER, Severity.CRITICAL)]
-    assert node.trace("default/client default/web-0 icmp") == (Verdict.DROPPED, "chassis.tunnel_route")
-    assert node.trace("default/client default/web-1 icmp")[0] is Verdict.DELIVERED
+    assert node.trace("default/client default/web-0 icmp") == (Effect.STOPS, "chassis.tunnel_route")
+    assert node.trace("default/client default/web-1 icmp")[0] is Effect.PASSES
     results = reach(node.session, parse_words(["all", "default/client", "icmp"]))
     reached = {result.source.key: result.reached for result in results}
     assert [reached[f"default/{name}"] for name in ("server", "web-0", "web-1")] == [True, False, True]
@@ -126,7 +126,7 @@ def test_only_the_reply_has_no_route(routes: str, works: bool, key: str) -> None
     session = Worker(routes=routes).session
     request = trace_request(session, parse_words(["default/web-0", "default/client", "icmp"]))
     result = trace_reply(session, request)
-    assert request.diagnosis.verdict is Verdict.DELIVERED and result.path.reply_leg is not None
+    assert request.diagnosis.verdict is Effect.PASSES and result.path.reply_leg is not None
     assert (result.works, result.path.reply_leg.diagnosis.reason_key) == (works, key)
     assert predict_reply_loss(session, PathCapture(request, []), Cancel()) is None  # OVN is not blamed
 
@@ -160,4 +160,4 @@ def test_a_node_has_the_address_of_its_peer() -> None:
     local = "local 172.18.0.4 dev kube-ipvs0 table local proto kernel scope host src 172.18.0.4 \n"
     node = Worker(routes=CONNECTED + local, route_found='[{"type":"local","dst":"172.18.0.4","dev":"lo"}]')
     assert node.tunnel_faults() == [("chassis.tunnel_route", WORKER, Severity.CRITICAL)]
-    assert node.trace("default/client default/web-0 icmp") == (Verdict.DROPPED, "chassis.tunnel_route")
+    assert node.trace("default/client default/web-0 icmp") == (Effect.STOPS, "chassis.tunnel_route")

@@ -17,11 +17,11 @@ from ko_tui.backend.paths.diagnosis.next_steps import steps_by_flows
 from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.ovn.effects import UNCERTAIN
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
-from ko_tui.ovn.verdict import Verdict
 from tests.support.changed_rows import ChangedCluster
 from tests.support.saved import MODEL_FILE, open_model
 
@@ -90,7 +90,7 @@ def test_nobody_replies_to_all(model: Cluster) -> None:
     assert group.explained.arrives and not trace_reply(model, group).path.reply
     request = traced(model, "default/client 255.255.255.255 udp 67")
     assert request.explained.headline == "OVN does not answer DHCP requests of this port."
-    assert request.explained.verdict is Verdict.UNKNOWN and not trace_reply(model, request).path.reply
+    assert request.explained.effect in UNCERTAIN and not trace_reply(model, request).path.reply
 
 
 def test_port_security_names_the_annotation_of_the_nic(model: Cluster) -> None:

@@ -78,11 +78,11 @@ def test_the_ports_are_those_that_kubernetes_names(whole: Cluster, alone: Cluste
 def test_a_trace_is_the_same(whole: Cluster, alone: Cluster, line: str) -> None:
     made = [trace_request(session, parse_line(line)) for session in (whole, alone)]
     if "node//" in line:  # a node has other addresses here: those of its port
-        assert {m.explained.verdict for m in made} == {made[0].explained.verdict}
+        assert {m.explained.effect for m in made} == {made[0].explained.effect}
         return
     packets = [m.plan.packet for m in made]
     assert packets[0] == packets[1]
-    assert made[0].explained.verdict == made[1].explained.verdict
+    assert made[0].explained.effect == made[1].explained.effect
     stages = [[stage.name for _, stage in m.explained.trace.stages()] for m in made]
     assert stages[0] == stages[1]
 

@@ -91,7 +91,7 @@ def test_recorded_traces_are_compared_without_a_cluster(
         files[-1].write_text(capsys.readouterr().out)
     assert main(["explain", str(files[0]), "--compare", str(files[1]), "--json"]) == 1
     made = json.loads(capsys.readouterr().out)["comparison"]
-    assert made["verdicts"] == ["delivered", "dropped"]
+    assert made["verdicts"] == ["passes", "stops"]
     assert made["differences"][-1]["stage"] != "" and any(
         d["stage"] == "ls_out_acl" for d in made["differences"]
     )

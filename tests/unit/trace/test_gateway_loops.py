@@ -7,7 +7,7 @@ import pytest
 from ko_tui.backend.commands.pods.query import Pods
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from tests.support.changed_rows import ChangedCluster
 from tests.support.folders import FIXTURES
 
@@ -21,14 +21,14 @@ DNS = "svc/kube-system/kube-dns udp 53"
 @pytest.mark.parametrize(
     ("line", "verdict", "key"),
     [
-        (f"{WITH_SNAT} {DNS}", Verdict.DROPPED, "not_balanced"),
-        (f"{WITH_FLOATING_IP} {DNS}", Verdict.DROPPED, "not_balanced"),
-        (f"{GATEWAY} {DNS}", Verdict.DROPPED, "not_balanced"),
-        (f"{WITH_SNAT} 10.96.9.9 udp 53", Verdict.UNKNOWN, "gateway_sends_back"),
-        (f"{WITH_FLOATING_IP} 10.96.9.9 udp 53", Verdict.UNKNOWN, "gateway_sends_back"),
+        (f"{WITH_SNAT} {DNS}", Effect.STOPS, "not_balanced"),
+        (f"{WITH_FLOATING_IP} {DNS}", Effect.STOPS, "not_balanced"),
+        (f"{GATEWAY} {DNS}", Effect.STOPS, "not_balanced"),
+        (f"{WITH_SNAT} 10.96.9.9 udp 53", Effect.MAY_STOP, "gateway_sends_back"),
+        (f"{WITH_FLOATING_IP} 10.96.9.9 udp 53", Effect.MAY_STOP, "gateway_sends_back"),
     ],
 )
-def test_an_address_of_the_service_range_is_not_sent_out(line: str, verdict: Verdict, key: str) -> None:
+def test_an_address_of_the_service_range_is_not_sent_out(line: str, verdict: Effect, key: str) -> None:
     diagnosis = trace_request(ChangedCluster(SNAPSHOT).session, parse_line(line)).diagnosis
     assert (diagnosis.verdict, diagnosis.deciding.key) == (verdict, key)
 
@@ -38,7 +38,7 @@ def test_another_pod_as_the_next_hop_may_translate_a_cluster_ip() -> None:
     cluster = ChangedCluster(SNAPSHOT)
     cluster.edit_object("Pod", GATEWAY, lambda fields: fields["metadata"].update(labels={}))
     diagnosis = trace_request(cluster.session, parse_line(f"{WITH_SNAT} {DNS}")).diagnosis
-    assert (diagnosis.verdict, diagnosis.deciding.key) == (Verdict.UNKNOWN, "cluster_ip_at_pod")
+    assert (diagnosis.verdict, diagnosis.deciding.key) == (Effect.MAY_STOP, "cluster_ip_at_pod")
 
 
 @pytest.mark.slow

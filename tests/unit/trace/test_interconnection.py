@@ -15,6 +15,7 @@ from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.cli.entry import main
+from ko_tui.ovn.effects import Effect
 from tests.support.folders import FIXTURES
 
 
@@ -42,7 +43,7 @@ def test_the_headline_names_the_zone(zones: Path) -> None:
 
 
 def test_a_packet_that_stays_is_delivered(zones: Path) -> None:
-    assert traced(zones, "client 10.16.0.12 tcp 80").explained.verdict == "delivered"
+    assert traced(zones, "client 10.16.0.12 tcp 80").explained.effect is Effect.PASSES
 
 
 @pytest.mark.slow

@@ -7,13 +7,13 @@ from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.judge import deciding_hop
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.hops import Hop
-from ko_tui.ovn.explain.model import Basis, Effect
+from ko_tui.ovn.effects import Basis, Effect, Part
 
-SOCKET = Hop("socket", "server")
+SOCKET = Hop(Part.SOCKET, "server")
 
 
 def hop(effect: Effect, basis: Basis = Basis.READ) -> Hop:
-    return Hop("any", "place", effect=effect, basis=basis)
+    return Hop(Part.NODE, "place", effect=effect, basis=basis)
 
 
 def path(*hops: Hop) -> Path:
@@ -25,7 +25,7 @@ def path(*hops: Hop) -> Path:
     [
         ([path(hop(Effect.LEAVES), hop(Effect.COPIES))], Outcome.DELIVERED),
         ([path(), Path((), (SOCKET,))], Outcome.ALLOWED),
-        ([path(Hop("socket", "guest", basis=Basis.ASSUMED))], Outcome.ALLOWED),
+        ([path(Hop(Part.SOCKET, "guest", basis=Basis.ASSUMED))], Outcome.ALLOWED),
         ([path(), path(hop(Effect.NOT_READ))], Outcome.NOT_CHECKED),
         ([path(hop(Effect.STOPS, Basis.ASSUMED))], Outcome.NOT_CHECKED),
         ([path(hop(Effect.MAY_STOP), hop(Effect.BLOCKS), hop(Effect.STOPS))], Outcome.BLOCKED),
@@ -50,9 +50,9 @@ def test_real_packets_come_first(read: Effect, attempt: Hop, outcome: Outcome) -
 
 
 @pytest.mark.parametrize("paths", [(path(hop(Effect.STOPS_SOME)),), (path(hop(Effect.BLOCKS)), path())])
-@pytest.mark.parametrize(("effect", "part"), [(Effect.STOPS, "probe"), (Effect.STOPS_SOME, "any")])
+@pytest.mark.parametrize(("effect", "part"), [(Effect.STOPS, Part.PROBE), (Effect.STOPS_SOME, Part.NODE)])
 def test_a_partial_loss_does_not_explain_a_total_one(
-    paths: tuple[Path, ...], effect: Effect, part: str
+    paths: tuple[Path, ...], effect: Effect, part: Part
 ) -> None:
-    probe = Hop("probe", "", effect=effect, basis=Basis.OBSERVED)
+    probe = Hop(Part.PROBE, "", effect=effect, basis=Basis.OBSERVED)
     assert deciding_hop(Connection(paths, attempts=(probe,))).part == part

@@ -16,7 +16,7 @@ from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from tests.support.saved import ON_MODEL, open_model
 
 
@@ -97,7 +97,7 @@ def test_the_reply(session: Cluster, capsys: pytest.CaptureFixture[str]) -> None
     assert "tcp.src == 80" in (raw := capsys.readouterr().out) or "tp_src=80" in raw
     there = trace_request(session, parse_line("default/client default/server tcp 80"))
     back = trace_request(session, reply_request(session, there.leg))
-    assert back.explained.verdict is Verdict.DELIVERED
+    assert back.explained.effect is Effect.PASSES
     assert back.explained.trace.outputs == ["client.default"]
 
 
@@ -139,7 +139,7 @@ def test_a_request_to_a_dhcp_server_comes_from_where_a_client_sends_it(
 
 def test_ovn_answers_a_dhcp_request_without_a_word_about_its_source(session: Cluster) -> None:
     result = trace_request(session, parse_line("default/dhcp-pod 255.255.255.255 udp 67"))
-    assert result.explained.verdict is Verdict.REPLIED
+    assert result.explained.is_answered
     assert not result.explained.notes and not result.explained.next_steps
 
 

@@ -15,7 +15,7 @@ from ko_tui.backend.access.kinds.pods import PodSpec
 from ko_tui.backend.access.source import Cancel, ExecCancelledError, ExecResult
 from ko_tui.backend.commands.trace import attempts, resolver
 from ko_tui.backend.commands.trace.attempts import TIMED_OUT, Prober, Response
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from tests.unit.scripted_cluster import scripted
 
 CLUSTER, NODE, REFUSING, WEB = "10.96.0.10", "198.51.100.7", "10.16.0.12", "10.96.0.100"
@@ -48,27 +48,27 @@ def own(servers: list[str], *searches: str) -> dict[str, Any]:
 @pytest.mark.parametrize(
     ("spec", "name", "verdict"),
     [
-        ({}, SHORT, Verdict.DELIVERED),
-        ({"dnsPolicy": "Default"}, SHORT, Verdict.DROPPED),
-        ({"hostNetwork": True, "dnsPolicy": "ClusterFirst"}, SHORT, Verdict.DROPPED),
-        ({"hostNetwork": True, "dnsPolicy": "ClusterFirstWithHostNet"}, SHORT, Verdict.DELIVERED),
-        (own([CLUSTER], *"abcdefg", DOMAIN), SHORT, Verdict.DELIVERED),
-        (own([CLUSTER], "a_b.test", ".", "a." * 125, DOMAIN), SHORT, Verdict.DELIVERED),
-        (own([CLUSTER], "truncated", "test"), SHORT, Verdict.UNKNOWN),
-        (own([REFUSING, REFUSING, REFUSING, CLUSTER]), FULL, Verdict.DELIVERED),
-        (own([NODE, CLUSTER]), FULL, Verdict.DROPPED),
-        ({"dnsConfig": {"searches": ["slow"]}}, FULL, Verdict.UNKNOWN),
+        ({}, SHORT, Effect.PASSES),
+        ({"dnsPolicy": "Default"}, SHORT, Effect.STOPS),
+        ({"hostNetwork": True, "dnsPolicy": "ClusterFirst"}, SHORT, Effect.STOPS),
+        ({"hostNetwork": True, "dnsPolicy": "ClusterFirstWithHostNet"}, SHORT, Effect.PASSES),
+        (own([CLUSTER], *"abcdefg", DOMAIN), SHORT, Effect.PASSES),
+        (own([CLUSTER], "a_b.test", ".", "a." * 125, DOMAIN), SHORT, Effect.PASSES),
+        (own([CLUSTER], "truncated", "test"), SHORT, Effect.MAY_STOP),
+        (own([REFUSING, REFUSING, REFUSING, CLUSTER]), FULL, Effect.PASSES),
+        (own([NODE, CLUSTER]), FULL, Effect.STOPS),
+        ({"dnsConfig": {"searches": ["slow"]}}, FULL, Effect.MAY_STOP),
         (
             {"dnsConfig": {"searches": ["slow"], "options": [{"name": "ndots", "value": "2"}]}},
             FULL,
-            Verdict.DELIVERED,
+            Effect.PASSES,
         ),
-        ({"dnsConfig": {"options": [{"name": "use-vc"}]}}, SHORT, Verdict.UNKNOWN),
-        ({**own([NODE]), "hostAliases": [{"ip": WEB, "hostnames": [SHORT]}]}, SHORT, Verdict.DELIVERED),
-        ({"hostAliases": [{"ip": NODE, "hostnames": [SHORT]}]}, SHORT, Verdict.UNKNOWN),
+        ({"dnsConfig": {"options": [{"name": "use-vc"}]}}, SHORT, Effect.MAY_STOP),
+        ({**own([NODE]), "hostAliases": [{"ip": WEB, "hostnames": [SHORT]}]}, SHORT, Effect.PASSES),
+        ({"hostAliases": [{"ip": NODE, "hostnames": [SHORT]}]}, SHORT, Effect.MAY_STOP),
     ],
 )
-def test_lookup(monkeypatch: pytest.MonkeyPatch, spec: dict[str, Any], name: str, verdict: Verdict) -> None:
+def test_lookup(monkeypatch: pytest.MonkeyPatch, spec: dict[str, Any], name: str, verdict: Effect) -> None:
     pod = Mock(kind="pod", namespace="default", containers=[])
     pod.spec = msgspec.convert(spec, PodSpec)
     for function in ("whole_object", "Pod", "find_source", "named_sender", "ready_pod"):

@@ -14,9 +14,10 @@ from ko_tui.backend.paths.connection.service import show_endpoint
 from ko_tui.backend.paths.connection.tracing import trace_reply, trace_request
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.ovn.effects import Basis, Part
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import find_next_reader, find_setter, registers_read
-from ko_tui.ovn.explain.model import Basis, Remark, Weight
+from ko_tui.ovn.explain.model import Remark, Weight
 from ko_tui.ovn.explain.registers import all_fields
 from ko_tui.ovn.explain.releases import releases
 from ko_tui.ovn.explain.trace.explain import explain_trace
@@ -268,9 +269,9 @@ def test_an_acl_reads_its_hint_first() -> None:
 def test_the_shortest_path_keeps_datapaths_and_acls_and_merges_the_checks(model: Cluster) -> None:
     result = traced(model, "default/server svc/default/web tcp 80")
     steps = [
-        Hop("route", "a", "eth0"),
-        Hop("wire", "", "untested", basis=Basis.ASSUMED),
-        Hop("socket", "b", "80"),
+        Hop(Part.ROUTE, "a", "eth0"),
+        Hop(Part.WIRE, "", "untested", basis=Basis.ASSUMED),
+        Hop(Part.SOCKET, "b", "80"),
     ]
     path = WholePath(result.showing(result.path.followed_by(*steps)))
     rows = path.rows(Weight.CRUCIAL)

@@ -16,7 +16,7 @@ from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.recorded import connection_key
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from tests.support.changed_model import changed_model
 from tests.support.saved import uncached
 
@@ -95,7 +95,7 @@ def test_a_port_without_a_rule(model: Cluster, port: int, step: str) -> None:
 @pytest.mark.sweep
 def test_rules_that_were_not_saved_give_no_verdict(model: Cluster) -> None:
     diagnosis = trace_request(model, parse_line(f"203.0.113.1 {EIP} tcp 80")).diagnosis
-    assert (diagnosis.verdict, diagnosis.deciding.key) == (Verdict.UNKNOWN, "gateway_unread")
+    assert (diagnosis.verdict, diagnosis.deciding.key) == (Effect.MAY_STOP, "gateway_unread")
 
 
 def test_a_recording_is_for_the_eip_and_not_for_its_target(model: Cluster) -> None:

@@ -22,7 +22,7 @@ from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
 from ko_tui.cli.entry import main
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from tests.support.changed_model import changed_model, model_in_kernel
 from tests.support.saved import ON_MODEL
 
@@ -41,7 +41,7 @@ def traced(session: Cluster, line: str) -> Connection:
 @pytest.mark.slow
 def test_a_service_with_session_affinity_is_reached(model: Cluster) -> None:
     result = traced(model, "default/client svc/default/sticky tcp 80")
-    assert result.explained.verdict is Verdict.DELIVERED
+    assert result.explained.effect is Effect.PASSES
     assert "first packet only selects an endpoint" in result.explained.notes[0]
     assert result.plan.request.line() == "default/client -> svc/default/sticky:80 tcp"
     assert len(result.endpoints) == 2 and all(path.responds for path in result.paths)
@@ -52,7 +52,7 @@ def test_a_switch_in_userspace_loses_the_first_connection() -> None:
     """The next one arrives, so that a rule to block it is not kept either."""
     session, line = changed_model(), "default/client svc/default/sticky tcp 80"
     diagnosis = traced(session, line).diagnosis
-    assert diagnosis.verdict is Verdict.PARTLY
+    assert diagnosis.verdict is Effect.STOPS_SOME
     assert "the first connection of each client times out" in diagnosis.headline
     found = {one.source.key: one for one in reach(session, parse_words(["all", *line.split()[1:]]))}
     one = found["default/client"]
@@ -65,14 +65,14 @@ def test_a_switch_in_userspace_loses_the_first_connection() -> None:
 @pytest.mark.parametrize(
     ("allowed", "verdict", "key"),
     [
-        ((9, 9), Verdict.DELIVERED, ""),
-        ((1, 1), Verdict.DROPPED, "recirculated"),
-        ((2, 3), Verdict.PARTLY, "recirculated"),  # the shortest path depends on the version
-        ((2, 9), Verdict.UNKNOWN, "perhaps_recirculated"),  # the version of Open vSwitch is not saved
+        ((9, 9), Effect.PASSES, ""),
+        ((1, 1), Effect.STOPS, "recirculated"),
+        ((2, 3), Effect.STOPS_SOME, "recirculated"),  # the shortest path depends on the version
+        ((2, 9), Effect.MAY_STOP, "perhaps_recirculated"),  # the version of Open vSwitch is not saved
     ],
 )
 def test_a_switch_in_userspace_recirculates_a_packet_a_few_times(
-    monkeypatch: pytest.MonkeyPatch, allowed: tuple[int, int], verdict: Verdict, key: str
+    monkeypatch: pytest.MonkeyPatch, allowed: tuple[int, int], verdict: Effect, key: str
 ) -> None:
     """On the client's node: conntrack, the choice of an endpoint, its translation."""
     monkeypatch.setattr(node_rules, "MAX_RECIRCULATIONS", allowed)
@@ -106,7 +106,7 @@ def test_an_endpoint_with_affinity_may_reach_itself(model: Cluster) -> None:
     for backend in ("10.16.0.12:8080", "10.16.0.13:8080"):
         plan = prepare_trace(model, parse_line(line))
         result = trace_whole_path(model, replace(plan, lb_dst=backend))
-        assert result.explained.verdict is Verdict.DELIVERED, backend
+        assert result.explained.effect is Effect.PASSES, backend
 
 
 @pytest.mark.sweep
@@ -128,7 +128,7 @@ def test_the_reply_of_a_ping_is_an_echo_reply(
 def test_a_reply_that_waits_for_a_next_hop_is_not_lost(model: Cluster) -> None:
     """The router asks for the MAC address of the sender outside first."""
     result = traced(model, "203.0.113.1 203.0.113.10 tcp 8080")
-    assert result.explained.verdict is Verdict.DELIVERED and not trace_reply(model, result).path.reply
+    assert result.explained.effect is Effect.PASSES and not trace_reply(model, result).path.reply
 
 
 @pytest.mark.slow

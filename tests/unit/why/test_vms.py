@@ -119,7 +119,7 @@ def test_guest_uses_its_only_nic(cluster: ChangedCluster) -> None:
     assert (nic.key, nic.attached, launcher.key) == (SECOND_NIC, (), ATTACHED)
     assert not checked(cluster, nic_of(cluster, SECOND_NIC)).problems
     assert traced(cluster, f"default/server {launcher.ips[0]} icmp")[1] == "launcher_only"
-    assert traced(cluster, f"default/server {nic.ips[0]} icmp")[0] == "delivered"
+    assert traced(cluster, f"default/server {nic.ips[0]} icmp")[0] == "passes"
 
 
 def test_guest_uses_the_offered_resolver(cluster: ChangedCluster) -> None:

@@ -40,15 +40,13 @@ from ko_tui.backend.model.names.lookup import owner_of_port
 from ko_tui.backend.model.session_state import Explanations, session_state, state_since_refresh
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.catalogue import section_text
-from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.row_owners import find_owner
-from ko_tui.ovn.explain.trace.reasons import reason_text
+from ko_tui.ovn.explain.trace.reasons import drop_text
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.drop_reasons import reason_of
 from ko_tui.ovn.output.dump_flows import OpenFlow, logical_keys
-from ko_tui.ovn.output.trace_model import Outcome, Stage
+from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.ovsdb.rows import Row
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
@@ -188,8 +186,7 @@ class RuleResolver:
         datapath_name = datapath.name if datapath else ""
         reason = reason_of(name, match, str(row["actions"]))
         stage = Stage(int(row["table_id"]), name, match=match, priority=int(row["priority"]))
-        outcome = Outcome(Verdict.DROPPED, datapath_name, str(row["pipeline"]), reason=reason, decided=stage)
-        text = reason_text(outcome, (), ObjectNames())
+        text = drop_text(stage, datapath_name, str(row["pipeline"]), reason)
         if name == "lr_in_arp_request" and datapath_name != DEFAULT_VPC:
             # Since Kube-OVN 1.15, the last route of a custom VPC leads to the router itself.
             text = tr("no route, or held for ARP/ND and lost if no reply")

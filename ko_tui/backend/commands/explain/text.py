@@ -13,6 +13,7 @@ from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.backend.commands.explain.sections import ExplainedSection, OutputKind, SectionContent
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.errors import UsageError
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.explain.clues import text_clues
 from ko_tui.ovn.explain.flow import explain_lines
 from ko_tui.ovn.explain.flow_records import TruncatedJsonError, holds_records
@@ -37,7 +38,6 @@ from ko_tui.ovn.output.sections import (
     whole_log,
 )
 from ko_tui.ovn.ovs_flow import read_flow
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
@@ -236,13 +236,13 @@ def _trace_disagreements(explained: Sequence[ExplainedSection]) -> Iterator[str]
 
 
 def _compare_verdicts(logical: ExplainedTrace, switch: OfTrace) -> Iterator[str]:
-    if logical.verdict in (Verdict.DELIVERED, Verdict.REPLIED) and switch.verdict is OfVerdict.DROPPED:
+    if logical.effect is Effect.PASSES and switch.verdict is OfVerdict.DROPPED:
         yield tr(
             "OVN delivers the packet, but Open vSwitch on the sender's node drops it: {reason}.",
             reason=openflow.describe_drop(switch),
         )
     is_forwarded = switch.verdict in (OfVerdict.OUTPUT, OfVerdict.TUNNEL)
-    if logical.verdict is Verdict.DROPPED and is_forwarded and not _is_dropped_on_other_node(logical, switch):
+    if logical.effect is Effect.STOPS and is_forwarded and not _is_dropped_on_other_node(logical, switch):
         yield tr(
             "OVN drops the packet, but Open vSwitch on the sender's node forwards it: its flows are out of "
             "date, or the connection is already tracked there."

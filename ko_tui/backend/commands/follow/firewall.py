@@ -20,7 +20,7 @@ from ko_tui.backend.model.unread import read_if_available
 from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.kernel import Kernel
 from ko_tui.backend.paths.connection.record import PathRecord
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import UNCERTAIN
 from ko_tui.texts.i18n import join, tr
 
 
@@ -59,7 +59,7 @@ def choose_rule(
     """
     fault = predicted.finding if predicted else None
     named = [rule for rule in counted if fault and rule.rule == fault.facts.get("rule")]
-    if fault and fault.verdict is not Verdict.UNKNOWN:
+    if fault and fault.verdict not in UNCERTAIN:
         return rule_cause(name, named[0]) if named else None
     possible = named or [rule for rule in counted if not (predicted and _passes(predicted, rule))]
     possible = [rule for rule in possible if rule not in busy]
@@ -74,7 +74,7 @@ def choose_rule(
 def uncounted_drop(predicted: PathRecord | None, counters: Collection[KernelCounter]) -> Finding | None:
     """Return a predicted drop by a rule that has no counter, as in nftables."""
     fault = predicted.finding if predicted else None
-    if fault is None or fault.key != faults.FIREWALL.key or fault.verdict is Verdict.UNKNOWN:
+    if fault is None or fault.key != faults.FIREWALL.key or fault.verdict in UNCERTAIN:
         return None
     has_counter = any(counter.rule == fault.facts.get("rule") for counter in counters)
     return None if has_counter else replace(fault, verdict=None)

@@ -18,8 +18,8 @@ from ko_tui.backend.network.objects.readiness import NatUnready
 from ko_tui.backend.network.objects.subject import ObjectStatus
 from ko_tui.backend.paths.diagnosis.exit_rules import BEHIND_NODES
 from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.effects import STOPPING
 from ko_tui.ovn.packet import Protocol
-from ko_tui.ovn.verdict import Verdict
 
 _UDP_PORTS_WITH_REPLIES = {53, 123}  # DNS and NTP
 
@@ -79,7 +79,7 @@ def _needed_route(path: PathCapture) -> Finding | None:
 def _explain_no_reply_from_outside(path: PathCapture, evidence: LossEvidence) -> Finding:
     cluster = evidence.cluster
     predicted = predict_drop(cluster, path, evidence.cancel)
-    if predicted and path.result.explained.verdict is Verdict.DROPPED:
+    if predicted and path.result.explained.effect in STOPPING:
         return predicted
     exit_point = path.points[-1]
     exit_name = exit_point.name or exit_point.node

@@ -43,7 +43,7 @@ from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.tracing import trace_one_path
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.errors import ClusterError
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import UNCERTAIN
 from ko_tui.texts.i18n import N_, tr
 
 _WARM_UP_PACKETS = 3
@@ -248,7 +248,7 @@ def _root_cause_of_silence(path: PathCapture, nodes: WatchedNodes, symptom: Find
 def _trace_notes(path: PathCapture) -> list[str]:
     """Return why the trace has no verdict, unless that is already the cause of the loss."""
     diagnosis = path.result.diagnosis
-    if diagnosis.is_by_flows or diagnosis.of_packet.verdict is not Verdict.UNKNOWN:
+    if diagnosis.is_by_flows or diagnosis.of_packet.verdict not in UNCERTAIN:
         return []
     is_cause = path.loss and path.loss.key in (FROM_TRACE, diagnosis.of_packet.key)
     return [] if is_cause else [diagnosis.of_packet.title]

@@ -19,8 +19,8 @@ from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.diagnosis.exit_rules import BEHIND_NODES
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.effects import STOPPING
 from ko_tui.ovn.packet import host_of
-from ko_tui.ovn.verdict import Verdict
 
 
 def expected_paths(cluster: Cluster, result: Connection) -> list[PathCapture]:
@@ -72,7 +72,7 @@ def _endpoint_paths(cluster: Cluster, result: Connection) -> list[PathCapture]:
 
 def _last_point(cluster: Cluster, path: PathCapture) -> CapturePoint | None:
     """Return where the packets should arrive: at a pod, at a node, or outside. None if they end inside OVN."""
-    if path.result.explained.verdict is Verdict.REPLIED:
+    if path.result.explained.is_answered:
         return None
     receiver = (
         _service_receiver(cluster, path) if host_of(path.endpoint) else _traced_receiver(cluster, path.result)
@@ -100,7 +100,7 @@ def _service_receiver(cluster: Cluster, path: PathCapture) -> Endpoint | None:
 
 def _traced_receiver(cluster: Cluster, result: Connection) -> Endpoint:
     """Return the endpoint to whose port the trace delivers, or else the destination."""
-    ports = {outcome.port for outcome in result.explained.outcomes if outcome.verdict is Verdict.DELIVERED}
+    ports = result.path.legs[-1].traced.outputs
     receivers = (
         endpoint for endpoint in cluster.inventory().endpoints if endpoint.lsp and endpoint.lsp in ports
     )
@@ -112,11 +112,7 @@ def _exit_point(path: PathCapture, receiver: Endpoint) -> CapturePoint | None:
     plan = path.result.plan
     explained = path.result.explained
     is_internal = receiver.kind == "service" or in_networks(plan.packet.ip_dst, plan.source.cidr)
-    if (
-        is_internal
-        and explained.verdict is Verdict.DROPPED
-        and not (host_of(path.endpoint) or plan.source.vlan)
-    ):
+    if is_internal and explained.effect in STOPPING and not (host_of(path.endpoint) or plan.source.vlan):
         return None
     return CapturePoint("outside", explained.nodes[-1] if explained.nodes else plan.source.node, "")
 

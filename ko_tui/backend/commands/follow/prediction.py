@@ -25,8 +25,8 @@ from ko_tui.backend.paths.trace.ofproto import NoDatapathTrace, trace_datapath
 from ko_tui.backend.paths.trace.outdated import why_outdated
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.run import trace_leg
+from ko_tui.ovn.effects import STOPPING, UNCERTAIN, Effect, Part
 from ko_tui.ovn.output.trace_model import NOT_IN_TEXT
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import join, tr
 
 FROM_TRACE = "follow.trace"  # the key of a cause that repeats the verdict of the trace
@@ -65,19 +65,21 @@ def predict_drop(cluster: Cluster, path: PathCapture, cancel: Cancel) -> Finding
         )
     title = join(" ", filter(None, (explained.headline, explained.cause)))
     next_step = next(iter(explained.next_steps), "")
-    return Finding(Severity.WARNING, FROM_TRACE, title, next_step=next_step, verdict=explained.verdict)
+    return Finding(Severity.WARNING, FROM_TRACE, title, next_step=next_step, verdict=explained.effect)
 
 
 def _is_by_kernel(result: Connection) -> bool:
     hop = result.diagnosis.hop
-    return bool(hop.text) and hop.part != "openflow"
+    return bool(hop.text) and hop.part is not Part.OPENFLOW
 
 
 def _is_only_unchecked(result: Connection) -> bool:
     """Return whether a trace lacks a verdict for a reason that does not explain a loss."""
     key = result.diagnosis.of_packet.key
     is_unread = result.diagnosis.is_by_flows or _is_by_kernel(result)
-    return key in _DOUBTS or (is_unread and result.explained.verdict is Verdict.UNKNOWN)
+    return key in _DOUBTS or (
+        is_unread and result.explained.effect in UNCERTAIN and not result.explained.waits
+    )
 
 
 def predict_reply_loss(cluster: Cluster, path: PathCapture, cancel: Cancel) -> Finding | None:
@@ -93,7 +95,7 @@ def predict_reply_loss(cluster: Cluster, path: PathCapture, cancel: Cancel) -> F
         return None
     outcome = traced.reply_leg.traced.outcome
     # A flow that drops the replies counts them, and its counter is better evidence than a trace.
-    if outcome is None or (outcome.verdict is Verdict.DROPPED and outcome.reason not in NOT_IN_TEXT):
+    if outcome is None or (outcome.verdict.effect is Effect.STOPS and outcome.reason not in NOT_IN_TEXT):
         return None
     return cause("lost_reply", why=traced.end.statement.facts["reason"])
 
@@ -104,7 +106,7 @@ def explain_unexpected_delivery(cluster: Cluster, path: PathCapture, cancel: Can
         return None
     with path.recording_unread("ovn-trace"):
         predicted = predict_drop(cluster, path, cancel)
-        if predicted is None or path.result.explained.verdict is not Verdict.DROPPED:
+        if predicted is None or path.result.explained.effect not in STOPPING:
             return None
         if unresponsive := nodes_with(cluster, Disconnected, (point.node for point in path.points)):
             return cause("old_flows", why=predicted.title, node=unresponsive[0])
@@ -128,9 +130,7 @@ def find_openflow_difference(cluster: Cluster, path: PathCapture, cancel: Cancel
 
 def unresolved_next_hop(result: Connection) -> str:
     """Return the next hop whose MAC address a gateway has yet to resolve; "" if there is none."""
-    return (
-        result.path.legs[-1].traced.unresolved_hop if result.explained.verdict is Verdict.CONTROLLER else ""
-    )
+    return result.path.legs[-1].traced.unresolved_hop if result.explained.waits else ""
 
 
 def _check_destination_mac(cluster: Cluster, plan: TracePlan) -> Finding | None:
@@ -150,7 +150,7 @@ def _check_destination_mac(cluster: Cluster, plan: TracePlan) -> Finding | None:
 def _needs_own_trace(path: PathCapture) -> bool:
     """Return whether the trace does not show what happens to packets to the path's endpoint."""
     explained = path.result.explained
-    is_for_other = path.result.plan.lb_dst != path.endpoint or explained.verdict is Verdict.PARTLY
+    is_for_other = path.result.plan.lb_dst != path.endpoint or explained.effect is Effect.STOPS_SOME
     is_known_to_work = (
         path.endpoint in path.result.endpoints and path.result.endpoints[path.endpoint].responds
     )

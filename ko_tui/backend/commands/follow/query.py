@@ -38,7 +38,7 @@ from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.paths.trace.plan import make_plan, prepare_trace
 from ko_tui.backend.paths.trace.request import TraceRequest, check_request, parse_words
 from ko_tui.errors import ClusterError, UsageError
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import tr
 
 _MAX_SECONDS = 300
@@ -147,7 +147,7 @@ def trace_to_follow(cluster: Cluster, request: TraceRequest, cancel: Cancel) -> 
     try:
         return trace_whole_path(cluster, plan, cancel=cancel)
     except ClusterError as error:
-        return untraced(cluster, plan, verdict_finding("no_outcome", Verdict.UNKNOWN, error.what))
+        return untraced(cluster, plan, verdict_finding("no_outcome", Effect.MAY_STOP, error.what))
 
 
 def outcome_of(paths: Sequence[PathCapture]) -> Outcome:

@@ -13,8 +13,8 @@ from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.kernel import Kernel, Routed
 from ko_tui.backend.paths.connection.record import PathEnds, PathRecord
 from ko_tui.backend.paths.connection.tunnels import check_neighbour
+from ko_tui.ovn.effects import UNCERTAIN
 from ko_tui.ovn.linux.packet import KernelPacket
-from ko_tui.ovn.verdict import Verdict
 
 Step = Callable[[Kernel], object]
 """Passes packets through a kernel, or through a part of it. Raises PathEnds and UnreadError."""
@@ -33,7 +33,7 @@ def fault_in(stacks: Stacks, name: str, step: Step, stack: Stack | None = None) 
         except PathEnds as end:
             fault = end.hop.finding if end.hop else None
             # For a trace, a failed neighbour entry may be old. Here packets have just been lost.
-            if fault and (fault.verdict is not Verdict.UNKNOWN or fault.key == faults.SILENT_HOP.key):
+            if fault and (fault.verdict not in UNCERTAIN or fault.key == faults.SILENT_HOP.key):
                 return replace(fault, verdict=None)
     return None
 

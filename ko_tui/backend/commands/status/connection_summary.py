@@ -11,9 +11,9 @@ from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.round_trip import VERDICT_ERRORS
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import KoError
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import MISROUTED
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_, join, tr
 
 
@@ -75,7 +75,7 @@ def summarize_connection(request: TraceRequest, result: Connection | KoError) ->
         next((step.text for step in diagnosis.next_steps), ""),
         diagnosis.cause_object or verdict.cause,
         verdict.facts.get("place", ""),
-        is_partial=diagnosis.verdict is Verdict.PARTLY,
+        is_partial=diagnosis.verdict is Effect.STOPS_SOME,
     )
 
 
@@ -83,9 +83,7 @@ def _describe(result: Connection, verdict: Finding) -> str:
     """Return the verdict and its cause. For a Service, these are about one endpoint that fails."""
     diagnosis = result.diagnosis
     title = (
-        verdict.title
-        if diagnosis.summary and verdict.verdict is not Verdict.DELIVERED
-        else diagnosis.headline
+        verdict.title if diagnosis.summary and verdict.verdict is not Effect.PASSES else diagnosis.headline
     )
     cause = diagnosis.causes[0] if diagnosis.causes else None
     if cause is None or (result.works is None and not diagnosis.summary):

@@ -21,7 +21,7 @@ from ko_tui.backend.paths.diagnosis.model import BETWEEN_NODES
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.errors import KoError
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import LOSING, PASSING
 from ko_tui.texts.i18n import N_, join, tr
 
 
@@ -73,13 +73,13 @@ def _trace(cluster: Cluster, key: str, connection: Sequence[str]) -> Finding:
 
 
 def _with_trace(loss: Finding, verdict: Finding) -> Finding:
-    if verdict.verdict in (Verdict.DROPPED, Verdict.PARTLY):
+    if verdict.verdict in LOSING:
         seen = tr("Cause: {text}", text=verdict.title)
         loss = replace(loss, cause=verdict.cause or loss.cause)
     elif verdict.key == BETWEEN_NODES:
         seen = verdict.title
         loss = replace(loss, next_step=verdict.next_step)
-    elif verdict.verdict in (Verdict.UNKNOWN, None):
+    elif verdict.verdict not in PASSING:
         seen = tr("No cause was found. {text}", text=verdict.title)
     else:
         seen = tr("No cause was found. Check the target and the physical network.")

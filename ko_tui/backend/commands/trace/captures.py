@@ -17,8 +17,7 @@ from ko_tui.backend.model.packet_findings import verdict_finding, warning_note
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.recording import as_recorded, unless_outdated
 from ko_tui.backend.paths.hops import Hop
-from ko_tui.ovn.explain.model import Basis
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Basis, Effect, Part
 from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.escaping import utc_time
 
@@ -58,7 +57,7 @@ def captured(result: Connection, paths: Sequence[PathCapture], *, has_failed: bo
 
 def replayed_capture(record: RecordedCapture) -> Captured:
     """Return the captures of a snapshot. Its loss has no advice, since anyone may have written the file."""
-    loss = verdict_finding("recorded.loss", Verdict.DROPPED, record.loss, place=record.place)
+    loss = verdict_finding("recorded.loss", Effect.STOPS, record.loss, place=record.place)
     return Captured(record, loss if record.loss else None)
 
 
@@ -74,12 +73,12 @@ def with_captures(result: Connection, capture: Captured) -> Connection:
     notes = (warning_note("follow", note) for note in record.notes)
     attempts = result.attempts
     if loss:
-        attempts += (Hop.of("capture", record.place, loss, basis=Basis.OBSERVED),)
+        attempts += (Hop.of(Part.CAPTURE, record.place, loss, basis=Basis.OBSERVED),)
     elif record.is_delivered and result.works is not False:  # older connections may outlast a fault
-        finding = verdict_finding("delivered", Verdict.DELIVERED, tr("Packets and replies arrive."))
+        finding = verdict_finding("delivered", Effect.PASSES, tr("Packets and replies arrive."))
         attempts = (
             *(hop for hop in attempts if hop.passes),
-            Hop.of("capture", "", finding, basis=Basis.OBSERVED),
+            Hop.of(Part.CAPTURE, "", finding, basis=Basis.OBSERVED),
         )
     return replace(
         result.noting(*notes, replacing={"follow"}),
@@ -115,9 +114,7 @@ def observed_loss(paths: Sequence[PathCapture], *, has_failed: bool) -> Finding 
         **loss.facts,
         "last_seen": {"kind": point.kind, "node": point.node, "name": point.name},
     }
-    return replace(
-        loss, title=join(" ", filter(None, (seen, loss.title))), facts=facts, verdict=Verdict.DROPPED
-    )
+    return replace(loss, title=join(" ", filter(None, (seen, loss.title))), facts=facts, verdict=Effect.STOPS)
 
 
 def _unexplained(path: PathCapture) -> Finding:
@@ -130,7 +127,7 @@ def _unexplained(path: PathCapture) -> Finding:
         gap = Gap(last, "request", sent, sent)
         is_outside = path.points[last].kind == "outside"
         title = tr("The host outside refuses them.") if is_outside else tr("They are refused there.")
-    return gap.caused_by(verdict_finding("probe.failed", Verdict.DROPPED, title))
+    return gap.caused_by(verdict_finding("probe.failed", Effect.STOPS, title))
 
 
 def _describe(point: CapturePoint) -> str:

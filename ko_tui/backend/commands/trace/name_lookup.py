@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from msgspec.structs import replace
-
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.pods import CLUSTER_DNS
 from ko_tui.backend.commands.query import Frontend
@@ -23,9 +21,8 @@ from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.backend.paths.trace.plan import make_plan, preview_plan
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.targets import DNS_SERVICE
-from ko_tui.ovn.explain.model import Basis, Effect
+from ko_tui.ovn.effects import Basis, Effect, Part
 from ko_tui.ovn.packet import Protocol, is_address
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import tr
 
 DNS_LOOKUP = "dns_lookup"
@@ -58,34 +55,36 @@ def add_name_lookup(
     if lookup and worst_path(lookup).responds and lookup.works:
         basis = Basis.READ if lookup.outcome is Outcome.DELIVERED else Basis.ASSUMED
         return result.depending_on(
-            Hop("dns", client, f"{lookup.plan.dialled}: {tr('reachable')}", basis=basis)
+            Hop(Part.DNS, client, f"{lookup.plan.dialled}: {tr('reachable')}", basis=basis)
         )
     is_beyond_cluster = (
         lookup.works if lookup else read_or(False, lambda: lookup_request(cluster, result.plan) is None)
     )
-    if is_beyond_cluster or not any(hop.part == "socket" for hop in result.path.hops):
+    if is_beyond_cluster or not any(hop.part is Part.SOCKET for hop in result.path.hops):
         frontend.note(tr(DNS_NOT_CHECKED))
-        return result.depending_on(Hop("dns", client, basis=Basis.ASSUMED))
+        return result.depending_on(Hop(Part.DNS, client, basis=Basis.ASSUMED))
     title = tr("The path of the DNS lookup was only partly read. The address is reachable.")
     text = lookup.diagnosis.headline if lookup else tr("not read up to the name server")
     return result.depending_on(
-        Hop.unread("dns", client, verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title), text)
+        Hop.unread(Part.DNS, client, verdict_finding(PATH_UNREAD, Effect.NOT_READ, title), text)
     )
 
 
 def _failed_lookup(client: str, lookup: Connection) -> Hop:
     title = tr("The address is reachable, but {pod} cannot reach DNS.", pod=client)
-    is_partial = lookup.diagnosis.verdict is Verdict.PARTLY
+    is_partial = lookup.diagnosis.verdict is Effect.STOPS_SOME
     if is_partial:
         title = tr("The address is reachable, but {pod} reaches only some DNS servers.", pod=client)
     command = lookup.leg.model.cluster.options.command_line(
         "trace", client, lookup.plan.request.destination, "udp", "53"
     )
     finding = verdict_finding(
-        DNS_LOOKUP, Verdict.PARTLY, title, tr("Trace the lookup: {command}", command=command)
+        DNS_LOOKUP,
+        Effect.STOPS_SOME if is_partial else Effect.STOPS,
+        title,
+        tr("Trace the lookup: {command}", command=command),
     )
-    hop = Hop.of("dns", client, finding, f"{lookup.plan.dialled}: {lookup.diagnosis.headline}")
-    return hop if is_partial else replace(hop, effect=Effect.STOPS)
+    return Hop.of(Part.DNS, client, finding, f"{lookup.plan.dialled}: {lookup.diagnosis.headline}")
 
 
 def _trace_lookup(

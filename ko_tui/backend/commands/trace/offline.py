@@ -22,13 +22,12 @@ from ko_tui.backend.paths.diagnosis.wording import note_text
 from ko_tui.backend.paths.trace.local import simulation_notes
 from ko_tui.backend.paths.trace.request import TraceRequest, with_settings
 from ko_tui.errors import KoError, UsageError, reason_of
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.explain.northbound import NbRows
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace.explain import explain_trace
-from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator, simulate_in_network
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import tr
 from ko_tui.util.decoders import json_decoder
 
@@ -66,7 +65,7 @@ def trace_offline(
         return _run_batch(simulator, query.batch, cancel, frontend)
     if query.raw:
         simulation = simulator.run(query.datapath or None, query.microflow, options)
-        ok = not simulation.failed and _arrives(simulation.trace())
+        ok = not simulation.failed and simulation.trace().verdict.effect is Effect.PASSES
         return SimulatorOutput(simulation.text, is_invalid=simulation.failed, ok=ok)
     simulation = _simulate(simulator, query.datapath, query.microflow, options)
     report = _report(simulator, simulation)
@@ -92,11 +91,7 @@ def _report(simulator: Simulator, simulation: Simulation) -> FlowsReport:
     flows = explain_trace(simulation.trace())
     notes = simulation_notes(simulator, simulation)
     explained = replace(flows, notes=[*map(note_text, notes), *flows.notes])
-    return FlowsReport(ok=_arrives(flows.trace), findings=notes, **explained_fields(explained))
-
-
-def _arrives(trace: Trace) -> bool:
-    return trace.verdict in (Verdict.DELIVERED, Verdict.REPLIED)
+    return FlowsReport(ok=flows.effect is Effect.PASSES, findings=notes, **explained_fields(explained))
 
 
 def _run_batch(simulator: Simulator, path: str, cancel: Cancel, frontend: Frontend) -> SimulatorOutput:

@@ -33,9 +33,8 @@ from ko_tui.backend.paths.connection.recording import as_recorded, unless_outdat
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.recorded import packets_not_recorded, recorded_packets
 from ko_tui.errors import KoError, UsageError
-from ko_tui.ovn.explain.model import Basis, Effect
+from ko_tui.ovn.effects import Basis, Effect, Part
 from ko_tui.ovn.packet import host_of, split_port
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.regex import regex
 
@@ -66,7 +65,7 @@ def with_probe(cluster: Cluster, result: Connection, cancel: Cancel, on_failure:
     except KoError as failure:
         error = UnreadError.of(failure, N_("probe"))
         if source and source.has_seen_failure:
-            return result.depending_on(Hop.unread("probe", "", unread_finding(error)))
+            return result.depending_on(Hop.unread(Part.PROBE, "", unread_finding(error)))
         title = tr("The probe did not run. {why}", why=error.what)
         return result.noting(warning_note("probe.not_run", join(" ", filter(None, (title, error.advice)))))
 
@@ -112,15 +111,15 @@ def _probed(result: Connection, source: ProbeSource, on_failure: OnFailure) -> C
     probed = _Probe(result, source, on_failure).run()
     record = replace(source.record, has_failed=probed.works is False, path_works=result.works)
     probed = replace(probed, packets=RecordedPackets(record, record.capture))
-    if lookup is None or (lookup.verdict is not Verdict.DROPPED and _misses_some_servers(result)):
+    if lookup is None or (lookup.verdict is not Effect.STOPS and _misses_some_servers(result)):
         return probed
-    hop = Hop.of("dns", result.plan.client.display_key, lookup, lookup.title, Basis.OBSERVED)
-    return replace(probed, shared=(hop, *(other for other in probed.shared if other.part != "dns")))
+    hop = Hop.of(Part.DNS, result.plan.client.display_key, lookup, lookup.title, Basis.OBSERVED)
+    return replace(probed, shared=(hop, *(other for other in probed.shared if other.part is not Part.DNS)))
 
 
 def _misses_some_servers(result: Connection) -> bool:
     """Return whether the client reaches only some name servers, which one real lookup does not refute."""
-    return any((hop.part, hop.effect) == ("dns", Effect.STOPS_SOME) for hop in result.shared)
+    return any((hop.part, hop.effect) == (Part.DNS, Effect.STOPS_SOME) for hop in result.shared)
 
 
 class _Probe:
@@ -136,9 +135,9 @@ class _Probe:
         self._source.send(self._first_count())
         finding = self._evidence()
         read = self._result
-        hop = Hop("probe", "", self._summary(), basis=Basis.ASSUMED)
+        hop = Hop(Part.PROBE, "", self._summary(), basis=Basis.ASSUMED)
         if finding:
-            hop = Hop.of("probe", finding.facts.get("place", ""), finding, hop.text, Basis.OBSERVED)
+            hop = Hop.of(Part.PROBE, finding.facts.get("place", ""), finding, hop.text, Basis.OBSERVED)
         times = [response.milliseconds for response in self._source.responses if not response.error]
         error = "".join(self._errors[:1])
         attempt = Attempt(
@@ -154,7 +153,7 @@ class _Probe:
         """Return 1, unless connections can take several paths."""
         endpoints = len(self._result.leg.service_endpoints)
         count = min(endpoints * ATTEMPTS_PER_ENDPOINT, MAX_COUNT) if endpoints > 1 else 1
-        return max(count, ENOUGH) if self._result.diagnosis.verdict is Verdict.PARTLY else count
+        return max(count, ENOUGH) if self._result.diagnosis.verdict is Effect.STOPS_SOME else count
 
     @property
     def _errors(self) -> Sequence[str]:
@@ -188,7 +187,7 @@ class _Probe:
 
     def _inconclusive(self, why: str) -> Finding:
         self._limits.append(why)
-        return verdict_finding("probe.inconclusive", Verdict.UNKNOWN, why, tr("Test it from inside the pod."))
+        return verdict_finding("probe.inconclusive", Effect.MAY_STOP, why, tr("Test it from inside the pod."))
 
     def _after_success(self) -> Finding | None:
         result = self._result
@@ -201,10 +200,10 @@ class _Probe:
         failing = {address for address, path in result.endpoints.items() if path.end.is_loss}
         misses_loss = failing.intersection(self._missed_endpoints()) and len(failing) < len(result.paths)
         hop = result.diagnosis.hop
-        is_metered = hop.part == "meter" and hop.is_loss  # a few small packets do not refute its counter
+        is_metered = hop.part is Part.METER and hop.is_loss  # a few small packets do not refute its counter
         if misses_loss or is_metered or _misses_some_servers(result):
             return None
-        return verdict_finding("delivered", Verdict.DELIVERED, tr("{text}.", text=self._summary()))
+        return verdict_finding("delivered", Effect.PASSES, tr("{text}.", text=self._summary()))
 
     def _has_met_proxy(self) -> bool:
         result = self._result
@@ -217,7 +216,7 @@ class _Probe:
         may_be_local |= ip_address(self._source.address).is_loopback
         is_local = any(response.result == "local" for response in self._source.responses)
         return (is_local and not may_be_local) or any(
-            (hop.part, hop.effect) == ("proxy", Effect.NOT_READ) for hop in result.path.hops
+            (hop.part, hop.effect) == (Part.PROXY, Effect.NOT_READ) for hop in result.path.hops
         )
 
     def _depends_on_user(self) -> bool:
@@ -268,7 +267,7 @@ class _Probe:
                     tr("No UDP reply. This is inconclusive: most servers ignore an empty datagram.")
                 )
             return None
-        verdict = Verdict.DROPPED if is_total else Verdict.PARTLY
+        verdict = Effect.STOPS if is_total else Effect.STOPS_SOME
         loss = loss or verdict_finding("probe.failed", verdict, tr("The cause was not found."))
         return replace(
             loss, title=join(" ", (tr("{text}.", text=self._summary()), loss.title)), verdict=verdict
@@ -284,8 +283,8 @@ class _Probe:
     def _capture(self, result: Connection) -> Captured | None:
         """Repeat the attempt under captures. Return None if they fail or are cancelled."""
         title = tr("{why}; repeating the attempt under packet captures", why=self._summary())
-        verdict = Verdict.UNKNOWN if self._source.is_silent else Verdict.DROPPED
-        hop = Hop.of("probe", "", verdict_finding("probe.failed", verdict, title), basis=Basis.OBSERVED)
+        verdict = Effect.MAY_STOP if self._source.is_silent else Effect.STOPS
+        hop = Hop.of(Part.PROBE, "", verdict_finding("probe.failed", verdict, title), basis=Basis.OBSERVED)
         self._on_failure(replace(result, attempts=(hop,)))
         try:
             return self._source.capture(result, _repeat_count(len(self._source.responses)))

@@ -22,13 +22,13 @@ from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.trace.model import TracePlan
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.packet import Protocol, split_port
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import utc_time
 
-_WORKS: dict[Verdict | None, bool] = {Verdict.DELIVERED: True, Verdict.DROPPED: False}
-_VERDICTS = {True: Verdict.DELIVERED, False: Verdict.DROPPED, None: Verdict.UNKNOWN}
+_WORKS: dict[Effect | None, bool] = {Effect.PASSES: True, Effect.STOPS: False}
+_VERDICTS = {True: Effect.PASSES, False: Effect.STOPS, None: Effect.MAY_STOP}
 
 
 class ProbeSource:

@@ -33,6 +33,7 @@ def trace_report(result: Connection, info: SourceInfo | None, taken_at: float) -
     fields["flow"] = result.leg.flows.trace.flow
     fields["commands"] = [run for part in result.path.all_legs for run in part.commands]
     fields["headline"] = result.headline
+    fields["verdict"] = result.diagnosis.verdict
     return TraceReport(
         ok=result.works,
         findings=[*result.diagnosis.findings, *result.diagnosis.causes],

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from msgspec import UNSET, Struct, UnsetType
 
 from ko_tui.backend.commands.query import Result
+from ko_tui.ovn.effects import Part
 
 if TYPE_CHECKING:  # ``trace --help`` does not load the code that traces
     from ko_tui.backend.access.cluster.runner import CommandRun
@@ -18,7 +19,8 @@ if TYPE_CHECKING:  # ``trace --help`` does not load the code that traces
     from ko_tui.backend.paths.connection.model import Connection
     from ko_tui.backend.paths.trace.model import TracePlan
     from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
-    from ko_tui.ovn.explain.model import Basis, Effect, ExplainedTrace
+    from ko_tui.ovn.effects import Basis, Effect
+    from ko_tui.ovn.explain.model import ExplainedTrace
     from ko_tui.ovn.explain.trace.comparison import StageDifference, TraceComparison
 
 Record = Mapping[str, Any]
@@ -44,7 +46,7 @@ class TraceOrigin(Struct, frozen=True):
 class HopRecord(Struct, frozen=True):
     """One decision about a packet. For a logical table, ``flow`` has the first digits of the flow's UUID."""
 
-    part: str
+    part: Part
     place: str
     effect: Effect
     basis: Basis

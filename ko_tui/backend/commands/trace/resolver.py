@@ -37,8 +37,8 @@ from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.targets import DNS_SERVICE
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.addresses import canonical_text
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.packet import is_address, split_port
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import tr
 
 _FILE = "/etc/resolv.conf"
@@ -91,7 +91,7 @@ def with_resolved_name(cluster: Cluster, request: TraceRequest, cancel: Cancel) 
         finding, addresses = _answer(cluster, request, cancel)
         if not addresses:
             raise NotResolvedError(
-                finding.title, finding.next_step, exit_code=1 if finding.verdict is Verdict.DROPPED else 3
+                finding.title, finding.next_step, exit_code=1 if finding.verdict is Effect.STOPS else 3
             ) from None
         return replace(request, destination=addresses[0])
     answer = read_or(None, _answer, cluster, request, cancel) if request.hostname else None
@@ -139,7 +139,7 @@ def look_up(cluster: Cluster, plan: TracePlan, cancel: Cancel) -> Finding:
     ):
         return finding
     title = tr("{lookup} The trace is for {address}.", lookup=finding.title, address=plan.dialled)
-    return verdict_finding(DNS_LOOKUP, Verdict.UNKNOWN, title, finding.next_step)
+    return verdict_finding(DNS_LOOKUP, Effect.MAY_STOP, title, finding.next_step)
 
 
 @survey_fact
@@ -154,13 +154,13 @@ def _resolve(
         if hostname in alias.hostnames and is_address(alias.ip) and (":" in alias.ip) == (family == 6)
     ]:
         title = tr("hostAliases maps {name} to {address}.", name=hostname, address=", ".join(aliases))
-        return _Answer(verdict_finding(DNS_LOOKUP, Verdict.DELIVERED, title), aliases)
+        return _Answer(verdict_finding(DNS_LOOKUP, Effect.PASSES, title), aliases)
     resolver = _resolver_of(cluster, client, spec)
     if not resolver.servers:
         raise ClusterError(tr("The name server of {pod} is unknown.", pod=client.display_key))
     if "use-vc" in resolver.options:
         title = tr("{pod} uses DNS over TCP, which the probe does not test.", pod=client.display_key)
-        return _Answer(verdict_finding(DNS_LOOKUP, Verdict.UNKNOWN, title))
+        return _Answer(verdict_finding(DNS_LOOKUP, Effect.MAY_STOP, title))
     server, verdict, result, addresses = _search(Prober(cluster, sender, cancel), resolver, hostname, family)
     title = tr("DNS lookup of {name} at {server}: {result}.", name=hostname, server=server, result=result)
     command = cluster.options.command_line("trace", client.display_key, server, "udp", "53")
@@ -182,7 +182,7 @@ def name_servers(cluster: Cluster, pod: Endpoint) -> Sequence[str]:
 
 def _search(
     prober: Prober, resolver: _Resolver, hostname: str, family: int
-) -> tuple[str, Verdict, str, Sequence[str]]:
+) -> tuple[str, Effect, str, Sequence[str]]:
     """Return the server, verdict, result and addresses for the first name that exists, or else the last query."""
     names = resolver.names_for(hostname)
     for name in names:
@@ -195,7 +195,7 @@ def _search(
     is_uncertain = name in names[1:-1] if response.error else resolver.is_assumed
     return (
         server,
-        Verdict.UNKNOWN if is_uncertain and verdict is Verdict.DROPPED else verdict,
+        Effect.MAY_STOP if is_uncertain and verdict is Effect.STOPS else verdict,
         result,
         addresses,
     )
@@ -218,17 +218,17 @@ def _is_dns_reply(message: bytes) -> bool:
     return len(message) >= _HEADER_BYTES and bool(message[2] & 0x80)
 
 
-def _judge(response: Response, addresses: Sequence[str], family: int) -> tuple[Verdict, str]:
+def _judge(response: Response, addresses: Sequence[str], family: int) -> tuple[Effect, str]:
     reply = response.dns_reply
     if response.error:
-        return Verdict.DROPPED, describe_error(response.error)
+        return Effect.STOPS, describe_error(response.error)
     if not _is_dns_reply(reply):
-        return Verdict.UNKNOWN, tr("invalid reply")
+        return Effect.MAY_STOP, tr("invalid reply")
     if code := reply[3] & 0x0F:
-        return Verdict.DROPPED, _CODES.get(code, f"RCODE {code}")
+        return Effect.STOPS, _CODES.get(code, f"RCODE {code}")
     if addresses:
-        return Verdict.DELIVERED, ", ".join(addresses)
-    return Verdict.UNKNOWN, tr("no IPv{family} address", family=family)
+        return Effect.PASSES, ", ".join(addresses)
+    return Effect.MAY_STOP, tr("no IPv{family} address", family=family)
 
 
 def _addresses_in(message: bytes) -> Iterator[str]:

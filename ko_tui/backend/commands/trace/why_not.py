@@ -9,6 +9,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.paths.debugger.rivals import ListedFlow, TableFlows, list_rivals, name_owners, visit_in
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.northbound import NbRows
 from ko_tui.ovn.explain.objects import ObjectNames, owner_label
@@ -19,7 +20,6 @@ from ko_tui.ovn.output.trace_model import NOT_IN_TEXT
 from ko_tui.ovn.simulate.clauses import clause_json, evaluate_clause
 from ko_tui.ovn.simulate.rivals import conditions
 from ko_tui.ovn.simulate.simulator import Simulation
-from ko_tui.ovn.verdict import Verdict
 
 MAX_LISTED = 8  # rivals of a flow
 
@@ -63,7 +63,7 @@ def explain_drops(
     drops = {
         id(end.decided): end
         for end in flows.outcomes
-        if end.verdict is Verdict.DROPPED
+        if end.verdict.effect is Effect.STOPS
         and end.reason not in NOT_IN_TEXT
         and (end.reason != "loopback" or len(flows.outcomes) == 1)
     }

@@ -11,7 +11,7 @@ from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.pinger import pings_pass_tunnel
 from ko_tui.backend.paths.connection.model import Connection
-from ko_tui.ovn.explain.model import Basis
+from ko_tui.ovn.effects import Basis, Part
 from ko_tui.texts.i18n import join, tr
 
 
@@ -77,4 +77,4 @@ def _doubt_between_nodes(result: Connection) -> str:
 
 
 def _has_untested_wire(result: Connection) -> bool:
-    return any((step.part, step.basis) == ("wire", Basis.ASSUMED) for step in result.explained.steps)
+    return any((step.part, step.basis) == (Part.WIRE, Basis.ASSUMED) for step in result.explained.steps)

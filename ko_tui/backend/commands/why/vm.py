@@ -38,8 +38,8 @@ from ko_tui.backend.network.ports.migration import check_released
 from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.ovn.effects import STOPPING
 from ko_tui.ovn.packet import Protocol
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_, join, tr
 
 _RESOLVERS = {CLUSTER_DNS: N_("of the cluster"), NODE_DNS: N_("of the node")}
@@ -249,7 +249,7 @@ def _dhcp_trace(model: Model, guest: Guest, nic: GuestNic, port: Endpoint) -> It
                 address=request.destination,
                 port=str(request.dst_port),
             )
-            severity = Severity.WARNING if diagnosis.verdict is Verdict.DROPPED else Severity.UNKNOWN
+            severity = Severity.WARNING if diagnosis.verdict in STOPPING else Severity.UNKNOWN
             yield Finding(severity, "vm.no_reply", title, diagnosis.headline, next_step=advice)
 
 

@@ -18,8 +18,8 @@ from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.gateways.routes import ROUTES, LogicalRouter
 from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_
 
 
@@ -27,7 +27,7 @@ class LearnedLocal(Problem, frozen=True):
     """The flows of both routes have the same match and priority."""
 
     key = "route.learned_local"
-    verdict: ClassVar[Verdict] = Verdict.UNKNOWN
+    verdict: ClassVar[Effect] = Effect.MAY_STOP
     title = N_("Another zone advertises {prefix}, the network of local subnet {subnet}")
     many = N_("Other zones advertise {count} networks of local subnets")
     evidence = N_("learned by router {name}, next hop {hop}")
@@ -53,7 +53,7 @@ class LearnedLocal(Problem, frozen=True):
 class Diverted(LearnedLocal, frozen=True):
     key = "route.diverted"
     severity = Severity.CRITICAL
-    verdict = Verdict.DROPPED
+    verdict = Effect.STOPS
     title = N_("A route from another zone diverts {prefix}, a part of local subnet {subnet}")
     many = N_("{count} routes from other zones divert parts of local subnets")
     effect = N_("Routed packets for these local addresses go to the other zone.")

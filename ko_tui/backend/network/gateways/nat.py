@@ -35,9 +35,9 @@ from ko_tui.backend.network.gateways.pods import (
 from ko_tui.backend.network.objects import readiness  # noqa: F401 (registers the check)
 from ko_tui.backend.network.objects.subject import ObjectStatus, kubectl_command
 from ko_tui.errors import KoError
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.nat_rules import NatRule, has_rule
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_, tr
 
 GATEWAYS = N_("NAT gateways")
@@ -77,7 +77,7 @@ class NatGatewayPod(Subject, frozen=True):
 class RulesNotApplied(Problem, frozen=True):
     key = "nat.not_applied"
     severity = Severity.CRITICAL
-    verdict = Verdict.DROPPED
+    verdict = Effect.STOPS
     delay = 1.0
     title = N_("The pod of NAT gateway {name} lacks EIPs or rules that are marked ready")
     many = N_("The pods of {count} NAT gateways lack EIPs or rules that are marked ready")

@@ -27,9 +27,9 @@ from ko_tui.backend.model.releases import is_recorded
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.objects.subject import OBJECT_DELAY
 from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import many
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_, tr
 
 ROUTES = N_("routes")
@@ -80,7 +80,7 @@ class DeadTransitRoute(DeadRoute, frozen=True):
 
 
 class NoExternalPort(DeadRoute, frozen=True):
-    verdict = Verdict.DROPPED
+    verdict = Effect.STOPS
     title = N_("Router {name} has no port to subnet {subnet}, which has its next hop {hop}")
     advice = N_(
         "The Vpc has enableExternal, so kube-ovn-controller creates the port to its external subnet. Check its log, "
@@ -94,7 +94,7 @@ class NoExternalPort(DeadRoute, frozen=True):
 
 class OwnHop(Problem, frozen=True):
     key = "route.own_hop"
-    verdict = Verdict.DROPPED
+    verdict = Effect.STOPS
     title = N_("A policy of router {name} has the router's own address as its next hop")
     many = N_("{count} router policies have their router's own address as the next hop")
     evidence = N_("policy {match} → {hop}")
@@ -153,7 +153,7 @@ class NatWithoutGateway(Problem, frozen=True):
     """The router then has no flows for its NAT rules (ovn-nb(5), Logical_Router, nat)."""
 
     key = "router.no_gateway"
-    verdict = Verdict.DROPPED
+    verdict = Effect.STOPS
     delay = OBJECT_DELAY
     title = N_("Router {name} does not translate addresses: its port {port} has no gateway node")
     many = N_("The external ports of {count} routers have no gateway node")

@@ -12,7 +12,7 @@ from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.objects.subject import ObjectProblem
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import N_, tr
 
 
@@ -22,7 +22,7 @@ class SubnetGateway(ObjectSubject, frozen=True):
 
 class NoGatewayNode(ObjectProblem, frozen=True):
     key = "subnet.gateway"
-    verdict = Verdict.DROPPED
+    verdict = Effect.STOPS
     title = N_("Subnet {name} has no ready gateway node")
     many = N_("{count} subnets have no ready gateway node")
     brief = N_("its subnet has no ready gateway node")
@@ -31,9 +31,9 @@ class NoGatewayNode(ObjectProblem, frozen=True):
     advice = N_("Choose nodes that are ready: kubectl edit subnet {name}")
     gateways: str
 
-    def verdict_on(self, path: PacketPath) -> Verdict:
+    def verdict_on(self, path: PacketPath) -> Effect:
         return (
-            Verdict.UNKNOWN if path.receivers else Verdict.DROPPED
+            Effect.MAY_STOP if path.receivers else Effect.STOPS
         )  # a node that is not ready may still forward
 
 

@@ -10,7 +10,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import N_
 
 NOT_STARTED = "pod.not_started"
@@ -18,7 +18,7 @@ NOT_STARTED = "pod.not_started"
 
 class NotReady(Problem, frozen=True):
     key = "node.not_ready"
-    verdict = Verdict.UNKNOWN
+    verdict = Effect.MAY_STOP
     title = N_("Node {node} is not ready")
     many = N_("{count} nodes are not ready")
     brief = N_("its node is not ready")

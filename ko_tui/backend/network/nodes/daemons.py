@@ -28,7 +28,7 @@ from ko_tui.backend.network.daemon_errors import with_log
 from ko_tui.backend.network.nodes.conditions import NetworkUnavailable
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.nodes.tunnels import NoTunnel
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import N_
 
 MAX_NB_CFG_LAG = 2
@@ -54,7 +54,7 @@ class NotSaved(Problem, frozen=True):
 
 class Silent(DaemonProblem, frozen=True):
     key = "chassis.silent"
-    verdict = Verdict.UNKNOWN
+    verdict = Effect.MAY_STOP
     title = N_("Node {node} does not respond")
     many = N_("{count} nodes do not respond")
     brief = N_("its node does not respond")
@@ -86,7 +86,7 @@ class SwitchStopped(SwitchSilent, frozen=True):
 
 
 class UserspaceSwitchStopped(SwitchStopped, frozen=True):
-    verdict = Verdict.DROPPED
+    verdict = Effect.STOPS
     effect = N_("Pods there have no network.")
 
 
@@ -100,7 +100,7 @@ class DatabaseUnreachable(SwitchSilent, frozen=True):
 class NoFlows(DaemonProblem, frozen=True):
     key = "chassis.no_flows"
     severity = Severity.CRITICAL
-    verdict = Verdict.DROPPED
+    verdict = Effect.STOPS
     title = N_("br-int on {node} has no flows")
     many = N_("br-int on {count} nodes has no flows")
     brief = N_("its node has no flows")
@@ -118,7 +118,7 @@ class NoFlows(DaemonProblem, frozen=True):
 
 class Disconnected(DaemonProblem, frozen=True):
     key = "chassis.disconnected"
-    verdict = Verdict.UNKNOWN
+    verdict = Effect.MAY_STOP
     title = N_("ovn-controller on {node} is not connected")
     many = N_("ovn-controller on {count} nodes is not connected")
     brief = N_("changes do not reach its node")
@@ -151,7 +151,7 @@ class ControllerStopped(Disconnected, frozen=True):
 
 class Paused(Problem, frozen=True):
     key = "chassis.paused"
-    verdict = Verdict.UNKNOWN
+    verdict = Effect.MAY_STOP
     title = N_("ovn-controller on {node} is paused")
     many = N_("ovn-controller on {count} nodes is paused")
     brief = Disconnected.brief
@@ -168,7 +168,7 @@ class Paused(Problem, frozen=True):
 
 class Stuck(DaemonProblem, frozen=True):
     key = "chassis.stuck"
-    verdict = Verdict.UNKNOWN
+    verdict = Effect.MAY_STOP
     title = N_("ovn-controller on {node} is stuck")
     many = N_("ovn-controller on {count} nodes is stuck")
     brief = Disconnected.brief
@@ -201,7 +201,7 @@ class Behind(Problem, frozen=True):
 class FlowsRejected(Problem, frozen=True):
     key = "chassis.flows_rejected"
     severity = Severity.CRITICAL
-    verdict = Verdict.UNKNOWN
+    verdict = Effect.MAY_STOP
     title = N_("ovn-controller ({own}) cannot parse flows of ovn-northd ({central}) on {node}")
     many = N_("ovn-controller ({own}) cannot parse flows of ovn-northd ({central}) on {count} nodes")
     brief = N_("flows are missing on its node")

@@ -14,13 +14,13 @@ from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY, NodeSubject
 from ko_tui.ovn.addresses import parse_address
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import N_
 
 
 class NoJoinAddress(Problem, frozen=True):
     key = "node.address"
-    verdict = Verdict.DROPPED
+    verdict = Effect.STOPS
     delay = CONTROLLER_DELAY
     title = N_("Node {node} lacks its join address on ovn0")
     many = N_("{count} nodes lack their address in the join subnet")
@@ -46,7 +46,7 @@ class JoinDeviceDown(NoJoinAddress, frozen=True):
 
 class NoBridgeMapping(Problem, frozen=True):
     key = "chassis.mapping"
-    verdict = Verdict.DROPPED
+    verdict = Effect.STOPS
     title = N_("Node {node} is not connected to physical network {networks}")
     many = N_("{count} nodes are not connected to a physical network")
     evidence = N_("ovn-bridge-mappings lacks {networks}")
@@ -65,7 +65,7 @@ class NoBridgeMapping(Problem, frozen=True):
 
 class NicDown(Problem, frozen=True):
     key = "node.interface"
-    verdict = Verdict.DROPPED
+    verdict = Effect.STOPS
     title = N_("Interface {interface} of node {node} is down")
     many = N_("{count} node interfaces are down")
     evidence = "link_state=down"

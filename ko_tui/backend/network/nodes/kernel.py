@@ -17,9 +17,9 @@ from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import UnreadError, read_if_available, read_or
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.linux.netfilter import Table
 from ko_tui.ovn.linux.nftables import NftTable
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_
 
 IPTABLES = "iptables"
@@ -98,7 +98,7 @@ class NoProxyRules(NoNatRules, frozen=True):
 
 class UnderlayThroughOvn(Problem, frozen=True):
     key = "node.underlay_route"
-    verdict = Verdict.UNKNOWN
+    verdict = Effect.MAY_STOP
     title = N_("Node {node} routes underlay subnet {subnet} through ovn0")
     many = N_("{count} nodes route an underlay subnet through ovn0")
     evidence = "{route}"

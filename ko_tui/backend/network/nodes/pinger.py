@@ -16,7 +16,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import ObservedLoss, Problem
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import N_, tr
 
 API_SERVICE = "default/kubernetes"
@@ -27,7 +27,7 @@ _READ_LOG = N_("Read its log: kubectl logs -n {namespace} {pod_name} --tail=40")
 class PingerProblem(ObservedLoss, frozen=True):
     """The pinger ``pod`` gets no reply from ``address``. ``involved`` names the subjects on that path."""
 
-    verdict = Verdict.UNKNOWN
+    verdict = Effect.MAY_STOP
     effect = N_("Real packets were lost on this path in the pinger's last round.")
     advice = N_("Find where they are lost: ko-tui trace {pod} {address} icmp")
     pod: str

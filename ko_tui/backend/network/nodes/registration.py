@@ -13,7 +13,7 @@ from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import DaemonProblem, Problem, Subject
 from ko_tui.backend.network.daemon_errors import with_log
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY, NodeSubject
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import N_
 
 
@@ -21,7 +21,7 @@ class NoChassis(DaemonProblem, frozen=True):
     """ovn-controller removes its chassis when it is stopped. The node keeps its flows, but not its tunnels."""
 
     key = "chassis.missing"
-    verdict = Verdict.DROPPED
+    verdict = Effect.STOPS
     is_in_flows = True
     delay = CONTROLLER_DELAY
     title = N_("Node {node} has no chassis")
@@ -35,11 +35,11 @@ class NoChassis(DaemonProblem, frozen=True):
     def affects(self, path: PacketPath) -> bool:
         return bool(path.unbound_port or path.exit) or path.end_nodes[0] == path.end_nodes[1]
 
-    def verdict_on(self, path: PacketPath) -> Verdict | None:
+    def verdict_on(self, path: PacketPath) -> Effect | None:
         source, destination = path.end_nodes
         if source == destination and not path.exit:
             return None
-        return Verdict.DROPPED if destination else Verdict.UNKNOWN
+        return Effect.STOPS if destination else Effect.MAY_STOP
 
     def explains(self, other: Problem) -> bool:
         from ko_tui.backend.network.ports.binding import Unbound  # ports depend on nodes, and import them

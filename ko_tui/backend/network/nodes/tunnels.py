@@ -27,7 +27,7 @@ from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY, NodeSubject
 from ko_tui.ovn.addresses import parse_address
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import N_, tr
 
 FLOW_BASED = "flow"  # the remote_ip of a tunnel that takes its destination from each packet
@@ -37,7 +37,7 @@ class TunnelProblem(Problem, frozen=True):
     """A problem of all tunnels of a node."""
 
     severity = Severity.CRITICAL
-    verdict = Verdict.DROPPED
+    verdict = Effect.STOPS
     effect = N_("Pods there cannot reach pods on other nodes.")
 
     def affects(self, path: PacketPath) -> bool:
@@ -79,8 +79,8 @@ class WrongTunnelAddress(TunnelProblem, frozen=True):
     seen: str
     has_other: bool  # the node has another tunnel address that works
 
-    def verdict_on(self, path: PacketPath) -> Verdict:
-        return Verdict.UNKNOWN if self.has_other else Verdict.DROPPED
+    def verdict_on(self, path: PacketPath) -> Effect:
+        return Effect.MAY_STOP if self.has_other else Effect.STOPS
 
     def explains(self, other: Problem) -> bool:
         return isinstance(other, NoRoute)

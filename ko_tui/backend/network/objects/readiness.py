@@ -27,7 +27,7 @@ from ko_tui.backend.network.objects.subject import CHECKED_KINDS, ObjectProblem,
 from ko_tui.backend.network.subnets.claims import why_unassignable
 from ko_tui.backend.network.subnets.held_back import held_back_by
 from ko_tui.backend.network.writers.router_rules import why_rejected
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import N_, tr
 
 SEE_CONTROLLER_LOG = N_(
@@ -82,7 +82,7 @@ class Unready(ObjectProblem, frozen=True):
 
 class NatUnready(Unready, frozen=True):
     key = "nat.not_ready"
-    verdict = Verdict.DROPPED
+    verdict = Effect.STOPS
     effect = N_("External connections through it fail.")
     serves: str = ""  # what a rule translates: an address, a network, or the name of a Subnet or IP object
 

@@ -28,7 +28,7 @@ from ko_tui.backend.network.ports.migration import (
 )
 from ko_tui.backend.network.ports.records import foreign_address
 from ko_tui.backend.network.ports.subject import Nic, Port, PortProblem
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import N_, tr
 
 
@@ -145,7 +145,7 @@ class Misplaced(PortProblem, frozen=True):
     """Its own node may take the port back at any time."""
 
     key = "port.misplaced"
-    verdict = Verdict.UNKNOWN
+    verdict = Effect.MAY_STOP
     delay = CONTROLLER_DELAY
     title = N_("{name} runs on {node}, but {other} has claimed its port")
     many = N_("Other nodes have claimed the ports of {count} pods")
@@ -164,7 +164,7 @@ class Misplaced(PortProblem, frozen=True):
 
 
 class OnlyElsewhere(Misplaced, frozen=True):
-    verdict = Verdict.DROPPED
+    verdict = Effect.STOPS
     title = N_("{name} runs on {node}, but only {other} has an interface for its port")
     effect = PortProblem.effect
     advice = N_(

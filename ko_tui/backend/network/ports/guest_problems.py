@@ -10,7 +10,7 @@ from ko_tui.backend.model.findings import UP_TO_GUEST
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.network.ports.subject import Nic, PortProblem
 from ko_tui.ovn.addresses import in_family, in_networks
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import N_
 
 ALL_DHCP_SERVERS = {4: "255.255.255.255", 6: "ff02::1:2"}
@@ -29,7 +29,7 @@ class GuestProblem(PortProblem, frozen=True, kw_only=True):
     expected: str = ""
     is_doubtful: bool = False
 
-    verdict: ClassVar[Verdict | None] = Verdict.UNKNOWN
+    verdict: ClassVar[Effect | None] = Effect.MAY_STOP
 
     @property
     def severity(self) -> Severity:
@@ -49,7 +49,7 @@ class GuestProblem(PortProblem, frozen=True, kw_only=True):
             "vm": self.label,
             "subnet": port.switch,
             "provider": port.provider,
-            UP_TO_GUEST: self.verdict is not Verdict.DROPPED,
+            UP_TO_GUEST: self.verdict is not Effect.STOPS,
         }
 
     def affects(self, path: PacketPath) -> bool:
@@ -61,7 +61,7 @@ class GuestProblem(PortProblem, frozen=True, kw_only=True):
 class NotRunning(GuestProblem, frozen=True):
     key = "vm.not_running"
     severity = Severity.INFO
-    verdict = Verdict.DROPPED
+    verdict = Effect.STOPS
     title = N_("The guest of VM {vm} is not running ({actual})")
     many = N_("The guests of {count} VMs are not running")
     brief = N_("the guest is not running ({actual})")
@@ -72,7 +72,7 @@ class NotRunning(GuestProblem, frozen=True):
 
 class LinkDown(GuestProblem, frozen=True):
     key = "vm.link_down"
-    verdict = Verdict.DROPPED
+    verdict = Effect.STOPS
     title = N_("The link of NIC {interface} of VM {vm} is down")
     many = N_("{count} VMs have a NIC whose link is down")
     brief = N_("the guest's link is down")
@@ -83,7 +83,7 @@ class LinkDown(GuestProblem, frozen=True):
 
 class OtherMac(GuestProblem, frozen=True):
     key = "vm.other_mac"
-    verdict = Verdict.DROPPED
+    verdict = Effect.STOPS
     title = N_("NIC {interface} of VM {vm} has a different MAC address from its port")
     many = N_("{count} VMs have a different MAC address from their port")
     brief = N_("the guest's MAC address is not its port's")

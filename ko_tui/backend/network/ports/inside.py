@@ -19,8 +19,8 @@ from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.ports.subject import Nic, PortProblem
 from ko_tui.ovn.addresses import in_networks, ip_field, parse_address
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.packet import is_address
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_
 
 
@@ -49,9 +49,9 @@ class AddressRemoved(InsidePod, frozen=True):
     def affects(self, path: PacketPath) -> bool:
         return super().affects(path) and (self.address in path.addresses or self._is_forwarded(path))
 
-    def verdict_on(self, path: PacketPath) -> Verdict | None:
+    def verdict_on(self, path: PacketPath) -> Effect | None:
         """Return unknown for a forwarded packet: the route went with the address, but there may be another."""
-        return self.verdict if self.address in path.addresses else Verdict.UNKNOWN
+        return self.verdict if self.address in path.addresses else Effect.MAY_STOP
 
     def _is_forwarded(self, path: PacketPath) -> bool:
         is_for_others = set(self.subject.endpoint.ips).isdisjoint(path.addresses)

@@ -13,7 +13,7 @@ from ko_tui.backend.network.ports.binding import NodeUnbound, is_bound_to
 from ko_tui.backend.network.ports.inside import InsidePod
 from ko_tui.backend.network.ports.migration import may_be_migrating
 from ko_tui.backend.network.ports.subject import INTERFACE_DOWN, Nic, PortProblem
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import N_
 
 
@@ -56,7 +56,7 @@ class NotUp(PortProblem, frozen=True):
     """ovn-controller sets Port_Binding.up once all flows of the port are installed (ovn-sb(5))."""
 
     key = "port.not_up"
-    verdict = Verdict.UNKNOWN
+    verdict = Effect.MAY_STOP
     delay = CONTROLLER_DELAY
     title = N_("ovn-controller on {node} has not installed the flows of port {port}")
     many = N_("ovn-controller has not installed the flows of {count} ports")

@@ -22,7 +22,7 @@ from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.vms.guest import allocated_ports, launchers, other_launchers, read_guest
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
 from ko_tui.backend.network.ports.subject import INTERFACE_DOWN, Nic, Port, PortProblem
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import N_
 
 LONG_MIGRATION = 3600.0  # seconds
@@ -82,7 +82,7 @@ class MigrationProblem(PortProblem, frozen=True):
     """Both pods of the VM have it, and count once."""
 
     is_central = True
-    verdict: ClassVar[Verdict | None] = None
+    verdict: ClassVar[Effect | None] = None
     delay = CONTROLLER_DELAY
     advice = N_(
         "Check the migration: kubectl get vmim -A. If it has ended, see the log of kube-ovn-controller, which has to "
@@ -128,7 +128,7 @@ class DeadFloatingIp(MigrationProblem, frozen=True):
 
     key = "port.migrating_fip"
     severity = Severity.WARNING  # it ends by itself
-    verdict = Verdict.DROPPED
+    verdict = Effect.STOPS
     is_in_flows = True
     title = N_("Floating IP {address} of VM {vm} does not work until its migration finishes")
     many = N_("The floating IPs of {count} VMs do not work until their migrations finish")
@@ -147,7 +147,7 @@ class DeadFloatingIp(MigrationProblem, frozen=True):
 class DoubtfulFloatingIp(DeadFloatingIp, frozen=True):
     """The port stays activated after a rollback, so only KubeVirt shows where the VM runs."""
 
-    verdict = Verdict.UNKNOWN
+    verdict = Effect.MAY_STOP
     title = N_("Floating IP {address} of VM {vm} may not work until its migration finishes")
     many = N_("The floating IPs of {count} VMs may not work until their migrations finish")
     brief = N_("its migration may interrupt its floating IP")

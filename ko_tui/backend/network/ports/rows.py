@@ -23,7 +23,7 @@ from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
 from ko_tui.backend.network.ports.records import RecordsDiffer
 from ko_tui.backend.network.ports.subject import Nic, Port, PortProblem
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import N_
 
 
@@ -107,7 +107,7 @@ class NicDisabled(Disabled, frozen=True):
 class SharedAddress(PortProblem, frozen=True):
     key = "port.shared_address"
     is_central = True
-    verdict = Verdict.UNKNOWN
+    verdict = Effect.MAY_STOP
     is_in_flows = True
     delay = CONTROLLER_DELAY  # the address of a deleted pod is free before its port is gone
     title = N_("{address} is assigned to several ports: {owners}")

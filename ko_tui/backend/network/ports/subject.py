@@ -25,8 +25,8 @@ from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_
 
 INTERFACE_DOWN = "port.down"
@@ -113,7 +113,7 @@ class PortProblem(Problem, frozen=True):
 
     subject: Port
 
-    verdict: ClassVar[Verdict | None] = Verdict.DROPPED
+    verdict: ClassVar[Effect | None] = Effect.STOPS
     effect = N_("Affected pods have no network.")
 
     def facts(self) -> dict[str, object]:

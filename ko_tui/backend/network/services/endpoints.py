@@ -25,8 +25,8 @@ from ko_tui.backend.network.services.backends import (
     proxy_backends,
 )
 from ko_tui.errors import KoError
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.packet import is_address, split_port, with_port
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_
 
 
@@ -35,7 +35,7 @@ class NoEndpoints(Problem, frozen=True):
 
     key = "service.empty"
     severity = Severity.INFO
-    verdict = Verdict.DROPPED
+    verdict = Effect.STOPS
     title = N_("Service {name} has no ready endpoints")
     many = N_("{count} Services have no ready endpoints")
     brief = N_("no endpoints")

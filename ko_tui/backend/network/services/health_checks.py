@@ -19,9 +19,9 @@ from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.rows import northbound_rows, read_rows
 from ko_tui.backend.network.services.endpoints import backend_pods, current_endpoints
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.ovn.packet import host_of
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_
 
 _FIRST_TO_START_OFFLINE = (26, 9)  # in 26.03.1, a new endpoint gets traffic until it fails
@@ -31,7 +31,7 @@ _DEFAULTS = {"interval": 5, "timeout": 3, "success_count": 1}
 
 class Offline(Problem, frozen=True):
     key = "service.offline"
-    verdict = Verdict.DROPPED
+    verdict = Effect.STOPS
     title = N_("OVN's health check has removed endpoints of svc/{name}: {addresses}")
     many = N_("OVN's health checks have removed endpoints of {count} Services")
     brief = N_("endpoints fail OVN's health check")

@@ -10,6 +10,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.model.crashes import Crash, collecting_crashes, run_check
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.hops import Hop
+from ko_tui.ovn.effects import Part
 
 P = ParamSpec("P")
 TraceCheck = Callable[Concatenate[Cluster, Connection, P], Connection]
@@ -17,7 +18,7 @@ TraceCheck = Callable[Concatenate[Cluster, Connection, P], Connection]
 
 def crash_hops(crashes: Iterable[Crash]) -> tuple[Hop, ...]:
     """Return a hop for each crash, since its check has not read what it should."""
-    return tuple(Hop.unread("check", "", crash) for crash in crashes)
+    return tuple(Hop.unread(Part.CHECK, "", crash) for crash in crashes)
 
 
 def trace_check(check: TraceCheck[P]) -> TraceCheck[P]:

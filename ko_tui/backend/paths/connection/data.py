@@ -13,7 +13,7 @@ from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.paths.hops import Hop, NextStep, last_described, obstacle, swapped
 from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
-from ko_tui.ovn.explain.model import Basis, Effect
+from ko_tui.ovn.effects import Basis, Effect, Part
 from ko_tui.ovn.simulate.flow_index import Step
 
 
@@ -83,8 +83,8 @@ class Path(Struct, frozen=True, dict=True):
     @property
     def is_read(self) -> bool:
         """Whether it was followed to the server's socket, and back to that of the client."""
-        sockets = {hop.basis for hop in self.hops if hop.part == "socket"}
-        return sockets == {Basis.READ} and any(hop.part == "socket" and hop.passes for hop in self.reply)
+        sockets = {hop.basis for hop in self.hops if hop.part is Part.SOCKET}
+        return sockets == {Basis.READ} and any(hop.part is Part.SOCKET and hop.passes for hop in self.reply)
 
     @property
     def responds(self) -> bool | None:

@@ -11,7 +11,7 @@ from ko_tui.backend.paths.connection.kernel import Kernel, Routed
 from ko_tui.backend.paths.connection.record import PathEnds
 from ko_tui.backend.paths.diagnosis.exit_rules import has_nat_outgoing
 from ko_tui.ovn.addresses import in_networks
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect, Part
 from ko_tui.texts.i18n import tr
 
 
@@ -44,16 +44,16 @@ def check_exit(kernel: Kernel, routed: Routed, client: Endpoint) -> None:
     keeps_pod_address = client.kind != "node" and packet.source in client.ips
     if keeps_pod_address and not subnets and has_nat_outgoing(model, client.switch):
         _require_all_rules(kernel)
-        _require_conntrack(kernel, Verdict.UNKNOWN)
+        _require_conntrack(kernel, Effect.MAY_STOP)
         raise faults.NO_MASQUERADE.at(kernel.place, address=packet.source, subnet=client.switch)
 
 
 def _require_all_rules(kernel: Kernel) -> None:
     """Leave the verdict open if a translation may be in eBPF."""
     if installed_proxy(kernel.stack.model.cluster) is ServiceProxy.CILIUM:
-        raise PathEnds.unread("nat", kernel.place, tr("the eBPF maps of Cilium were not read"))
+        raise PathEnds.unread(Part.NAT, kernel.place, tr("the eBPF maps of Cilium were not read"))
 
 
-def _require_conntrack(kernel: Kernel, verdict: Verdict = Verdict.DROPPED) -> None:
+def _require_conntrack(kernel: Kernel, verdict: Effect = Effect.STOPS) -> None:
     if rules := kernel.firewall.notrack_rules:
         raise kernel.firewall.loss_by(faults.NOT_TRACKED._replace(verdict=verdict), rules[0])

@@ -26,9 +26,8 @@ from ko_tui.backend.paths.diagnosis.model import (
     Diagnosis,
 )
 from ko_tui.backend.paths.hops import Hop, NextStep
-from ko_tui.ovn.explain.model import Basis, Effect
+from ko_tui.ovn.effects import LOSING, STOPPING, UNCERTAIN, Basis, Effect
 from ko_tui.ovn.packet import host_of
-from ko_tui.ovn.verdict import combined_verdict
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import abbreviate, join, tr
 
@@ -121,10 +120,21 @@ def _summary(connection: ConnectionData) -> Finding:
             unknown=states[None],
             **values,
         )
-    verdict = combined_verdict(Diagnosis(path.end).verdict for path in paths)
+    verdict = combined_effect({Diagnosis(path.end).verdict for path in paths})
     return verdict_finding(
         SERVICE_SUMMARY, verdict, title, traced=len(paths) - states[None], responding=states[True]
     )
+
+
+def combined_effect(effects: set[Effect]) -> Effect:
+    """Return the effect on connections that take any of several paths. Doubts never add up to a delivery."""
+    if effects <= STOPPING:
+        return Effect.STOPS if Effect.STOPS in effects else Effect.BLOCKS
+    if effects & LOSING:
+        return Effect.STOPS_SOME
+    if effects & UNCERTAIN:
+        return Effect.MAY_STOP
+    return Effect.LEAVES if Effect.LEAVES in effects else Effect.PASSES
 
 
 def _endpoint_causes(connection: ConnectionData) -> list[Finding]:

@@ -23,8 +23,8 @@ from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.address_resolution import Resolution, resolve_address
 from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.ovn.addresses import in_family, in_networks, split_addresses
+from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.packet import IP_PROTOCOLS, split_port
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import tr
 
 _ROUTER_MAC = "0a:00:00:00:00:02"  # any that OVN does not have
@@ -48,7 +48,7 @@ def check_external_arp(cluster: Cluster, connection: Connection) -> Connection:
             and (option := _option_to_flood(resolution))
             and not _is_answered(resolution, (port, result.plan.packet.inport, *result.traced.outputs))
         ):
-            return connection.depending_on(Hop.of("neighbour", address, _finding(address, option)))
+            return connection.depending_on(Hop.of(Part.NEIGHBOUR, address, _finding(address, option)))
     return connection
 
 
@@ -115,4 +115,4 @@ def _finding(address: str, option: str) -> Finding:
         "Flood these requests, unless a node has hundreds of ports in one underlay subnet: {command}",
         command=command,
     )
-    return verdict_finding("arp_not_flooded", Verdict.UNKNOWN, title, advice, address=address, option=option)
+    return verdict_finding("arp_not_flooded", Effect.MAY_STOP, title, advice, address=address, option=option)

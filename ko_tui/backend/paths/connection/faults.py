@@ -8,7 +8,7 @@ from ko_tui.backend.model.facts import stack
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.paths.connection.record import PathEnds
 from ko_tui.backend.paths.hops import Hop
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect, Part
 from ko_tui.texts.i18n import N_, tr
 
 
@@ -16,12 +16,11 @@ class Fault(NamedTuple):
     """The texts of a loss. ``brief`` is for its row on the rail."""
 
     key: str
-    part: str
+    part: Part
     brief: str
     title: str
     advice: str
-    verdict: Verdict = Verdict.DROPPED
-    is_unread: bool = False  # the cause is a part that is not evaluated
+    verdict: Effect = Effect.STOPS
 
     def at(self, place: str, **values: object) -> PathEnds:
         """Return the end of a path by this fault."""
@@ -29,8 +28,7 @@ class Fault(NamedTuple):
         finding = verdict_finding(
             self.key, self.verdict, tr(self.title, **values), tr(self.advice, **values), **values
         )
-        make_hop = Hop.unread if self.is_unread else Hop.of
-        return PathEnds(make_hop(self.part, place, finding, tr(self.brief, **values)))
+        return PathEnds(Hop.of(self.part, place, finding, tr(self.brief, **values)))
 
 
 AFTER_SYN = N_("The SYN and its reply pass, but not the ACK.")
@@ -41,107 +39,105 @@ _LIST_QDISCS = N_("List the queues in {place}: tc -s qdisc show dev {device}")
 _NO_ROUTE = N_("no route to {address}")
 
 NO_ROUTE = Fault(
-    "kernel.no_route", "route", _NO_ROUTE, N_("{place} has no route to {address}."), _LIST_ROUTES
+    "kernel.no_route", Part.ROUTE, _NO_ROUTE, N_("{place} has no route to {address}."), _LIST_ROUTES
 )
 REJECTING_ROUTE = Fault(
     "kernel.rejecting_route",
-    "route",
+    Part.ROUTE,
     _NO_ROUTE,
     N_("A route in {place} rejects packets to {address}: {route}"),
     _LIST_ROUTES,
 )
 UNKNOWN_ROUTE = Fault(
     "kernel.unknown_route",
-    "route",
+    Part.ROUTE,
     N_("not evaluated: {route}"),
     N_("The route from {place} to {address} cannot be followed: {route}"),
     _LIST_ROUTES,
-    Verdict.UNKNOWN,
-    is_unread=True,
+    Effect.NOT_READ,
 )
 WRONG_ROUTE = Fault(
     "kernel.wrong_route",
-    "route",
+    Part.ROUTE,
     N_("wrong route to {address}"),
     N_("{place} has a wrong route to {address}: {route}"),
     _LIST_ROUTES,
 )
 OWN_ADDRESS = Fault(
     "kernel.own_address",
-    "route",
+    Part.ROUTE,
     N_("{address} is its own address"),
     N_("{place} also has the address {address}, on {device}, so it cannot exchange packets with its owner."),
     N_("List the addresses in {place}: ip addr show"),
 )
 NO_FORWARDING = Fault(
     stack.NO_FORWARDING,
-    "route",
+    Part.ROUTE,
     N_("forwarding is off"),
     N_("{place} does not have the address {address}, and forwarding is off: {setting} is 0."),
     N_("Check in {place}: ip addr show; sysctl {setting}"),
 )
 REVERSE_PATH = Fault(
     "kernel.reverse_path",
-    "route",
+    Part.ROUTE,
     N_("dropped by rp_filter"),
     N_("rp_filter in {place} drops packets from {address} on {device}. The route back is: {route}"),
     _LIST_ROUTES,
 )
 DEVICE_DOWN = Fault(
     "kernel.device_down",
-    "device",
+    Part.DEVICE,
     N_("{device} is down"),
     N_("Interface {device} of {place} is down."),
     N_("Check in {place}: ip link show {device}"),
 )
 NO_ARP = Fault(
     "kernel.no_arp",
-    "neighbour",
+    Part.NEIGHBOUR,
     N_("ARP is off on {device}"),
     N_("ARP is off on interface {device} of {place}."),
     DEVICE_DOWN.advice,
 )
 SILENT_HOP = Fault(
     "kernel.silent_hop",
-    "neighbour",
+    Part.NEIGHBOUR,
     N_("{address} does not reply"),
     N_("Next hop {address} does not reply to ARP or ND from {place}. The route is: {route}"),
     _LIST_ROUTES,
 )
 WRONG_NEIGHBOUR = Fault(
     "kernel.wrong_neighbour",
-    "neighbour",
+    Part.NEIGHBOUR,
     N_("wrong MAC address for {address}"),
     N_("The neighbour entry for {address} in {place} has the MAC address {mac}, not {expected}."),
     N_("List the entries in {place}: ip neigh show {address}"),
 )
 WRONG_MAC = Fault(
     "kernel.wrong_mac",
-    "device",
+    Part.DEVICE,
     N_("{device} has a different MAC address"),
     N_("OVN sends the packet to the MAC address {mac}, but {device} of {place} has {expected}."),
     DEVICE_DOWN.advice,
 )
 QUEUE_DROPS = Fault(
     "kernel.qdisc",
-    "device",
+    Part.DEVICE,
     N_("dropped by tc on {device}"),
     N_("Traffic control in {place} drops packets on {device}: {rule}"),
     _LIST_QDISCS,
 )
-QUEUE_DROPS_SOME = QUEUE_DROPS._replace(verdict=Verdict.PARTLY)
+QUEUE_DROPS_SOME = QUEUE_DROPS._replace(verdict=Effect.STOPS_SOME)
 TC_FILTER = Fault(
     "kernel.tc_filter",
-    "device",
+    Part.DEVICE,
     N_("tc filters on {device} not evaluated"),
     N_("A tc filter on {device} in {place} may drop or redirect it: {rule}"),
     N_("List the filters in {place}: tc -s filter show dev {device} {direction}"),
-    Verdict.UNKNOWN,
-    is_unread=True,
+    Effect.NOT_READ,
 )
 FIREWALL = Fault(
     "kernel.firewall",
-    "firewall",
+    Part.FIREWALL,
     N_("dropped in chain {chain}"),
     N_("Dropped by {tool} in {place}: {rule}"),
     _LIST_RULES,
@@ -151,92 +147,90 @@ NO_LOCAL_ENDPOINT = FIREWALL._replace(
 )
 FIREWALL_AT_RANDOM = Fault(
     "kernel.firewall",
-    "firewall",
+    Part.FIREWALL,
     FIREWALL.brief,
     N_("{tool} in {place} drops some packets: {rule}"),
     _LIST_RULES,
-    Verdict.PARTLY,
+    Effect.STOPS_SOME,
 )
 FIREWALL_UNKNOWN = Fault(
     "kernel.unknown_rule",
-    "firewall",
+    Part.FIREWALL,
     N_("not evaluated: {rule}"),
     N_("The result depends on a rule in {place} that is not evaluated: {rule}"),
     N_("List the rules in {place}: iptables-save -c; ip6tables-save -c; nft list ruleset"),
-    Verdict.UNKNOWN,
-    is_unread=True,
+    Effect.NOT_READ,
 )
 DEVICE_UNKNOWN = Fault(
     "kernel.unknown_device",
-    "device",
+    Part.DEVICE,
     FIREWALL_UNKNOWN.brief,
     N_("The result depends on a part of {device} in {place} that is not evaluated: {rule}"),
     DEVICE_DOWN.advice,
-    Verdict.UNKNOWN,
-    is_unread=True,
+    Effect.NOT_READ,
 )
 NO_PROXY_RULE = Fault(
     "kernel.no_proxy_rule",
-    "nat",
+    Part.NAT,
     N_("no rule for {target}"),
     N_("{place} has no kube-proxy rule that sends {target} to an endpoint of Service {service}."),
     N_("Check kube-proxy on that node: kubectl get pods -n kube-system -o wide -l k8s-app=kube-proxy"),
 )
 NO_REAL_SERVER = Fault(
     "kernel.no_real_server",
-    "nat",
+    Part.NAT,
     N_("no endpoint for {target}"),
     N_("IPVS in {place} has no endpoint for {target}."),
     N_("List the virtual servers in {place}: ipvsadm -Ln"),
 )
 NO_MASQUERADE = Fault(
     "kernel.no_masquerade",
-    "nat",
+    Part.NAT,
     N_("no rule translates {address}"),
     N_("{place} sends it out with the pod's address {address}, although subnet {subnet} has natOutgoing."),
     N_("kube-ovn-cni writes the missing NAT rules. Check it on that node: ko-tui why {place}"),
-    Verdict.UNKNOWN,  # the physical network may have a route to the pods
+    Effect.MAY_STOP,  # the physical network may have a route to the pods
 )
 NOT_TRACKED = Fault(
     "kernel.not_tracked",
-    "nat",
+    Part.NAT,
     N_("skipped without conntrack"),
     N_("{place} does not translate it, because a rule turns off conntrack: {rule}"),
     _LIST_RULES,
 )
 FOREIGN_SOURCE = Fault(
     "kernel.foreign_source",
-    "nat",
+    Part.NAT,
     N_("{address} is not its address"),
     N_("{place} sends it out with the source address {address}, which it does not have."),
     N_("Check that the physical network routes {address} to {place}."),
-    Verdict.UNKNOWN,
+    Effect.MAY_STOP,
 )
 XFRM_BLOCKS = Fault(
     "kernel.xfrm",
-    "firewall",
+    Part.FIREWALL,
     N_("blocked by an IPsec policy"),
     N_("Blocked by an IPsec policy in {place}: {rule}"),
     N_("List the policies in {place}: ip xfrm policy"),
 )
 LOW_TTL = Fault(
     "kernel.low_ttl",
-    "route",
+    Part.ROUTE,
     N_("TTL {ttl} expires"),
     N_("The TTL expires in a router: net.ipv4.ip_default_ttl is {ttl} in {place}."),
     N_("Check in {place}: sysctl net.ipv4.ip_default_ttl"),
 )
 TUNNEL_NEIGHBOUR = Fault(
     "tunnel_neighbour",
-    "neighbour",
+    Part.NEIGHBOUR,
     WRONG_NEIGHBOUR.brief,
     N_("Open vSwitch on {node} sends tunnel packets for {address} to the MAC address {mac}, not {expected}."),
     N_("List its neighbours: ko-tui appctl {node} tnl/neigh/show"),
-    Verdict.UNKNOWN,  # it may be that of an ARP proxy
+    Effect.MAY_STOP,  # it may be that of an ARP proxy
 )
 NO_LISTENER = Fault(
     "kernel.no_listener",
-    "socket",
+    Part.SOCKET,
     N_("{port} is closed"),
     N_("No process in {place} listens on {port}. Open ports: {others}."),
     _LIST_SOCKETS,
@@ -246,35 +240,35 @@ WRONG_TARGET_PORT = NO_LISTENER._replace(
 )
 OTHER_ADDRESS = Fault(
     "kernel.other_listener",
-    "socket",
+    Part.SOCKET,
     N_("{port} is open only on {bound}"),
     N_("{place} listens on {port} only at {bound}, not at {address}."),
     N_("Make the application listen on {address}, or on all addresses."),
 )
 FULL_BACKLOG = Fault(
     "kernel.full_backlog",
-    "socket",
+    Part.SOCKET,
     N_("the queue of {port} is full"),
     N_("The process that listens on {port} in {place} does not accept connections: its queue is full."),
     _LIST_SOCKETS,
 )
 IGNORES_PINGS = Fault(
     "kernel.ignores_pings",
-    "socket",
+    Part.SOCKET,
     N_("ignores pings"),
     N_("{place} ignores pings: {setting} is 1."),
     N_("Trace a TCP or UDP port instead."),
 )
 WRONG_REPLY = Fault(
     "kernel.wrong_reply",
-    "socket",
+    Part.SOCKET,
     N_("no socket for the reply"),
     N_("{place} gets it from {source}, but the client expects it from {expected}."),
     N_("Check that the request and the reply pass the same NAT."),
 )
 TUNNEL_BRIDGE = Fault(
     "tunnel_bridge",
-    "openflow",
+    Part.OPENFLOW,
     N_("{bridge} drops the tunnel's packets"),
     N_("Bridge {bridge} of {place} drops the tunnel's packets. {why}"),
     N_("List its flows: ko-tui ofctl {node} dump-flows {bridge}"),

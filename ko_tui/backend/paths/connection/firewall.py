@@ -13,7 +13,7 @@ from ko_tui.backend.model.facts.nftables import KUBE_PROXY
 from ko_tui.backend.model.facts.stack import KUBE_OVN, Stack
 from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, noting
-from ko_tui.ovn.explain.model import Effect
+from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.linux.hooks import Hook, pass_hook
 from ko_tui.ovn.linux.listings import matching_xfrm_policies
 from ko_tui.ovn.linux.packet import KernelPacket
@@ -99,7 +99,7 @@ class Firewall:
             words = set(policy.split())
             if len(policies) == 1 and "block" in words and words.isdisjoint(_OTHER_XFRM_SELECTORS):
                 raise faults.XFRM_BLOCKS.at(self.place, rule=policy)
-            self.record.add("firewall", self.place, tr("IPsec policies not evaluated"), Effect.NOT_READ)
+            self.record.add(Part.FIREWALL, self.place, tr("IPsec policies not evaluated"), Effect.NOT_READ)
 
     def balance(self, packet: KernelPacket) -> KernelPacket:
         """Return a request after IPVS."""
@@ -112,7 +112,7 @@ class Firewall:
         balanced = replace(
             packet, destination=address, port=int(port), asked=packet.destination, asked_port=packet.port
         )
-        self.record.add("nat", self.place, f"IPVS {packet.target} → {balanced.target}", Effect.REWRITES)
+        self.record.add(Part.NAT, self.place, f"IPVS {packet.target} → {balanced.target}", Effect.REWRITES)
         return balanced
 
     def loss_by(self, fault: faults.Fault, rule: Rule) -> PathEnds:
@@ -185,9 +185,9 @@ class Firewall:
                 "A rule in {place} translates it: {rule}", place=self.place, rule=rule.text
             )
         if after.source != before.source:
-            self.record.add("nat", self.place, f"SNAT {before.source} → {after.source}", Effect.REWRITES)
+            self.record.add(Part.NAT, self.place, f"SNAT {before.source} → {after.source}", Effect.REWRITES)
         if after.target != before.target:
             if not is_usual and self.stack.is_local(after.destination):
-                self.record.add("proxy", self.place, tr("redirected to a local proxy"), Effect.NOT_READ)
+                self.record.add(Part.PROXY, self.place, tr("redirected to a local proxy"), Effect.NOT_READ)
             text = f"{way.translation.target} {before.target} → {after.target}"
-            self.record.add("nat", self.place, text, Effect.REWRITES)
+            self.record.add(Part.NAT, self.place, text, Effect.REWRITES)

@@ -11,14 +11,14 @@ from ko_tui.backend.paths.connection.walk import Walk
 from ko_tui.backend.paths.diagnosis.next_steps import next_step
 from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, NextStep, obstacle
 from ko_tui.backend.paths.trace.model import Leg
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect, Part
 from ko_tui.texts.i18n import tr
 
 _SYMPTOMS = (
-    "route",
-    "device",
-    "neighbour",
-    "nat",
+    Part.ROUTE,
+    Part.DEVICE,
+    Part.NEIGHBOUR,
+    Part.NAT,
 )  # the parts of a kernel that Kube-OVN and kube-proxy set up
 
 
@@ -38,7 +38,7 @@ def path_of_walk(walk: Walk, logical: Path, predicted: Leg) -> Path:
         and (
             end is None
             or end.statement.key != PATH_UNREAD
-            or any(hop.part == "wire" for hop in record.request)
+            or any(hop.part is Part.WIRE for hop in record.request)
         ),
         tunnels=frozenset(record.tunnels),
     )
@@ -57,7 +57,7 @@ def _delivered(walk: Walk, path: Path) -> Path:
     steps = (NextStep(difference.key, difference.next_step),) if difference else ()
     last = replace(
         path.request[-1],
-        finding=verdict_finding("delivered", Verdict.DELIVERED, title),
+        finding=verdict_finding("delivered", Effect.PASSES, title),
         next_steps=steps,
         causes=(),
     )
@@ -91,8 +91,8 @@ def _completed(path: Path, logical: Path, *, has_entered: bool) -> Path:
 
 def _explains(expected: Hop, loss: Hop) -> bool:
     """Return whether a fault of an object is why a kernel loses the packet, as a missing port is for a failed ARP."""
-    is_fault = expected.is_loss and expected.stops and expected.part != "table"
-    return is_fault and (expected.part == "destination" or loss.part in _SYMPTOMS)
+    is_fault = expected.is_loss and expected.stops and expected.part is not Part.TABLE
+    return is_fault and (expected.part is Part.DESTINATION or loss.part in _SYMPTOMS)
 
 
 def _sends_other_packet(walk: Walk, predicted: Leg) -> bool:

@@ -40,8 +40,8 @@ from ko_tui.backend.paths.diagnosis.subject_rules import packet_path
 from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, NextStep
 from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.backend.paths.trace.recorded import has_whole_path
+from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.packet import host_of
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import tr
 
 _TUNNEL_PROBLEMS = (Isolated.key, PodUnreached.key)
@@ -104,7 +104,7 @@ def walk_hosts(cluster: Cluster, logical: Connection) -> Connection:
         title = tr("The pods' kernels are not read for a packet that a NAT gateway sends back into its VPC.")
         return logical.showing(
             logical.path.followed_by(
-                Hop.unread("route", "", verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title))
+                Hop.unread(Part.ROUTE, "", verdict_finding(PATH_UNREAD, Effect.NOT_READ, title))
             )
         )
     predicted = replace(logical.leg, model=current_model(cluster))
@@ -165,7 +165,7 @@ def _from_walks(
     shown = next(address for address, path in paths.items() if path is worst)
     title = tr("The kernels of only {count} endpoints are read.", count=len(walks))
     gap = Hop.unread(
-        "socket", "", verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title, tr(CHECK_ONE_ENDPOINT))
+        Part.SOCKET, "", verdict_finding(PATH_UNREAD, Effect.NOT_READ, title, tr(CHECK_ONE_ENDPOINT))
     )
     paths |= {address: known.get(address, Path(worst.legs, ())).followed_by(gap) for address in unread}
     order = [address for address in known | paths if address in paths]

@@ -21,7 +21,7 @@ from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.kernel import Kernel, Routed
 from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, reading
 from ko_tui.ovn.addresses import in_networks
-from ko_tui.ovn.explain.model import Effect
+from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.linux.routing import Route
 from ko_tui.texts.i18n import tr
@@ -49,7 +49,7 @@ class Host(NamedTuple):
             return Routed(
                 replace(packet, source=packet.source or self.nics[0].ip(packet.family)), Route("unicast")
             )
-        with reading("route", self.name):
+        with reading(Part.ROUTE, self.name):
             return self.kernel.send(packet)
 
     def receive(self, packet: KernelPacket, nic: Endpoint, mac: str) -> Routed:
@@ -58,7 +58,7 @@ class Host(NamedTuple):
             if not in_networks(packet.destination, ",".join(nic.ips)):
                 raise PathEnds
             return Routed(packet, Route("local"))
-        with reading("route", self.name):
+        with reading(Part.ROUTE, self.name):
             link = self.link_of(nic)
             if link is None:
                 raise UnreadError(
@@ -71,8 +71,8 @@ class Host(NamedTuple):
     def receive_from_network(self, packet: KernelPacket, address: str) -> Routed:
         """Return where a packet goes that the physical network delivers to the device with an address."""
         if self.kernel is None:
-            raise PathEnds.unread("route", self.name, tr("its network stack was not read"))
-        with reading("route", self.name):
+            raise PathEnds.unread(Part.ROUTE, self.name, tr("its network stack was not read"))
+        with reading(Part.ROUTE, self.name):
             return self.kernel.receive_from_network(packet, address)
 
     def link_of(self, nic: Endpoint) -> Link | None:
@@ -103,7 +103,7 @@ class Hosts:
         """Return the host that has a NIC. Raises PathEnds."""
         name = nic.pod_key if nic.kind == "attachment" else nic.display_key
         if name not in self._by_name:
-            with reading("route", name):
+            with reading(Part.ROUTE, name):
                 self._by_name[name] = self._read(name, nic)
         return self._by_name[name]
 
@@ -111,7 +111,7 @@ class Hosts:
         """Pass the third packet of a TCP connection through each firewall. Raises PathEnds."""
         for host in self._by_name.values():
             if host.kernel:
-                with reading("firewall", host.name):
+                with reading(Part.FIREWALL, host.name):
                     host.kernel.firewall.filter_ack()
 
     def _read(self, name: str, nic: Endpoint) -> Host:
@@ -130,9 +130,9 @@ class Hosts:
     def _note_missing_kernel(self, name: str, nic: Endpoint) -> None:
         if nic.kind == "address" or nic.vm:
             text = tr("not tested: the guest of a VM") if nic.vm else tr("not tested: outside the cluster")
-            self._record.assume("socket", name, text)
+            self._record.assume(Part.SOCKET, name, text)
         else:
-            self._record.add("socket", name, tr("its network stack was not read"), Effect.NOT_READ)
+            self._record.add(Part.SOCKET, name, tr("its network stack was not read"), Effect.NOT_READ)
 
 
 def stack_of(model: Model, nic: Endpoint, family: int) -> Stack | None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.connection.data import ConnectionData, Path
 from ko_tui.backend.paths.hops import Hop, obstacle
-from ko_tui.ovn.explain.model import Basis, Effect
+from ko_tui.ovn.effects import Basis, Effect, Part
 
 _WORST_FIRST = (Outcome.FAILS, Outcome.BLOCKED, Outcome.NOT_CHECKED, Outcome.ALLOWED, Outcome.DELIVERED)
 
@@ -33,7 +33,7 @@ def deciding_hop(connection: ConnectionData) -> Hop:
     seen = obstacle(hop for hop in (*attempts, *connection.shared) if hop.basis is Basis.OBSERVED)
     if seen is None:
         return attempts[-1]
-    is_worse = seen.part == "probe" and seen.stops and read is end and not loses_all(connection)
+    is_worse = seen.part is Part.PROBE and seen.stops and read is end and not loses_all(connection)
     return read if read.is_loss and obstacle(attempts) and not is_worse else seen
 
 

@@ -13,6 +13,7 @@ from ko_tui.backend.paths.connection.devices import pass_device
 from ko_tui.backend.paths.connection.firewall import Firewall
 from ko_tui.backend.paths.connection.record import PathRecord
 from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.effects import Part
 from ko_tui.ovn.linux.hooks import ALL_PRIORITIES, Hook
 from ko_tui.ovn.linux.packet import KernelPacket, SocketOwner
 from ko_tui.ovn.linux.routing import Route
@@ -118,7 +119,7 @@ class Kernel:
         device = _device(route)
         hop = route.gateway or packet.destination
         via = f" via {route.gateway}" if route.gateway else ""
-        self._record.add("route", self.place, f"dev {device}{via} src {packet.source}")
+        self._record.add(Part.ROUTE, self.place, f"dev {device}{via} src {packet.source}")
         hook = self._hook("POSTROUTING", original, self._address_on(route.device, hop))
         packet = self.firewall.pass_hook(hook, replace(packet, interface=device))
         pass_device(self.stack, self.place, device, "egress", packet)

@@ -24,12 +24,11 @@ from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.backend.paths.trace.next_hop import ProbeNotAllowedError, choose_mac
 from ko_tui.backend.paths.trace.plan import NEW_CONNECTION, UNKNOWN_MAC
 from ko_tui.backend.paths.trace.run import trace_leg
-from ko_tui.ovn.explain.model import Basis, Effect
+from ko_tui.ovn.effects import Basis, Effect, Part
 from ko_tui.ovn.explain.priorities import ACL_OFFSET, NORTHD_PRIORITY
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.packet import ECHO_TYPES, Packet, Protocol
 from ko_tui.ovn.simulate.conntrack import Tracker
-from ko_tui.ovn.verdict import Verdict
 
 _TCP_ACK = 0x10
 
@@ -73,7 +72,7 @@ class Legs:
             leg.traced
         )
         end = obstacle(hops)
-        if record.is_reply and (leg.flows.verdict is Verdict.REPLIED or (end and end.stops)):
+        if record.is_reply and (leg.flows.is_answered or (end and end.stops)):
             self._lose_reply(leg, hops)
             raise PathEnds
         continues = end is None or (leg.flows.arrives and end.effect is Effect.MAY_STOP)
@@ -106,9 +105,9 @@ class Legs:
             advice = next_step("acl", switch=outcome.datapath).text
             raise PathEnds(
                 Hop.of(
-                    "acl",
+                    Part.ACL,
                     outcome.datapath,
-                    verdict_finding("acl", Verdict.DROPPED, ack.flows.headline, advice),
+                    verdict_finding("acl", Effect.STOPS, ack.flows.headline, advice),
                 )
             )
 
@@ -176,7 +175,7 @@ class Legs:
 
     def _resolved_mac(self, host: Host, plan: TracePlan, routed: Routed, resolution: Resolution) -> str:
         if resolution.loss:
-            raise PathEnds(Hop.of("neighbour", host.name, resolution.loss))
+            raise PathEnds(Hop.of(Part.NEIGHBOUR, host.name, resolution.loss))
         if resolution.mac:
             self.passed.append(resolution.trace)
             return resolution.mac
@@ -184,7 +183,7 @@ class Legs:
             return self._usual_mac(plan)
         # Once a router has failed, an IPv6 host prefers any other route (RFC 4191, section 3.2).
         may_fall_back = ":" in routed.route.gateway and routed.route.network != "::/0"
-        fault = faults.SILENT_HOP._replace(verdict=Verdict.UNKNOWN) if may_fall_back else faults.SILENT_HOP
+        fault = faults.SILENT_HOP._replace(verdict=Effect.MAY_STOP) if may_fall_back else faults.SILENT_HOP
         raise fault.at(
             host.name, address=routed.next_hop, route=routed.route.description, family=plan.packet.family
         )

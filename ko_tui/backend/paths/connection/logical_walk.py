@@ -12,6 +12,7 @@ from ko_tui.backend.paths.trace.gateway import trace_past_gateway
 from ko_tui.backend.paths.trace.model import Leg, TraceLeg, TracePlan
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.paths.trace.proxy import plan_to_endpoint, trace_past_proxy
+from ko_tui.ovn.effects import Part
 from ko_tui.texts.i18n import join
 
 
@@ -25,7 +26,7 @@ def walk_request(plan: TracePlan, trace: TraceLeg) -> Path:
     except NoDestinationMacError as error:
         title = join(" ", (path.end.statement.title, error.what))
         return path.followed_by(
-            Hop.of("neighbour", "", verdict_finding("gateway_no_backend", error.verdict, title))
+            Hop.of(Part.NEIGHBOUR, "", verdict_finding("gateway_no_backend", error.verdict, title))
         )
     return _continued(path, leg) if leg else path
 
@@ -46,7 +47,8 @@ def walk_to_endpoint(plan: TracePlan, endpoint: str, trace: TraceLeg, first: Pat
         return walk_request(replace(plan, lb_dst=endpoint), trace)
     except NoDestinationMacError as error:  # a proxy has chosen an address that no port has
         return Path(
-            first.legs, (Hop.of("neighbour", "", verdict_finding(error.reason, error.verdict, error.what)),)
+            first.legs,
+            (Hop.of(Part.NEIGHBOUR, "", verdict_finding(error.reason, error.verdict, error.what)),),
         )
 
 
@@ -57,6 +59,6 @@ def walk_neighbours(path: Path) -> Path:
     for resolution in usual_resolutions(path.legs[0], path.reply_leg):
         path = replace(path, simulations=path.simulations + resolution.trace.steps)
         if loss := resolution.loss:
-            hop = Hop.of("neighbour", resolution.trace.plan.source.display_key, loss)
+            hop = Hop.of(Part.NEIGHBOUR, resolution.trace.plan.source.display_key, loss)
             return replace(path, request=(hop,), reply=(), reply_leg=None)
     return path

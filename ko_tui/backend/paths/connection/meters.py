@@ -10,8 +10,8 @@ from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.model import Leg
+from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.explain.trace.lossy_actions import Meter, lossy_actions
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import tr
 
 
@@ -26,7 +26,7 @@ def _read(leg: Leg, meter: Meter) -> Hop:
     rule = meter_owner(leg.model, stage.stage.uuid)
     owner = f"{rule.owner.kind} {rule.owner.path}" if rule and rule.owner else stage.datapath
     text = tr("{rate} kbit/s, by a QoS rule of {owner}", rate=meter.rate, owner=owner)
-    hop = Hop("meter", f"node/{node}", text)
+    hop = Hop(Part.METER, f"node/{node}", text)
     try:
         drops = meter_drops(leg.model, node, stage.stage.uuid)
     except UnreadError as error:
@@ -42,5 +42,7 @@ def _read(leg: Leg, meter: Meter) -> Hop:
         match=stage.stage.match,
     )
     advice = tr("List the QoS rules: ko-tui nbctl qos-list {switch}", switch=stage.datapath)
-    finding = verdict_finding("meter", Verdict.PARTLY if drops.is_rising else Verdict.UNKNOWN, title, advice)
+    finding = verdict_finding(
+        "meter", Effect.STOPS_SOME if drops.is_rising else Effect.MAY_STOP, title, advice
+    )
     return Hop.of(hop.part, hop.place, replace(finding, cause=rule), text)

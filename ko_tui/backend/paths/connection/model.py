@@ -14,6 +14,7 @@ from ko_tui.backend.paths.connection.data import ConnectionData, Path
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.model import Leg
+from ko_tui.ovn.effects import Part
 from ko_tui.ovn.explain.model import ExplainedTrace
 
 
@@ -58,7 +59,7 @@ class Connection(ConnectionData, frozen=True, dict=True):
         """Return the connection with its losses in logical tables as only assumed, since a node may differ."""
         paths = (
             path.ending_with(path.end.in_doubt(doubt))
-            if path.end.is_loss and path.end.part == "table"
+            if path.end.is_loss and path.end.part is Part.TABLE
             else path
             for path in self.paths
         )

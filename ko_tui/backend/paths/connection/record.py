@@ -13,9 +13,8 @@ from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, obstacle
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.model import Basis, Effect
+from ko_tui.ovn.effects import Basis, Effect, Part
 from ko_tui.ovn.packet import split_port
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import join, tr
 
 
@@ -26,7 +25,7 @@ class PathEnds(Exception):
         self.hop = hop
 
     @classmethod
-    def unread(cls, part: str, place: str, why: str) -> PathEnds:
+    def unread(cls, part: Part, place: str, why: str) -> PathEnds:
         """Return the end at a part inside the cluster that cannot be followed."""
         return cls(Hop(part, place, why, Effect.NOT_READ))
 
@@ -65,17 +64,17 @@ class PathRecord:
         """Whether each part was read, and passes the packets."""
         return not (self.has_ended_early or obstacle(self.hops))
 
-    def add(self, part: str, place: str, text: str, effect: Effect = Effect.PASSES) -> None:
+    def add(self, part: Part, place: str, text: str, effect: Effect = Effect.PASSES) -> None:
         """Add a hop that was read."""
         self.current.append(Hop(part, place, text, effect))
 
-    def assume(self, part: str, place: str, text: str) -> None:
+    def assume(self, part: Part, place: str, text: str) -> None:
         """Add a part that cannot be read, and is taken to pass the packet."""
         self.current.append(Hop(part, place, text, basis=Basis.ASSUMED))
 
     def add_wire(self) -> None:
         """Add that the packet passes the physical network between two nodes."""
-        self.assume("wire", "", tr("not tested between the nodes; --probe tests it"))
+        self.assume(Part.WIRE, "", tr("not tested between the nodes; --probe tests it"))
 
     def choose(self, endpoints: Sequence[str]) -> str:
         """Return the ``ADDRESS:PORT`` that this connection is balanced to."""
@@ -116,7 +115,7 @@ def noting(sentence: str, **facts: object) -> Iterator[None]:
 
 
 @contextmanager
-def reading(part: str, place: str) -> Iterator[None]:
+def reading(part: Part, place: str) -> Iterator[None]:
     """End the path if a read in the block fails."""
     try:
         yield
@@ -126,6 +125,6 @@ def reading(part: str, place: str) -> Iterator[None]:
         if not isinstance(failure, NoDestinationMacError):  # that concerns the next hop, and not this place
             title = tr("{name} could not be read: {why}", name=place, why=title)
         finding = verdict_finding(
-            PATH_UNREAD, Verdict.UNKNOWN, title, error.advice, place=place, is_not_saved=error.is_not_saved
+            PATH_UNREAD, Effect.NOT_READ, title, error.advice, place=place, is_not_saved=error.is_not_saved
         )
         raise PathEnds(Hop.unread(part, place, finding, tr("not read: {why}", why=error.what))) from None

@@ -10,7 +10,7 @@ from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.recorded import time_text
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect, Part
 from ko_tui.texts.i18n import tr
 
 RECORDED = "recorded"
@@ -22,7 +22,7 @@ RECORDED_OUTDATED = "recorded.outdated"
 def as_recorded(result: Connection, at: str) -> Connection:
     """Return a connection with the time at which its last part was recorded, ready for its recorded packets."""
     note = info_note(RECORDED, tr("Recorded at {time}.", time=time_text(at)), at=at)
-    shared = tuple(hop for hop in result.shared if hop.part != "probe")
+    shared = tuple(hop for hop in result.shared if hop.part is not Part.PROBE)
     return replace(result.noting(note, replacing={RECORDED}), shared=shared, recorded_at=at)
 
 
@@ -38,13 +38,13 @@ def checked_replay(result: Connection, recording: RecordedConnection) -> Connect
             "The result of the recording differs from that of the live cluster. Redaction, a failed "
             "read or a change while saving can cause that."
         )
-        doubt = Hop.of("recording", "", verdict_finding(RECORDED_DIFFERS, Verdict.UNKNOWN, title))
+        doubt = Hop.of(Part.RECORDING, "", verdict_finding(RECORDED_DIFFERS, Effect.MAY_STOP, title))
         return replace(result, paths=(Path(result.path.legs, (doubt,)),), shown=0)
     if result.works and recording.packets.show_failure:
         title = tr("The path shows no fault, but the recorded packets were lost.")
         result = result.noting(info_note(RECORDED, tr("Show them with --probe.")))
         return result.depending_on(
-            Hop.of("probe", "", verdict_finding(RECORDED_FAILURE, Verdict.UNKNOWN, title))
+            Hop.of(Part.PROBE, "", verdict_finding(RECORDED_FAILURE, Effect.MAY_STOP, title))
         )
     return result
 

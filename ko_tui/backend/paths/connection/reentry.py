@@ -19,7 +19,7 @@ from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.hops import Hop, physical_route
 from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.model import Effect
+from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.packet import split_port
 
 
@@ -42,7 +42,7 @@ def is_for_cluster(model: Model, plan: TracePlan, address: str, *, passed_proxy:
 def walk_reentry(path: Path) -> Path:
     """Return a path with its :func:`reentry_hop`, if it has one."""
     hop = reentry_hop(path)
-    return replace(path.followed_by(hop), skips_ovn=path.end.part == "bypass") if hop else path
+    return replace(path.followed_by(hop), skips_ovn=path.end.part is Part.BYPASS) if hop else path
 
 
 def reentry_hop(path: Path) -> Hop | None:
@@ -54,7 +54,7 @@ def reentry_hop(path: Path) -> Hop | None:
     try:
         return physical_route(address, path.end) if _enters_again(leg, address) else None
     except KoError as error:
-        return Hop("wire", address, UnreadError.of(error, "").what, Effect.NOT_READ)
+        return Hop(Part.WIRE, address, UnreadError.of(error, "").what, Effect.NOT_READ)
 
 
 def _enters_again(leg: Leg, address: str) -> bool:

@@ -34,6 +34,7 @@ from ko_tui.backend.paths.trace.plan import plan_between
 from ko_tui.backend.paths.trace.request import TraceRequest, check_request
 from ko_tui.errors import UsageError
 from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.output.trace_model import REMOTE
 from ko_tui.ovn.packet import IP_PROTOCOLS, Protocol, split_port
 from ko_tui.ovn.verdict import Verdict
@@ -56,14 +57,16 @@ def walk_reply(
     if (
         len(path.legs) > 1
         or path.end.stops
-        or request.end.part == "bypass"
+        or request.end.part is Part.BYPASS
         or not has_traceable_reply(request)
     ):
         return path
     try:
         plan = _plan_traceable_reply(request.model.cluster, request, known)
     except WrongGatewayError as error:
-        return replace(path, reply=(_loss("route", error.what, NextStep("wrong_gateway", error.next_step)),))
+        return replace(
+            path, reply=(_loss(Part.ROUTE, error.what, NextStep("wrong_gateway", error.next_step)),)
+        )
     reply = trace(plan, connections=request.connections) if plan else None
     if reply is None or _waits_for_router_outside(reply, request.plan.source):
         return path
@@ -73,7 +76,7 @@ def walk_reply(
             "It leaves by another node, unless {node} masquerades the client. That was not read.", node=node
         )
         end: Hop | None = Hop.unread(
-            "nat", node, verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title)
+            Part.NAT, node, verdict_finding(PATH_UNREAD, Effect.NOT_READ, title)
         ).in_reply()
     else:
         end = _reply_obstacle(reply, request)
@@ -126,8 +129,8 @@ def lost_reply(reply: Leg, why: str) -> Hop:
     return replace(end, finding=finding, causes=(), next_steps=loss.next_steps)
 
 
-def _loss(part: str, why: str, *steps: NextStep) -> Hop:
-    finding = verdict_finding(LOST_REPLY, Verdict.DROPPED, tr("Reply lost: {reason}", reason=why))
+def _loss(part: Part, why: str, *steps: NextStep) -> Hop:
+    finding = verdict_finding(LOST_REPLY, Effect.STOPS, tr("Reply lost: {reason}", reason=why))
     return replace(Hop.of(part, "", finding), next_steps=steps)
 
 
@@ -164,7 +167,7 @@ def _depends_on_masquerade(reply: Leg, request: Leg) -> bool:
 
 def _waits_for_router_outside(reply: Leg, client: Endpoint) -> bool:
     """Return whether the reply to a client outside waits for the MAC address of a next hop on a physical network."""
-    waits = reply.diagnosis.verdict is Verdict.CONTROLLER and client.kind == "address"
+    waits = reply.flows.waits and reply.diagnosis.is_by_flows and client.kind == "address"
     return waits and bool(exit_port(reply.traced, reply.model))
 
 
@@ -183,7 +186,7 @@ def has_traceable_reply(result: Leg) -> bool:
     """
     diagnosis = result.diagnosis
     trace = result.traced
-    if not diagnosis.arrives or diagnosis.verdict is Verdict.LEFT or result.plan.request.ct:
+    if diagnosis.verdict not in (Effect.PASSES, Effect.STOPS_SOME) or result.plan.request.ct:
         return False
     keeps_source = trace.last_address("src") == trace.packet.ip_src
     return len(trace.outputs) == 1 and (keeps_source or result.connections is not None)
@@ -195,7 +198,7 @@ def _why_lost(reply: Leg, sender: Endpoint) -> str:
     finding = reply.end.statement
     if reply.difference:
         return reply.difference.title  # the route that the reply takes instead is not at fault
-    if not reply.diagnosis.arrives or finding.key in _SENT_OUT:
+    if not reply.diagnosis.arrives or reply.flows.is_answered or finding.key in _SENT_OUT:
         reason = reply.diagnosis.is_by_flows and reply.flows.reason
         return next((cause.title for cause in reply.end.causes), reason or finding.title)
     ports = ", ".join(trace.outputs)
@@ -225,11 +228,11 @@ def ignored_reply(reply: Leg, request: Leg) -> Hop | None:
                 source=source,
                 address=address,
             )
-            return _loss("nat", why, next_step("acl", switch=stage.datapath))
+            return _loss(Part.NAT, why, next_step("acl", switch=stage.datapath))
     why = tr(
         "it comes from {source}, not {address}, so the client ignores it", source=source, address=address
     )
-    return _loss("nat", why, next_step("endpoint"))
+    return _loss(Part.NAT, why, next_step("endpoint"))
 
 
 def reply_request(cluster: Cluster, result: Leg, known: Mapping[str, Endpoint] = {}) -> TraceRequest:

@@ -11,11 +11,11 @@ from msgspec.structs import replace
 
 from ko_tui.backend.paths.diagnosis.wording import worded
 from ko_tui.backend.paths.trace.model import Leg
+from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.explain.model import ExplainedStage, PathStep, Weight
 from ko_tui.ovn.explain.trace.effect import sets_next_hop
 from ko_tui.ovn.explain.trace.rail import Rail, RailRow, make_rail
 from ko_tui.ovn.output.trace_model import MISROUTED
-from ko_tui.ovn.verdict import Verdict
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.recorded import PointCounts
@@ -125,19 +125,19 @@ class WholePath(Struct, frozen=True, dict=True):
 
     @property
     def is_lost_before_stages(self) -> bool:
-        return any(step.stops and step.part != "dns" for step in self.result.explained.steps_before)
+        return any(step.stops and step.part is not Part.DNS for step in self.result.explained.steps_before)
 
     def _with_tables(
         self, rows: Sequence[RailRow], datapath: DatapathTrace, is_unfolded: bool
     ) -> list[RailRow]:
-        ends = (index + 1 for index, row in enumerate(rows) if row.step and row.step.part == "openflow")
+        ends = (index + 1 for index, row in enumerate(rows) if row.step and row.step.part is Part.OPENFLOW)
         end = next(ends, len(rows) - 1)
         return [*rows[:end], *self._table_rows(datapath, is_unfolded=is_unfolded), *rows[end:]]
 
     def _table_rows(self, datapath: DatapathTrace, *, is_unfolded: bool) -> Iterator[RailRow]:
         """Yield a heading for each pass, and its lookups. Those without effect are left out unless ``is_unfolded``."""
         for number, node_pass in enumerate(datapath.passes):
-            step = PathStep("openflow", f"node/{node_pass.node}", node_pass.end_text)
+            step = PathStep(Part.OPENFLOW, f"node/{node_pass.node}", node_pass.end_text)
             yield RailRow("table", 0, step, table=(number, -1))
             for index, lookup in enumerate(node_pass.lookups):
                 if is_unfolded or lookup.fit != "quiet":
@@ -162,13 +162,13 @@ def _lost_reply(reply: Leg, request: Connection) -> Rail:
     rail = make_rail(
         replace(
             worded(reply.flows, reply.diagnosis, reply.end),
-            rule_verdict=Verdict.DROPPED,
+            rule_effect=Effect.STOPS,
             target=request.plan.client.display_key,
             resumed=None,
         )
     )
     routes = [index for index in rail.path if sets_next_hop(rail.stages[index])]
-    is_misrouted = reply.flows.verdict is not Verdict.DROPPED or reply.traced.reason == MISROUTED
+    is_misrouted = reply.flows.effect is not Effect.STOPS or reply.traced.reason == MISROUTED
     if not (routes and is_misrouted) or request.plan.source.lsp in reply.traced.outputs:
         return rail
     stages = list(rail.stages)

@@ -34,8 +34,8 @@ from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.quick import QuickTracer
 from ko_tui.backend.paths.trace.run import trace_leg
 from ko_tui.errors import KoError
+from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.packet import host_of
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_, tr
 
 CHECK_ONE_ENDPOINT = N_("To check one endpoint and its node, add --backend POD.")
@@ -71,8 +71,8 @@ def _to_all(cluster: Cluster, first: Connection, cancel: Cancel | None) -> Conne
             count=len(first.leg.service_endpoints),
             why=error.what,
         )
-        finding = verdict_finding("endpoints_not_traced", Verdict.UNKNOWN, title, error.next_step)
-        return first.depending_on(Hop.unread("service", "", finding))
+        finding = verdict_finding("endpoints_not_traced", Effect.NOT_READ, title, error.next_step)
+        return first.depending_on(Hop.unread(Part.SERVICE, "", finding))
     ranks = {
         address: (not path.end.is_loss, path.end.passes, host_of(address) in first.plan.source.ips)
         for address, path in paths.items()
@@ -166,9 +166,9 @@ def _unread_nodes(plan: TracePlan, nodes: NodeLimit) -> Iterator[Hop]:
     if nodes.left_out:
         title = tr("{count} nodes of the endpoints were not checked.", count=len(nodes.left_out))
         finding = verdict_finding(
-            "nodes_not_checked", Verdict.UNKNOWN, title, tr(CHECK_ONE_ENDPOINT), nodes=nodes.left_out
+            "nodes_not_checked", Effect.NOT_READ, title, tr(CHECK_ONE_ENDPOINT), nodes=nodes.left_out
         )
-        yield Hop.unread("node", plan.service.key, finding)
+        yield Hop.unread(Part.NODE, plan.service.key, finding)
 
 
 def _known_pods(cluster: Cluster, service: Endpoint, backends: Sequence[str]) -> list[Endpoint]:

@@ -31,12 +31,11 @@ from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS, DatapathTrace
 from ko_tui.backend.paths.trace.ofproto_passes import describe_culprit, end_of, is_foreign, read_lookups
 from ko_tui.backend.paths.trace.outdated import why_outdated
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.model import Effect
+from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.output.ofproto_trace import parse
 from ko_tui.ovn.output.trace_model import MISROUTED
 from ko_tui.ovn.packet import IP_PROTOCOLS, Protocol, openflow_name
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_, join, plural, tr
 from ko_tui.util.regex import regex
 
@@ -52,9 +51,9 @@ def check_switches(cluster: Cluster, walks: Sequence[Walk]) -> None:
         for walk in walks:
             walk.record.request.append(
                 Hop.unread(
-                    "openflow",
+                    Part.OPENFLOW,
                     "",
-                    verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, tr("The path was only partly read.")),
+                    verdict_finding(PATH_UNREAD, Effect.NOT_READ, tr("The path was only partly read.")),
                 )
             )
         return
@@ -72,9 +71,7 @@ def check_switches(cluster: Cluster, walks: Sequence[Walk]) -> None:
 
 def unconfirmed_by_openflow(cluster: Cluster, lost: Leg) -> Finding | None:
     """Return a doubt if the logical flows drop a packet, and the nodes' OpenFlow delivers it or cannot be read."""
-    if lost.flows.verdict is not Verdict.DROPPED or not (
-        lost.diagnosis.is_by_flows and lost.plan.source.node
-    ):
+    if lost.flows.effect is not Effect.STOPS or not (lost.diagnosis.is_by_flows and lost.plan.source.node):
         return None
     try:
         last = trace_datapath(cluster, lost, seconds=SECONDS, retries=0).passes[-1]
@@ -105,7 +102,7 @@ def _check_walk(walk: Walk, traces: Sequence[tuple[Leg, DatapathTrace | KoError]
     nodes: dict[str, None] = {}
     for leg, outcome in traces:
         record.is_reply = leg.traced.is_reply
-        with record.until_end(), reading("openflow", f"node/{leg.plan.source.node}"):
+        with record.until_end(), reading(Part.OPENFLOW, f"node/{leg.plan.source.node}"):
             nodes |= dict.fromkeys(_check_leg(leg, outcome, record).nodes)
         if record.finding:
             break
@@ -115,7 +112,7 @@ def _check_walk(walk: Walk, traces: Sequence[tuple[Leg, DatapathTrace | KoError]
     hops = [hop for hop in record.request if not hop.is_routine]
     if nodes and not record.has_ended_early:
         hops.insert(
-            0, Hop("openflow", "", plural(len(nodes), "agrees on {count} node", "agrees on {count} nodes"))
+            0, Hop(Part.OPENFLOW, "", plural(len(nodes), "agrees on {count} node", "agrees on {count} nodes"))
         )
     whole = walk.record
     if any(hop.stops for hop in hops):  # the packet does not reach the later hops
@@ -143,7 +140,7 @@ def _check_translated_reply(legs: Sequence[Leg], traces: Sequence[Callable[[], D
     for leg, trace in translated:
         record = PathRecord()
         record.is_reply = True
-        with record.until_end(), reading("openflow", f"node/{trace.passes[-1].node}"):
+        with record.until_end(), reading(Part.OPENFLOW, f"node/{trace.passes[-1].node}"):
             _repeat_last_pass(leg, trace)
         # A snapshot has the reply of the endpoint that was shown when it was saved.
         if leg.model.cluster.live or all(hop.effect is not Effect.NOT_READ for hop in record.reply):
@@ -166,7 +163,7 @@ def _repeat_last_pass(leg: Leg, trace: DatapathTrace) -> None:
         dropped = replace(last, lookups=lookups, end="dropped")
         ends = tr("dropped")
         raise PathEnds(
-            Hop.of("openflow", f"node/{last.node}", _difference(leg, DatapathTrace([dropped]), ends), ends)
+            Hop.of(Part.OPENFLOW, f"node/{last.node}", _difference(leg, DatapathTrace([dropped]), ends), ends)
         )
 
 
@@ -183,7 +180,7 @@ def _check_reply_from_outside(walk: Walk, record: PathRecord) -> None:
     source = replace(reply.plan.source, node=request.flows.nodes[-1])
     packet = replace(reply.plan.packet, ip_dst=delivered_packet(reply).destination)
     reply = replace(reply, plan=replace(reply.plan, source=source, packet=packet))
-    with reading("openflow", f"node/{source.node}"):
+    with reading(Part.OPENFLOW, f"node/{source.node}"):
         trace = trace_datapath(reply.model.cluster, reply, seconds=SECONDS)
     if trace.passes[-1].end == "dropped" and any(map(is_foreign, trace.passes[-1].lookups[-1:])):
         _check_end(reply, trace)
@@ -258,23 +255,23 @@ def _check_end(leg: Leg, trace: DatapathTrace) -> None:
     if (arrives and not changes) or (is_on_provider_bridge and leg.traced.goes_to_physical_network):
         return
     if is_on_provider_bridge:
-        raise PathEnds.unread("openflow", place, tr("continues on the physical network"))
+        raise PathEnds.unread(Part.OPENFLOW, place, tr("continues on the physical network"))
     if may_take_equal_flow(leg, trace):
-        raise PathEnds.unread("openflow", place, trace.summary)
+        raise PathEnds.unread(Part.OPENFLOW, place, trace.summary)
     if not (changes or _is_certain(leg, trace)):
         why = next(iter(trace.notes), tr("it depends on conntrack or on a hash"))
-        raise PathEnds.unread("openflow", place, tr("not read: {why}", why=why))
+        raise PathEnds.unread(Part.OPENFLOW, place, tr("not read: {why}", why=why))
     if why := why_outdated(leg, trace):
-        raise PathEnds.unread("openflow", place, why)
+        raise PathEnds.unread(Part.OPENFLOW, place, why)
     ends = tr("the packet is changed to {fields}", fields=changes) if changes else last.end_text
-    raise PathEnds(Hop.of("openflow", place, _difference(leg, trace, ends), ends))
+    raise PathEnds(Hop.of(Part.OPENFLOW, place, _difference(leg, trace, ends), ends))
 
 
 def _difference(leg: Leg, trace: DatapathTrace, ends: str) -> Finding:
     """Return the verdict on a packet that ends elsewhere than its logical trace, with its cause."""
     last = trace.passes[-1]
     title = tr("Node {node} does not follow the logical flows: {ends}.", node=last.node, ends=ends)
-    verdict = Verdict.UNKNOWN if last.end == "tunnel" else Verdict.DROPPED
+    verdict = Effect.MAY_STOP if last.end == "tunnel" else Effect.STOPS
     detail = "".join(trace.notes[:1]) if last.end == "tunnel" else describe_culprit(last.lookups)
     if last.end == "dropped" and any(map(is_foreign, last.lookups[-1:])):
         title = tr("Dropped on {node} by an OpenFlow flow that OVN did not create.", node=last.node)

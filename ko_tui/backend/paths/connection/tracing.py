@@ -25,6 +25,7 @@ from ko_tui.backend.paths.trace.plan import make_plan, prepare_trace
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.run import trace_leg
 from ko_tui.errors import KoError
+from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.verdict import Verdict
@@ -66,7 +67,7 @@ def trace_whole_reply(cluster: Cluster, result: Connection, *, cancel: Cancel | 
 def untraced(cluster: Cluster, plan: TracePlan, why: Finding) -> Connection:
     """Return a connection without stages, for a plan that could not be traced."""
     flows = ExplainedTrace(Trace(""), Verdict.UNKNOWN, why.title)
-    hop = Hop.of("table", plan.source.switch, why)
+    hop = Hop.of(Part.TABLE, plan.source.switch, why)
     return Connection((Path.of(Leg(plan, flows, NO_OBSERVATIONS, current_model(cluster), (hop,))),))
 
 
@@ -86,5 +87,5 @@ def trace_reply(
         raise
     except KoError as error:
         title = tr("The reply could not be traced: {why}", why=error.what)
-        finding = verdict_finding("reply_not_traced", Verdict.UNKNOWN, title, error.next_step)
-        return result.showing(replace(result.path, reply=(Hop.unread("reply", "", finding),)))
+        finding = verdict_finding("reply_not_traced", Effect.NOT_READ, title, error.next_step)
+        return result.showing(replace(result.path, reply=(Hop.unread(Part.REPLY, "", finding),)))

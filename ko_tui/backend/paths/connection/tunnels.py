@@ -18,11 +18,11 @@ from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.kernel import Kernel, Routed
 from ko_tui.backend.paths.connection.record import PathRecord
 from ko_tui.backend.paths.trace.ofproto_passes import describe_culprit, read_lookups
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.output.ofproto_trace import parse
 from ko_tui.ovn.output.sent_packets import OuterHeader
 from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, Packet, Protocol
-from ko_tui.ovn.verdict import Verdict
 
 _ANY_MAC = "0a:00:00:00:00:01"
 _PORTS = {"geneve": ("udp", 6081), "vxlan": ("udp", 4789), "stt": ("tcp", 7471)}
@@ -113,7 +113,7 @@ def check_neighbour(kernel: Kernel, routed: Routed, peer: Kernel | None) -> None
     devices = peer.stack.links() if peer else ()
     owner = next((link for link in devices if hop in link.addresses), None)
     if entry.is_unreachable:  # the entry outlasts the failure
-        fault = faults.SILENT_HOP._replace(verdict=Verdict.UNKNOWN)
+        fault = faults.SILENT_HOP._replace(verdict=Effect.MAY_STOP)
         raise fault.at(kernel.place, address=hop, route=routed.route.description, family=routed.packet.family)
     if (
         owner and entry.is_static and entry.mac not in {"", *(link.mac for link in devices)}

@@ -13,7 +13,8 @@ from ko_tui.backend.paths.connection.judge import deciding_hop
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
 from ko_tui.backend.paths.diagnosis.wording import worded
 from ko_tui.backend.paths.hops import Hop
-from ko_tui.ovn.explain.model import Basis, Effect, ExplainedTrace, PathStep
+from ko_tui.ovn.effects import Basis, Effect, Part
+from ko_tui.ovn.explain.model import ExplainedTrace, PathStep
 
 
 def shown_trace(connection: ConnectionData, diagnosis: Diagnosis) -> ExplainedTrace:
@@ -23,10 +24,10 @@ def shown_trace(connection: ConnectionData, diagnosis: Diagnosis) -> ExplainedTr
     if path.reply_leg and path.ends_in_reply and path.end.is_loss and diagnosis.hop.is_loss:
         end = path.legs[-1].end
     flows = worded(reduce(_joined, (leg.flows for leg in path.legs)), diagnosis, end)
-    if path.skips_ovn or path.end.part == "bypass":
+    if path.skips_ovn or path.end.part is Part.BYPASS:
         flows = replace(flows, hops=flows.hops[:1], nodes=flows.nodes[:1], skips_stages=True)
     unusual = (hop for hop in path.reply if not (hop.is_routine or hop.effect is Effect.REWRITES))
-    wires = (hop for other in connection.paths for hop in other.hops if hop.part == "wire" and hop.passes)
+    wires = (hop for other in connection.paths for hop in other.hops if hop.part is Part.WIRE and hop.passes)
     before = _rows(connection, (*connection.shared, *path.request[: path.entry]))
     after = _rows(connection, (*path.request[path.entry :], *unusual, *wires, *connection.attempts))
     client = connection.plan.client
@@ -48,7 +49,7 @@ def _rows(connection: ConnectionData, hops: Iterable[Hop]) -> list[PathStep]:
         is_replaced = (
             hop.basis is Basis.ASSUMED
             and hop.passes
-            and (is_tried if hop.part == "wire" else is_decided and hop.part == "socket")
+            and (is_tried if hop.part is Part.WIRE else is_decided and hop.part is Part.SOCKET)
         )
         is_refuted = hop.stops and (hop.doubt or (is_decided and hop.basis is not Basis.OBSERVED))
         if hop.text and not is_replaced:

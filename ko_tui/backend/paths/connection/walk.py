@@ -23,11 +23,10 @@ from ko_tui.backend.paths.diagnosis.internal_addresses import UNTRANSLATED
 from ko_tui.backend.paths.hops import Hop, physical_route
 from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.model import Effect
+from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.linux.routing import Route
 from ko_tui.ovn.packet import DEFAULT_TTL, split_port
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import tr
 
 MAX_HOPS = 6  # ends a routing loop
@@ -62,7 +61,7 @@ class Walk:
             receiver, reply = self._carry(*self._reply(server, request.reply()))
             if receiver is not client or reply.origin != self._request.target:
                 raise faults.WRONG_REPLY.at(receiver.name, source=reply.origin, expected=self._request.target)
-            self.record.reply.append(Hop("socket", client.name))
+            self.record.reply.append(Hop(Part.SOCKET, client.name))
             self.record.is_reply = False
             with noting(tr(faults.AFTER_SYN), is_after_syn=True):
                 self._hosts.pass_ack()
@@ -77,11 +76,13 @@ class Walk:
         try:
             if installed_proxy(self._model.cluster) is ServiceProxy.CILIUM:
                 self.record.add(
-                    "firewall", place, tr("the eBPF maps of Cilium were not read"), Effect.NOT_READ
+                    Part.FIREWALL, place, tr("the eBPF maps of Cilium were not read"), Effect.NOT_READ
                 )
         except KoError as error:
             why = UnreadError.of(error, "DaemonSet").what
-            self.record.add("firewall", place, tr("not checked for Cilium: {why}", why=why), Effect.NOT_READ)
+            self.record.add(
+                Part.FIREWALL, place, tr("not checked for Cilium: {why}", why=why), Effect.NOT_READ
+            )
 
     def _start(self, client: Host) -> tuple[Host, Routed]:
         source = self._plan.source
@@ -121,7 +122,7 @@ class Walk:
     def _carry(self, host: Host, routed: Routed) -> tuple[Host, KernelPacket]:
         """Return the host that keeps a packet, and the packet there."""
         for _hop in range(MAX_HOPS):
-            with reading("route", host.name):
+            with reading(Part.ROUTE, host.name):
                 nic = None if routed.is_local else host.nic_of(routed.route.device)
                 if nic is None and host.is_node and host.kernel and not routed.packet.is_reply:
                     check_translated(host.kernel, routed, self._plan.service)
@@ -144,13 +145,13 @@ class Walk:
             self.entry = len(self.record.request)
         leg = self.legs.trace(host, nic, routed)
         _check_ttl(host, leg)
-        if leg.flows.verdict is Verdict.REPLIED:
+        if leg.flows.is_answered:
             self._answered = host, nic
             router = Endpoint("address", routed.packet.destination, ips=(routed.packet.destination,))
             return Host(router.name, [router], None), Routed(routed.packet, Route("local"))
         ports = leg.traced.outputs
         if len(ports) != 1:
-            raise PathEnds.unread("route", "OVN", tr("it is flooded to {count} ports", count=len(ports)))
+            raise PathEnds.unread(Part.ROUTE, "OVN", tr("it is flooded to {count} ports", count=len(ports)))
         if leg.traced.goes_to_physical_network:
             self._check_diversion(leg)
             return self._outside(delivered_packet(leg), ports[0], leg.traced.last_packet.get("eth.dst", ""))
@@ -158,7 +159,7 @@ class Walk:
         is_known = destination.lsp == ports[0] and destination.kind != "node"
         receiver = destination if is_known else nic_of_port(self._model, ports[0])
         if receiver is None:
-            raise PathEnds.unread("device", ports[0], tr("the owner of this port is unknown"))
+            raise PathEnds.unread(Part.DEVICE, ports[0], tr("the owner of this port is unknown"))
         host = self._hosts.of(receiver)
         if leg.observed.gateway:
             self._gateways.add(host.name)
@@ -168,7 +169,7 @@ class Walk:
         """Name the route that sends a request out of the cluster, since its path cannot be read from there."""
         finding = leg.end.statement
         if finding.key in ("rerouted_out", UNTRANSLATED) and not leg.traced.is_reply:
-            self.record.request.append(Hop.unread("wire", "", replace(finding, severity=Severity.UNKNOWN)))
+            self.record.request.append(Hop.unread(Part.WIRE, "", replace(finding, severity=Severity.UNKNOWN)))
 
     def _by_network(self, host: Host, routed: Routed) -> tuple[Host, Routed]:
         """Follow a packet that leaves by a device outside of OVN, to another node."""
@@ -196,8 +197,8 @@ class Walk:
     def _accept(self, server: Host, request: KernelPacket) -> None:
         self.server = server.name
         if server.kernel is not None:
-            with reading("socket", server.name):
-                self.record.add("socket", server.name, accept(server.kernel, request, self._plan.service))
+            with reading(Part.SOCKET, server.name):
+                self.record.add(Part.SOCKET, server.name, accept(server.kernel, request, self._plan.service))
 
 
 def _check_ttl(host: Host, leg: Leg) -> None:

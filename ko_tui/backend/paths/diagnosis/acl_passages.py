@@ -27,13 +27,13 @@ from ko_tui.backend.paths.diagnosis.cause import with_first_backend
 from ko_tui.backend.paths.diagnosis.expected_acls import ExpectedAcl, PortFilter
 from ko_tui.backend.paths.diagnosis.subject_rules import packet_path
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.explain.priorities import ACL_OFFSET, port_group
 from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN
 from ko_tui.ovn.explain.trace.verdict import packet_at
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.packet import IP_PROTOCOLS, Packet
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import join, tr
 from ko_tui.util.regex import regex
 
@@ -75,7 +75,7 @@ def policy_difference(trace: TracedPacket, model: Model) -> Finding | None:
 def _passages(trace: TracedPacket, model: Model) -> Iterator[_Passage]:
     """Yield where a packet that arrives has passed ACLs of its sender and receiver, or where an ACL has dropped it."""
     decided = trace.outcome.decided if trace.outcome and trace.reason == "acl" else None
-    if trace.flows.verdict is not Verdict.DROPPED or decided is not None:
+    if trace.flows.effect is not Effect.STOPS or decided is not None:
         yield from _sender_passages(trace, decided)
         if decided is None or decided.name.startswith("ls_out"):
             yield from _receiver_passages(trace, model, is_dropped=decided is not None)

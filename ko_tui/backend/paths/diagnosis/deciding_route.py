@@ -13,9 +13,9 @@ from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket, chosen_hop, has_several_hops
 from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.ovn.output.trace_model import Stage
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.regex import regex
 
@@ -43,9 +43,7 @@ def is_specific_route(stage: Stage) -> bool:
     return prefix is not None and prefix[1] == "dst" and prefix[3] != "0"
 
 
-def diversion(
-    trace: TracedPacket, model: Model, end: Endpoint, port: str, verdict: Verdict
-) -> Finding | None:
+def diversion(trace: TracedPacket, model: Model, end: Endpoint, port: str, verdict: Effect) -> Finding | None:
     """Return what makes the last router send a packet for ``end`` to another port; None if it passes no router."""
     route = next(
         (step for step in reversed(trace.flows.stages) if step.stage.name == "lr_in_ip_routing"), None

@@ -24,9 +24,8 @@ from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.paths.diagnosis.unused_balancers import balancer_cause
 from ko_tui.backend.paths.diagnosis.unused_rows import WOULD_REROUTE, invalid_rule_notes
 from ko_tui.backend.paths.hops import Hop, NextStep
-from ko_tui.ovn.explain.model import Basis, Effect
+from ko_tui.ovn.effects import UNCERTAIN, Basis, Effect, Part
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_, tr
 
 TUNNEL_NOT_SHOWN = "gateway"  # the key of the note that the tunnel to a gateway node is missing in a trace
@@ -78,9 +77,14 @@ def attributed(hop: Hop, cause: Finding | None, trace: TracedPacket) -> Hop:
     is_outdated = cause and (is_of_problem(cause) or cause.key == "acl_removed")
     if hop.stops and not is_outdated and is_blocked_by_policy(hop.statement.key, owner):
         effect = Effect.BLOCKS
-    elif hop.statement.verdict is Verdict.CONTROLLER and owner and trace.destination.kind != "address":
+    elif hop.part is Part.TABLE and trace.flows.waits and owner and trace.destination.kind != "address":
         effect = Effect.STOPS  # its next hop is from a route for other destinations
-    return replace(hop, effect=effect, causes=(cause,) if cause else ())
+    return replace(
+        hop,
+        effect=effect,
+        finding=hop.finding and replace(hop.finding, verdict=effect),
+        causes=(cause,) if cause else (),
+    )
 
 
 def unintended_way(trace: TracedPacket, diagnosis: Diagnosis, difference: Finding | None) -> Hop | None:
@@ -89,14 +93,14 @@ def unintended_way(trace: TracedPacket, diagnosis: Diagnosis, difference: Findin
     if not trace.flows.arrives or hop.is_loss:
         return None
     fault = next((note for note in diagnosis.notes if note.facts.get(WOULD_REROUTE)), None)
-    if fault and diagnosis.verdict is not Verdict.DELIVERED:
+    if fault and diagnosis.verdict is not Effect.PASSES:
         title = tr("{fault} Without it: {result}", fault=fault.title, result=diagnosis.headline)
-        return Hop.of("router", fault.object, replace(fault, title=title, verdict=Verdict.UNKNOWN))
+        return Hop.of(Part.ROUTER, fault.object, replace(fault, title=title, verdict=Effect.MAY_STOP))
     if trace.has_undefined_path and (hop.passes or not is_of_problem(diagnosis.deciding)):
         fault = difference or warning_note(
             "undefined_path", tr("Rules of equal priority have different results.")
         )
-        return Hop.of("router", fault.object, replace(fault, verdict=Verdict.UNKNOWN))
+        return Hop.of(Part.ROUTER, fault.object, replace(fault, verdict=Effect.MAY_STOP))
     may_differ = any("difference" in note.facts or note.key == "unread" for note in diagnosis.findings)
     if hop.effect is Effect.LEAVES and may_differ:  # a host may make up for a missing translation or route
         return replace(hop, effect=Effect.MAY_STOP, basis=Basis.ASSUMED)
@@ -164,7 +168,7 @@ def _next_steps(trace: TracedPacket, model: Model, decision: Diagnosis) -> list[
         for finding in decision.findings
         if finding.next_step and finding.key != "unread"
     ]
-    is_open = decision.verdict in (Verdict.LEFT, Verdict.UNKNOWN) or decision.deciding.key == "passes_gateway"
+    is_open = decision.verdict in (Effect.LEAVES, *UNCERTAIN) or decision.deciding.key == "passes_gateway"
     if decision.is_by_flows or (is_open and not steps):
         names = known_names(model.cluster, trace.source, trace.destination)
         steps += steps_by_flows(_with_refusing_pod(trace, model), names, model)
@@ -173,7 +177,7 @@ def _next_steps(trace: TracedPacket, model: Model, decision: Diagnosis) -> list[
 
 def _with_refusing_pod(trace: TracedPacket, model: Model) -> TracedPacket:
     """Return the trace with the pod whose port dropped the packet in place of a Service or an address."""
-    if trace.flows.verdict is not Verdict.DROPPED or trace.egress_port in ("", trace.destination.lsp):
+    if trace.flows.effect is not Effect.STOPS or trace.egress_port in ("", trace.destination.lsp):
         return trace
     return replace(trace, destination=endpoint_of_port(model.cluster, trace.egress_port) or trace.destination)
 

@@ -15,8 +15,8 @@ from ko_tui.backend.paths.diagnosis.deciding_route import is_specific_route
 from ko_tui.backend.paths.diagnosis.model import TO_ITSELF
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket, chosen_hop
 from ko_tui.ovn.addresses import in_networks, networks_overlap
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.packet import Protocol, is_address
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import tr
 
 NEIGHBOUR_REQUESTS = (Protocol.ARP_REQUEST, Protocol.ND_NS)
@@ -30,7 +30,7 @@ def ended_pod(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     return verdict_finding(
         "ended",
-        Verdict.DROPPED,
+        Effect.STOPS,
         tr("{end} has ended ({phase}).", end=pod.key, phase=pod.phase),
     )
 
@@ -56,7 +56,7 @@ def other_vpc(trace: TracedPacket, model: Model) -> Finding | None:
         "{end} is in VPC {vpc}, not in VPC {here}.", end=destination.key, vpc=destination.vpc, here=source.vpc
     )
     return verdict_finding(
-        "other_vpc", Verdict.DROPPED, title, tr("VPCs are separate networks. {connect}", connect=advice)
+        "other_vpc", Effect.STOPS, title, tr("VPCs are separate networks. {connect}", connect=advice)
     )
 
 
@@ -104,7 +104,7 @@ def _one_way_peering(peerings: set[tuple[str, str]], model: Model) -> Finding | 
     from ko_tui.backend.network.subnets.vpcs import OneWayPeering  # most traces need no checks of objects
 
     own, remote = min(peerings)
-    return path_finding(OneWayPeering(ObjectAudit.named(Vpc, own), remote), Verdict.DROPPED, model.namespace)
+    return path_finding(OneWayPeering(ObjectAudit.named(Vpc, own), remote), Effect.STOPS, model.namespace)
 
 
 def other_port(trace: TracedPacket, model: Model) -> Finding | None:
@@ -129,7 +129,7 @@ def other_port(trace: TracedPacket, model: Model) -> Finding | None:
         title = tr(
             "OVN delivers it to {port}, not to {end}.", port=", ".join(trace.outputs), end=destination.key
         )
-    return verdict_finding("other_port", Verdict.DROPPED, title)
+    return verdict_finding("other_port", Effect.STOPS, title)
 
 
 def receiver_has_address(trace: TracedPacket, model: Model, address: str) -> bool:
@@ -150,7 +150,7 @@ def to_itself(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     return verdict_finding(
         TO_ITSELF,
-        Verdict.DELIVERED,
+        Effect.PASSES,
         tr("{end} is both sender and receiver: the packet stays in its kernel.", end=trace.source.key),
     )
 
@@ -183,12 +183,12 @@ def no_dhcp(trace: TracedPacket, model: Model) -> Finding | None:
     packet = trace.packet
     if (packet.src_port, packet.dst_port) not in _DHCP_PORTS or not trace.is_direct_request:
         return None
-    if trace.destination.lsp or trace.flows.verdict is Verdict.REPLIED or trace.reason == "acl":
+    if trace.destination.lsp or trace.flows.is_answered or trace.reason == "acl":
         return None
     source = trace.source
     return verdict_finding(
         "no_dhcp",
-        Verdict.UNKNOWN,
+        Effect.MAY_STOP,
         tr("OVN does not answer DHCP requests of this port."),
         tr(
             "Check that the port has DHCP options (enableDHCP of subnet {subnet}): ko-tui nbctl get "
@@ -209,7 +209,7 @@ def flooded_request(trace: TracedPacket, model: Model) -> Finding | None:
     address = trace.packet.ip_dst
     return verdict_finding(
         "no_owner",
-        Verdict.UNKNOWN,
+        Effect.MAY_STOP,
         tr(
             "No port on subnet {switch} is known to have {address}. The request was flooded; copies: {count}.",
             switch=trace.source.switch,

@@ -19,8 +19,8 @@ from ko_tui.backend.paths.diagnosis.node_rules import too_many_recirculations
 from ko_tui.backend.paths.diagnosis.subject_rules import end_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.output.trace_model import Stage
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_, join, tr
 
 BEHIND_NODES = "behind_nodes"
@@ -64,7 +64,7 @@ def overlong_detour(trace: TracedPacket, model: Model) -> Finding | None:
 def _rerouted_out(router: str, policy: Stage) -> Finding:
     return verdict_finding(
         "rerouted_out",
-        Verdict.LEFT,
+        Effect.LEAVES,
         tr(
             "Policy route {match} on {router} sends it to the physical network, although the destination is "
             "inside the cluster.",
@@ -97,7 +97,7 @@ def leaves_untranslated(trace: TracedPacket, model: Model) -> Finding | None:
     if trace.is_reply and is_for_cluster:
         return verdict_finding(
             "routed_out",
-            Verdict.LEFT,
+            Effect.LEAVES,
             tr(
                 "A route on {router} sends it to the physical network, although {address} is inside the cluster.",
                 router=router,
@@ -135,10 +135,10 @@ def _without_snat(trace: TracedPacket, model: Model, router: str, port: str) -> 
             advice = tr(
                 "Compare the rule with the networks of that port: ko-tui nbctl show {router}", router=router
             )
-            return verdict_finding("unused_nat", Verdict.LEFT, title, advice)
+            return verdict_finding("unused_nat", Effect.LEAVES, title, advice)
     return verdict_finding(
         "own_address",
-        Verdict.LEFT,
+        Effect.LEAVES,
         tr(
             "Leaves OVN for {address} with the pod's own address: router {router} has no SNAT rule for it.",
             router=router,
@@ -179,7 +179,7 @@ def _needs_route(trace: TracedPacket, subnet: Subnet, address: str) -> Finding:
     network = next(cidr for cidr in subnet.cidrs if in_networks(address, cidr))
     return verdict_finding(
         BEHIND_NODES,
-        Verdict.UNKNOWN,
+        Effect.MAY_STOP,
         tr(
             "Leaves OVN for {address} in overlay subnet {subnet}. It arrives only if the physical network routes "
             "{network} to a node, which was not checked.",
@@ -270,10 +270,10 @@ def _leaves_by_node(trace: TracedPacket, model: Model) -> Finding | None:
     if not is_on_physical_network(trace, model, end) or (
         subnet and subnet.is_routed and end.vpc == trace.source.vpc
     ):
-        return diversion(trace, model, end, trace.outputs[0], Verdict.LEFT) or _leaves_for_address(trace)
+        return diversion(trace, model, end, trace.outputs[0], Effect.LEAVES) or _leaves_for_address(trace)
     return verdict_finding(
         "leaves_by_node",
-        Verdict.LEFT,
+        Effect.LEAVES,
         tr(
             "Leaves OVN for {end} ({address}): router {vpc} hands it to the node. That is normal for an "
             "underlay subnet without u2oInterconnection.",
@@ -287,7 +287,7 @@ def _leaves_by_node(trace: TracedPacket, model: Model) -> Finding | None:
 def _leaves_by_underlay(trace: TracedPacket) -> Finding:
     return verdict_finding(
         "leaves_underlay",
-        Verdict.LEFT,
+        Effect.LEAVES,
         tr(
             "Leaves OVN for {end} ({address}): subnet {switch} hands it to the physical network, whose "
             "gateway must route it there.",
@@ -306,7 +306,7 @@ def _leaves_for_address(trace: TracedPacket) -> Finding | None:
     place = tr("node {name}", name=port.removeprefix(NODE_PORT)) if trace.goes_to_nodes else port
     return verdict_finding(
         "leaves",
-        Verdict.LEFT,
+        Effect.LEAVES,
         tr("Leaves OVN at {place} for {address}.", place=place, address=address),
         port=port,
     )

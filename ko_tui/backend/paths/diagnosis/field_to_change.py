@@ -18,9 +18,9 @@ from ko_tui.backend.paths.diagnosis.traced_packet import (
     translates_destination,
 )
 from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.effects import STOPPING
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_, tr
 
 FIELD = "field"  # the key of the finding, and of its next step
@@ -36,7 +36,7 @@ def field_to_change(
     key = decision.of_packet.key
     if key == "unowned_address" and decision.of_packet.cause:
         return None
-    if key == "not_balanced" and decision.verdict is Verdict.DROPPED:
+    if key == "not_balanced" and decision.verdict in STOPPING:
         return None if cause else _missing_balancer(trace, model)
     if key == "no_route" or (decision.is_by_flows and takes_fallback_route(trace, model)):
         return _missing_route(trace, model)

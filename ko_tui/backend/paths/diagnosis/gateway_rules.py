@@ -22,9 +22,9 @@ from ko_tui.backend.network.gateways.pods import (
 from ko_tui.backend.paths.diagnosis.subject_rules import end_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.output.nat_rules import NatRule
 from ko_tui.ovn.packet import host_of
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import join, plural, tr
 
 VPC_INTERFACE = "eth0"  # of a VpcNatGateway's pod; the external network is attached as a second one
@@ -99,7 +99,7 @@ def unattached_network(model: Model, pod: KubeObject, address: str) -> Finding |
     is_certain = needed.spec.vlan and all(subnet.spec.vlan not in ("", needed.spec.vlan) for subnet in own)
     advice = tr("Use an EIP from the first of spec.externalSubnets of the VpcNatGateway.")
     return verdict_finding(
-        "gateway_other_subnet", Verdict.DROPPED if is_certain else Verdict.UNKNOWN, title, advice
+        "gateway_other_subnet", Effect.STOPS if is_certain else Effect.MAY_STOP, title, advice
     )
 
 
@@ -117,7 +117,7 @@ def _no_dnat_rule(gateway: GatewayPass) -> Finding:
         gateway=gateway.name,
         target=gateway.flow.destination,
     )
-    return verdict_finding("gateway_no_dnat", Verdict.DROPPED, title, missing_rule_advice(None))
+    return verdict_finding("gateway_no_dnat", Effect.STOPS, title, missing_rule_advice(None))
 
 
 def missing_rule_advice(requested_by: tuple[str, str] | None) -> str:
@@ -147,7 +147,7 @@ def _forwarding_off(gateway: GatewayPass) -> Finding:
             "Find out what turned it off. The events of {gateway} show whether its setup failed.",
             gateway=gateway.name,
         )
-    return verdict_finding(NO_FORWARDING, Verdict.DROPPED, title, advice)
+    return verdict_finding(NO_FORWARDING, Effect.STOPS, title, advice)
 
 
 def _no_route(gateway: GatewayPass) -> Finding:
@@ -160,7 +160,7 @@ def _no_route(gateway: GatewayPass) -> Finding:
         "In {gateway}, check ip route, and that its interface to the physical network is up.",
         gateway=gateway.name,
     )
-    return verdict_finding("kernel.no_route", Verdict.DROPPED, title, advice)
+    return verdict_finding("kernel.no_route", Effect.STOPS, title, advice)
 
 
 def _sent_back(gateway: GatewayPass) -> Finding:
@@ -169,7 +169,7 @@ def _sent_back(gateway: GatewayPass) -> Finding:
         gateway=gateway.name,
         target=gateway.flow.destination,
     )
-    return verdict_finding("gateway_sends_back", Verdict.UNKNOWN, title)
+    return verdict_finding("gateway_sends_back", Effect.MAY_STOP, title)
 
 
 def _no_address(gateway: GatewayPass) -> Finding:
@@ -178,7 +178,7 @@ def _no_address(gateway: GatewayPass) -> Finding:
         gateway=gateway.name,
         address=gateway.missing_address,
     )
-    return verdict_finding("gateway_no_address", Verdict.DROPPED, title, missing_address_advice(gateway.name))
+    return verdict_finding("gateway_no_address", Effect.STOPS, title, missing_address_advice(gateway.name))
 
 
 def missing_address_advice(pod: str) -> str:
@@ -209,7 +209,7 @@ def _no_hairpin_snat(gateway: GatewayPass, backend: str) -> Finding:
         address=backend,
     )
     advice = tr("Inside the VPC, connect to {address} directly.", address=backend)
-    return verdict_finding("gateway_no_hairpin", Verdict.DROPPED, title, advice)
+    return verdict_finding("gateway_no_hairpin", Effect.STOPS, title, advice)
 
 
 def _no_snat_rule(gateway: GatewayPass) -> Finding:
@@ -220,7 +220,7 @@ def _no_snat_rule(gateway: GatewayPass) -> Finding:
         source=source,
     )
     advice = tr("Add an IptablesSnatRule for {source}.", source=source)
-    return verdict_finding("gateway_no_snat", Verdict.DROPPED, title, advice)
+    return verdict_finding("gateway_no_snat", Effect.STOPS, title, advice)
 
 
 def passes_gateway(trace: TracedPacket, model: Model) -> Finding | None:
@@ -233,10 +233,10 @@ def passes_gateway(trace: TracedPacket, model: Model) -> Finding | None:
             "OVN forwards it to gateway {gateway}. What it does with the packet is not known.",
             gateway=gateway.name,
         )
-        return verdict_finding("gateway_unread", Verdict.UNKNOWN, title, gateway=gateway.name)
+        return verdict_finding("gateway_unread", Effect.MAY_STOP, title, gateway=gateway.name)
     if gateway.is_unsaved:
         return _not_saved(gateway.name)
-    return verdict_finding("passes_gateway", trace.flows.verdict, _describe(gateway), gateway=gateway.name)
+    return verdict_finding("passes_gateway", trace.flows.effect, _describe(gateway), gateway=gateway.name)
 
 
 def from_unread_gateway(trace: TracedPacket, model: Model) -> Finding | None:
@@ -254,7 +254,7 @@ def _not_saved(gateway: str) -> Finding:
         gateway=gateway,
     )
     advice = tr("Run the trace on the live cluster, or on a new snapshot.")
-    return verdict_finding("gateway_unread", Verdict.UNKNOWN, title, advice, gateway=gateway)
+    return verdict_finding("gateway_unread", Effect.MAY_STOP, title, advice, gateway=gateway)
 
 
 def _describe(gateway: GatewayPass) -> str:

@@ -9,7 +9,7 @@ from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import read_if_available
 from ko_tui.backend.model.vms.guest import read_guest
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import tr
 
 
@@ -25,7 +25,7 @@ def misses_guest(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     title = tr("Arrives at the pod of VM {vm}, but its guest has no NIC in this network.", vm=guest.vm.key)
     advice = tr("To list the guest's addresses: ko-tui why vm/{vm}", vm=guest.vm.key)
-    return verdict_finding("launcher_only", Verdict.UNKNOWN, title, advice)
+    return verdict_finding("launcher_only", Effect.MAY_STOP, title, advice)
 
 
 def is_primary_in_guest(model: Model, port: str) -> bool:

@@ -13,8 +13,8 @@ from ko_tui.backend.network.services.proxy import ServiceProxy, installed_proxy
 from ko_tui.backend.paths.diagnosis.service_rules import no_endpoint_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.errors import ClusterError
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.packet import IP_PROTOCOLS
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import tr
 
@@ -58,7 +58,7 @@ def proxy_elsewhere(trace: TracedPacket, model: Model) -> Finding | None:
     if trace.proxied is not None and trace.goes_to_physical_network:
         return verdict_finding(
             "to_physical_proxy",
-            Verdict.UNKNOWN,
+            Effect.MAY_STOP,
             tr(
                 "Leaves OVN for the physical network. It reaches {end} only if the gateway there routes cluster "
                 "IPs to a node.",
@@ -68,7 +68,7 @@ def proxy_elsewhere(trace: TracedPacket, model: Model) -> Finding | None:
     if trace.source.kind == "attachment" and model.flags.enable_lb is False:
         return verdict_finding(
             "service_by_first_nic",
-            Verdict.UNKNOWN,
+            Effect.MAY_STOP,
             tr(
                 "OVN has no load balancers here (--enable-lb=false). Connections to Services depend on the pod's "
                 "first network, which is not traced."
@@ -87,12 +87,12 @@ def to_proxy(trace: TracedPacket) -> Finding | None:
         end=trace.proxied.service.key,
         node=node,
     )
-    return verdict_finding("to_proxy", Verdict.LEFT, title)
+    return verdict_finding("to_proxy", Effect.LEAVES, title)
 
 
 def policy_not_checked(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a connection that OVN allows, but that a NetworkPolicy outside of OVN applies to."""
-    if trace.flows.verdict is not Verdict.DELIVERED or trace.is_reply:
+    if not trace.flows.arrives or trace.is_reply:
         return None
     if trace.packet.protocol not in IP_PROTOCOLS or model.flags.enable_np is not False:
         return None
@@ -104,7 +104,7 @@ def policy_not_checked(trace: TracedPacket, model: Model) -> Finding | None:
     except ClusterError:
         return verdict_finding(
             "policies_unread",
-            Verdict.UNKNOWN,
+            Effect.MAY_STOP,
             tr(
                 "OVN allows it, but NetworkPolicies are not checked: Kube-OVN does not enforce them here "
                 "(--enable-np=false)."
@@ -116,7 +116,7 @@ def policy_not_checked(trace: TracedPacket, model: Model) -> Finding | None:
     namespace, _, name = policies[0].partition("/")
     return verdict_finding(
         "policy_not_checked",
-        Verdict.UNKNOWN,
+        Effect.MAY_STOP,
         tr(
             "OVN allows it without checking NetworkPolicy {policies}: Kube-OVN does not enforce policies "
             "here (--enable-np=false).",

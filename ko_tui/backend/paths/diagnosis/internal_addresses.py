@@ -14,7 +14,7 @@ from ko_tui.backend.paths.diagnosis.bindings import exit_port
 from ko_tui.backend.paths.diagnosis.deciding_route import route_name
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.ovn.addresses import in_networks
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import join, tr
 
 UNTRANSLATED = "leaves_untranslated"
@@ -52,7 +52,7 @@ def cluster_ip_leaves(trace: TracedPacket, model: Model) -> Finding | None:
     elif subnet and subnet.spec.enable_lb is False:
         title = join(" ", (title, tr("The subnet has enableLb: false.")))
         advice = tr("Set enableLb to true: kubectl edit subnet {switch}", switch=switch)
-    return verdict_finding(UNTRANSLATED, Verdict.LEFT, title, advice)
+    return verdict_finding(UNTRANSLATED, Effect.LEAVES, title, advice)
 
 
 def link_local_leaves(trace: TracedPacket, model: Model) -> Finding | None:
@@ -64,10 +64,10 @@ def link_local_leaves(trace: TracedPacket, model: Model) -> Finding | None:
     if trace.last_address() not in ("", address) or not _goes_to_physical_gateway(trace, model):
         return None
     if read_or(False, Stack(model, source.node, "", 4).is_local, address):
-        verdict = Verdict.DROPPED
+        verdict = Effect.STOPS
         fact = tr("{address} is a local address of node {node}.", address=address, node=source.node)
     else:
-        verdict = Verdict.UNKNOWN
+        verdict = Effect.MAY_STOP
         fact = tr("Routers do not forward the link-local address {address}.", address=address)
     advice = ""
     if model.flags.cluster_router in trace.datapaths and not model.flags.node_local_dns_ip:

@@ -19,6 +19,7 @@ from ko_tui.backend.paths.diagnosis.guest_rules import is_primary_in_guest
 from ko_tui.backend.paths.diagnosis.subject_rules import check_path, end_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.explain.objects import port_object
 from ko_tui.ovn.packet import IP_PROTOCOLS
 from ko_tui.ovn.verdict import Verdict
@@ -61,7 +62,7 @@ def needs_other_nic(trace: TracedPacket, model: Model) -> Finding | None:
     )
     # A plain address may also exist outside of the cluster.
     return verdict_finding(
-        "other_nic", Verdict.DROPPED if other_vpc(trace, model) else Verdict.UNKNOWN, title, advice
+        "other_nic", Effect.STOPS if other_vpc(trace, model) else Effect.MAY_STOP, title, advice
     )
 
 
@@ -84,7 +85,7 @@ def node_bypasses_ovn(trace: TracedPacket, model: Model) -> Finding | None:
     title = tr(
         "Bypasses OVN: nodes have no OVN route to {address} and use their own network.", address=address
     )
-    return verdict_finding("node_sends", Verdict.LEFT, title, _route_advice(source.display_key, address))
+    return verdict_finding("node_sends", Effect.LEAVES, title, _route_advice(source.display_key, address))
 
 
 def _routes_by_ovn0(node: str, address: str, model: Model) -> bool | None:
@@ -116,7 +117,7 @@ def sender_selects_nic(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     if leaves_ovn(trace, model) and not (trace.goes_to_nodes and model.flags.non_primary_cni_mode):
         return None  # it leaves by the primary interface too, unless that is from another CNI
-    verdict = Verdict.UNKNOWN if trace.flows.arrives else None
+    verdict = Effect.MAY_STOP if trace.flows.arrives else None
     address = trace.packet.ip_dst
     title = tr(
         "The pod probably sends traffic for {address} through its primary interface, not this one.",
@@ -159,7 +160,7 @@ def receiver_selects_nic(trace: TracedPacket, model: Model) -> Finding | None:
         port=delivery.port,
     )
     advice = _route_advice(_receiver_name(trace, delivery.port), trace.packet.ip_src)
-    return verdict_finding("nic_answers", Verdict.UNKNOWN, title, advice)
+    return verdict_finding("nic_answers", Effect.MAY_STOP, title, advice)
 
 
 def _receiver_name(trace: TracedPacket, port: str) -> str:

@@ -9,9 +9,9 @@ from msgspec import Struct
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
 from ko_tui.backend.paths.hops import Hop, NextStep
+from ko_tui.ovn.effects import ARRIVING, PASSING, Effect, Part
 from ko_tui.ovn.explain.model import EndpointRemark, ExplainedTrace, Remark
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import Phrase, tr
 
 SERVICE_SUMMARY = "endpoints"  # the key of the verdict on all endpoints of a Service
@@ -50,8 +50,8 @@ class Diagnosis(Struct, frozen=True):
         return self.summary or self.hop.doubt or self.of_packet
 
     @property
-    def verdict(self) -> Verdict:
-        return self.deciding.verdict or Verdict.UNKNOWN
+    def verdict(self) -> Effect:
+        return self.deciding.verdict or Effect.MAY_STOP
 
     @property
     def headline(self) -> str:
@@ -60,8 +60,8 @@ class Diagnosis(Struct, frozen=True):
 
     @property
     def arrives(self) -> bool:
-        """Whether OVN delivers the packet to a port, which may be that of a node or a physical network."""
-        return self.verdict in (Verdict.DELIVERED, Verdict.LEFT, Verdict.PARTLY)
+        """Whether some packets reach a port, which may be that of a node or a physical network, or OVN replies."""
+        return self.verdict in ARRIVING
 
     @property
     def of_packet(self) -> Finding:
@@ -71,7 +71,7 @@ class Diagnosis(Struct, frozen=True):
     @property
     def is_by_flows(self) -> bool:
         """Whether the logical flows decide about the packet."""
-        return self.hop.part == "table"
+        return self.hop.part is Part.TABLE
 
     @property
     def kernel_route(self) -> Finding | None:
@@ -82,7 +82,7 @@ class Diagnosis(Struct, frozen=True):
     def reason_key(self) -> str:
         """The stable key of why the packet is lost, or of what decides outside of OVN; "" if it arrives."""
         finding = self.kernel_route if self.is_by_flows and self.kernel_route else self.of_packet
-        return "" if finding.verdict in (Verdict.DELIVERED, Verdict.REPLIED) else finding.key
+        return "" if finding.verdict in PASSING - {Effect.LEAVES} else finding.key
 
     @property
     def cause_object(self) -> ObjectRef | None:
@@ -102,7 +102,7 @@ class Diagnosis(Struct, frozen=True):
 def unconfirmed_drop(why: str, advice: str) -> Finding:
     """Return the verdict on a packet that is lost according to the databases, but perhaps not on the nodes."""
     title = tr("The logical flows do not deliver the packet, but the nodes may differ. {why}", why=why)
-    return verdict_finding(UNCONFIRMED, Verdict.UNKNOWN, title, advice)
+    return verdict_finding(UNCONFIRMED, Effect.MAY_STOP, title, advice)
 
 
 def flow_notes(flows: ExplainedTrace) -> tuple[Finding, ...]:

@@ -19,8 +19,8 @@ from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.paths.diagnosis.bindings import exit_port, nodes_passed, place_stages
 from ko_tui.backend.paths.diagnosis.subject_rules import deciding_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.output.trace_model import recirculations
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import tr
 
 # The limits of the userspace datapath before Open vSwitch 3.3, and since then (lib/dpif-netdev.c).
@@ -50,7 +50,7 @@ def check_physical_network(source: Endpoint, node: str, localnet: str, model: Mo
 
         return verdict_finding(
             "other_vlan",
-            Verdict.DROPPED,
+            Effect.STOPS,
             tr(
                 "OVN has VLAN {tag} for subnet {switch}, but its Vlan object has VLAN {vlan}.",
                 switch=source.switch,
@@ -80,7 +80,7 @@ def _vlan_id(pod: Endpoint, model: Model) -> str:
 
 def too_many_recirculations(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a node with a userspace datapath on which the packet recirculates more often than is allowed."""
-    if trace.flows.verdict is Verdict.DROPPED:
+    if trace.flows.effect is Effect.STOPS:
         return None
     old_limit, new_limit = MAX_RECIRCULATIONS
     place_stages(trace, model)
@@ -95,7 +95,7 @@ def too_many_recirculations(trace: TracedPacket, model: Model) -> Finding | None
         if count > new_limit or (release is not None and release < (3, 3)):
             return verdict_finding(
                 "recirculated",
-                Verdict.DROPPED,
+                Effect.STOPS,
                 tr(
                     "{node} drops the packet: it recirculates there too often for Open vSwitch in userspace (DPDK).",
                     node=node,
@@ -109,7 +109,7 @@ def too_many_recirculations(trace: TracedPacket, model: Model) -> Finding | None
         if release is None:
             return verdict_finding(
                 "perhaps_recirculated",
-                Verdict.UNKNOWN,
+                Effect.MAY_STOP,
                 tr(
                     "It is unknown whether {node} forwards the packet: it recirculates there {count} times. In "
                     "userspace (DPDK), Open vSwitch allows 8 (6 before version 3.3).",

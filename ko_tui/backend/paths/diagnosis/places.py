@@ -2,8 +2,7 @@
 
 To add a kind of hop, write a check and add a ``Place`` for it where the packet passes it. A check takes the traced
 packet and the model. It returns None, a finding for the headline, or a list of hops that get rows, such as
-``[Hop("toll", node, "paid", Effect.PASSES)]``. A finding without a verdict is a note. Choose a new name for the part:
-``bypass`` ends a leg before its tables, and ``table``, ``socket``, ``wire``, ``dns`` and ``proxy`` have meanings too.
+``[Hop(Part.METER, node, "10 Mbit/s")]``. A finding without a verdict is a note.
 tests/unit/diagnosis/test_places.py shows how to test one.
 """
 
@@ -43,10 +42,10 @@ from ko_tui.backend.paths.diagnosis.model import unconfirmed_drop
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, obstacle, swapped
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.model import Basis, Effect, ExplainedStage
+from ko_tui.ovn.effects import Basis, Effect, Part
+from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.explain.trace.rail import make_rail
 from ko_tui.ovn.output.trace_model import UNBOUND
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_, tr
 
 Check = Callable[[TracedPacket, Model], Finding | Sequence[Hop] | None]
@@ -61,7 +60,7 @@ class Place(NamedTuple):
     An assumed place is a guess about a kernel. It is left out where that kernel is read.
     """
 
-    part: str
+    part: Part
     checks: Sequence[Check]
     causes: Sequence[Rule] = ()
     basis: Basis = Basis.READ
@@ -84,9 +83,9 @@ def _way_out(trace: TracedPacket, model: Model) -> Finding | None:
 
 
 BEFORE_TABLES = (
-    Place("router", [route_rules.unequal_next_hops]),
+    Place(Part.ROUTER, [route_rules.unequal_next_hops]),
     Place(
-        "destination",
+        Part.DESTINATION,
         [
             install_rules.proxy_note,
             endpoint_rules.ended_pod,
@@ -96,9 +95,9 @@ BEFORE_TABLES = (
             service_rules.port_not_served,
         ],
     ),
-    Place("port", [subject_rules.problems_in_flows]),
+    Place(Part.PORT, [subject_rules.problems_in_flows]),
     Place(
-        "router",
+        Part.ROUTER,
         [
             route_rules.no_router,
             route_rules.returns_to_router,
@@ -106,11 +105,11 @@ BEFORE_TABLES = (
             endpoint_rules.other_vpc,
         ],
     ),
-    Place("bypass", [endpoint_rules.to_itself, kernel_rules.node_route_problem]),
-    Place("bypass", [kernel_rules.node_bypasses_ovn], basis=Basis.ASSUMED),
-    Place("proxy", [install_rules.proxy_elsewhere]),
+    Place(Part.BYPASS, [endpoint_rules.to_itself, kernel_rules.node_route_problem]),
+    Place(Part.BYPASS, [kernel_rules.node_bypasses_ovn], basis=Basis.ASSUMED),
+    Place(Part.PROXY, [install_rules.proxy_elsewhere]),
     Place(
-        "service",
+        Part.SERVICE,
         [
             service_rules.balanced_for_outside_only,
             service_rules.without_endpoints,
@@ -122,12 +121,12 @@ BEFORE_TABLES = (
 """What must hold for the end of the logical tables to be that of the packet. The leg ends where it does not."""
 
 AFTER_TABLES = (
-    Place("action", [action_hops]),
-    Place("uplink", [node_rules.no_physical_network, exit_rules.no_gateway_node]),
-    Place("neighbour", [route_rules.unclaimed_virtual_address, route_rules.next_hop_without_port]),
-    Place("receiver", [route_rules.diverted_request, endpoint_rules.other_port]),
+    Place(Part.ACTION, [action_hops]),
+    Place(Part.UPLINK, [node_rules.no_physical_network, exit_rules.no_gateway_node]),
+    Place(Part.NEIGHBOUR, [route_rules.unclaimed_virtual_address, route_rules.next_hop_without_port]),
+    Place(Part.RECEIVER, [route_rules.diverted_request, endpoint_rules.other_port]),
     Place(
-        "node",
+        Part.NODE,
         [
             subject_rules.problems_beyond_flows,
             node_rules.too_many_recirculations,
@@ -136,7 +135,7 @@ AFTER_TABLES = (
         causes=[exit_rules.overlong_detour],
     ),
     Place(
-        "router",
+        Part.ROUTER,
         [route_rules.learned_route, route_rules.router_is_next_hop],
         causes=[
             route_rules.subnet_gateway_problem,
@@ -146,9 +145,9 @@ AFTER_TABLES = (
             route_rules.missing_node_policy,
         ],
     ),
-    Place("exit", [internal_addresses.link_local_leaves, route_rules.subnet_gateway_problem, _way_out]),
+    Place(Part.EXIT, [internal_addresses.link_local_leaves, route_rules.subnet_gateway_problem, _way_out]),
     Place(
-        "gateway",
+        Part.GATEWAY,
         [
             gateway_rules.gateway_note,
             gateway_rules.lost_at_gateway,
@@ -159,11 +158,11 @@ AFTER_TABLES = (
         causes=[gateway_rules.nat_problem],
     ),
     Place(
-        "receiver",
+        Part.RECEIVER,
         [endpoint_rules.flooded_request, guest_rules.misses_guest, install_rules.policy_not_checked],
     ),
     Place(
-        "route",
+        Part.ROUTE,
         [service_rules.unused_cluster_ip, kernel_rules.sender_selects_nic, kernel_rules.receiver_selects_nic],
         basis=Basis.ASSUMED,
     ),
@@ -214,14 +213,14 @@ def table_hops(trace: TracedPacket) -> list[Hop]:
     flows = trace.flows
     rail = make_rail(flows)
     hops = [
-        Hop("table", stage.datapath, effect=_effect_of(stage), stage=stage)
+        Hop(Part.TABLE, stage.datapath, effect=_effect_of(stage), stage=stage)
         for stage in map(rail.stages.__getitem__, rail.path)
     ]
-    last = hops.pop() if hops else Hop("table", trace.source.switch)
+    last = hops.pop() if hops else Hop(Part.TABLE, trace.source.switch)
     finding = Finding(
-        SEVERITY_OF[flows.verdict], trace.reason or "no_outcome", flows.headline, verdict=flows.verdict
+        SEVERITY_OF[flows.effect], trace.reason or "no_outcome", flows.headline, verdict=flows.effect
     )
-    return [*hops, replace(Hop.of("table", last.place, finding), stage=last.stage)]
+    return [*hops, replace(Hop.of(Part.TABLE, last.place, finding), stage=last.stage)]
 
 
 def _effect_of(stage: ExplainedStage) -> Effect:
@@ -242,7 +241,7 @@ class _Visit:
     def hops(self) -> Iterator[Hop]:
         for hop in self._hops_at(BEFORE_TABLES):
             yield hop
-            if hop.part == "bypass" or not (hop.passes or is_up_to_guest(hop.statement)):
+            if hop.part is Part.BYPASS or not (hop.passes or is_up_to_guest(hop.statement)):
                 return
         list(self.results(_TABLE_NOTES))
         *tables, end = table_hops(self._trace)
@@ -299,7 +298,7 @@ class _Visit:
             self.errors += checked.errors
         failed = (error for error in self.errors if error.withholds_verdict or error.source == BINDINGS)
         if finding := next(map(_unread_path, failed), None) or _stale_verdict(self._model):
-            yield Hop.unread("node", finding.object, finding)
+            yield Hop.unread(Part.NODE, finding.object, finding)
 
 
 def _drop_after_commit(trace: TracedPacket, model: Model) -> Finding | None:
@@ -315,7 +314,7 @@ def _drop_after_commit(trace: TracedPacket, model: Model) -> Finding | None:
 
 def _follows_from_databases(trace: TracedPacket, loss: Finding) -> bool:
     """Return whether a loss needs the nodes to have the current flows. One that was seen on a node does not."""
-    if trace.flows.verdict is Verdict.DROPPED:
+    if trace.flows.effect is Effect.STOPS:
         return trace.reason != UNBOUND
     return not (is_of_problem(loss) and loss.facts.get("node"))
 
@@ -324,7 +323,7 @@ def _stale_verdict(model: Model) -> Finding | None:
     with suppress(SkippedError):
         for doubt in doubts(model.cluster):
             title = tr("The flows pass the packet, but may be out of date. {why}", why=doubt.title)
-            return replace(doubt, title=title, verdict=Verdict.UNKNOWN)
+            return replace(doubt, title=title, verdict=Effect.MAY_STOP)
     return None
 
 
@@ -333,4 +332,4 @@ def _unread_path(error: UnreadError) -> Finding:
         "{name} could not be read. The logical flows pass the packet.",
         name=unread_finding(error).facts["name"],
     )
-    return verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title, error.advice, node=error.node)
+    return verdict_finding(PATH_UNREAD, Effect.NOT_READ, title, error.advice, node=error.node)

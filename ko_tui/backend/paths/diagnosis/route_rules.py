@@ -28,8 +28,8 @@ from ko_tui.backend.paths.diagnosis.subject_rules import end_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.backend.paths.diagnosis.unused_rows import invalid_reroute, unused_policy, unused_route
 from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.row_names import gateway_group
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import join, tr
 
@@ -52,7 +52,7 @@ def no_router(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     return verdict_finding(
         "no_router",
-        Verdict.DROPPED,
+        Effect.STOPS,
         tr(
             "Subnet {switch} has no port to its router: its pods reach only each other.",
             switch=endpoint.switch,
@@ -84,7 +84,7 @@ def next_hop_without_port(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     title = tr("No port has {target}, the next hop behind router port {port}.", target=hop, port=port)
     advice = text_for("next.unowned_address", target=hop)
-    loss = verdict_finding("unowned_address", Verdict.DROPPED, title, advice)
+    loss = verdict_finding("unowned_address", Effect.STOPS, title, advice)
     if hop == trace.last_hop:  # otherwise it is the destination itself
         from ko_tui.backend.paths.diagnosis.intended_hops import with_intended_owner
 
@@ -99,7 +99,7 @@ def next_hop_without_port(trace: TracedPacket, model: Model) -> Finding | None:
             is_from_nat or may_be_second_address(model.cluster, trace.destination, hop)
         )
     if may_exist:
-        return replace(loss, verdict=Verdict.UNKNOWN, title=join(" ", (loss.title, tr(SECOND_ADDRESS))))
+        return replace(loss, verdict=Effect.MAY_STOP, title=join(" ", (loss.title, tr(SECOND_ADDRESS))))
     return loss
 
 
@@ -148,7 +148,7 @@ def router_problem(trace: TracedPacket, model: Model) -> Finding | None:
 
 def learned_route(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a route from another zone that takes a packet for a local subnet, or that a node may use for it."""
-    if trace.flows.verdict is Verdict.DROPPED or not known_bindings(model).has_other_zone:
+    if trace.flows.effect is Effect.STOPS or not known_bindings(model).has_other_zone:
         return None
     from ko_tui.backend.network.gateways.learned_routes import competing_routes
     from ko_tui.backend.network.gateways.routes import LogicalRouter
@@ -189,7 +189,7 @@ def diverting_route(trace: TracedPacket, model: Model, end: Endpoint) -> Finding
         is_diverted = end.kind in WORKLOAD_KINDS and not is_on_physical_network(trace, model, end)
     else:
         is_diverted = port in known_bindings(model).owners(port, trace.last_hop)
-    return diversion(trace, model, end, port, Verdict.DROPPED) if is_diverted else None
+    return diversion(trace, model, end, port, Effect.STOPS) if is_diverted else None
 
 
 def invalid_policy(trace: TracedPacket, model: Model) -> Finding | None:
@@ -214,7 +214,7 @@ def no_route_in_vpc(trace: TracedPacket, model: Model) -> Finding | None:
         title = tr("Vpc {router} has no usable route to {address}. {why}", why=why, **values)
     else:
         title = tr("Vpc {router} has no route to {address}.", **values)
-    return verdict_finding("no_route", Verdict.DROPPED, title)
+    return verdict_finding("no_route", Effect.STOPS, title)
 
 
 def takes_fallback_route(trace: TracedPacket, model: Model) -> bool:
@@ -238,7 +238,7 @@ def router_is_next_hop(trace: TracedPacket, model: Model) -> Finding | None:
         "Next hop {ip} is an address of router {router} itself, so the packet is lost.", ip=hop, router=router
     )
     advice = text_for("next.own_hop", ip=hop, target=trace.packet.ip_dst, router=router)
-    return verdict_finding("own_hop", Verdict.DROPPED, title, advice)
+    return verdict_finding("own_hop", Effect.STOPS, title, advice)
 
 
 def missing_node_policy(trace: TracedPacket, model: Model) -> Finding | None:
@@ -260,7 +260,7 @@ def missing_node_policy(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     is_member = packet.ip_src in members
     if why := unused_policy(model, router, f"${name}" if is_member else packet.ip_src):
-        return verdict_finding("unused_policy", Verdict.DROPPED, why, tr("See ko-tui status."))
+        return verdict_finding("unused_policy", Effect.STOPS, why, tr("See ko-tui status."))
     return _no_node_policy(source, router) if is_member else _why_not_in_group(trace, model, router, group)
 
 
@@ -272,7 +272,7 @@ def _is_centralized(model: Model, name: str) -> bool:
 def _no_node_policy(source: Endpoint, router: str) -> Finding:
     return verdict_finding(
         "no_node_policy",
-        Verdict.DROPPED,
+        Effect.STOPS,
         tr(
             "Router {router} has no policy that sends packets of {end} to {node}.",
             router=router,
@@ -300,7 +300,7 @@ def _why_not_in_group(trace: TracedPacket, model: Model, router: str, group: str
     if address not in source.ips:
         return verdict_finding(
             "vip_not_in_group",
-            Verdict.DROPPED,
+            Effect.STOPS,
             tr(
                 "No policy of router {router} sends packets from {address} to {node}: port group {group} has only"
                 " the pods' own addresses.",
@@ -317,7 +317,7 @@ def _why_not_in_group(trace: TracedPacket, model: Model, router: str, group: str
     if _has_own_gateway(model, source):
         return verdict_finding(
             "no_pod_policy",
-            Verdict.DROPPED,
+            Effect.STOPS,
             tr(
                 "{end} has an EIP, SNAT or its own gateway, but router {router} has no active policy for it.",
                 end=source.key,
@@ -332,7 +332,7 @@ def _why_not_in_group(trace: TracedPacket, model: Model, router: str, group: str
         )
     return verdict_finding(
         "not_in_group",
-        Verdict.DROPPED,
+        Effect.STOPS,
         tr(
             "The address of {end} is missing from port group {group}, so no policy of router {router} sends its "
             "packets to {node}.",
@@ -377,7 +377,7 @@ def unclaimed_virtual_address(trace: TracedPacket, model: Model) -> Finding | No
         return None
     return verdict_finding(
         "unclaimed",
-        Verdict.DROPPED,
+        Effect.STOPS,
         tr("No port has claimed the virtual address {address} ({name}).", address=hop, name=virtual.name),
         tr("Check keepalived in these pods, which may claim it: {parents}.", parents=virtual.parents),
     )

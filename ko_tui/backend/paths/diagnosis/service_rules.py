@@ -29,8 +29,8 @@ from ko_tui.backend.paths.diagnosis.route_rules import router_with_own_next_hop
 from ko_tui.backend.paths.diagnosis.subject_rules import deciding_finding, packet_path
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket, translates_destination
 from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Protocol, host_of, split_port
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import tr
 
 STATELESS_ACTION = (
@@ -52,7 +52,7 @@ def stale_endpoint(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     return verdict_finding(
         "stale_endpoint",
-        Verdict.DROPPED,
+        Effect.STOPS,
         tr("{end} no longer has this endpoint, but OVN still sends connections to it.", end=service.key),
         tr("Check the kube-ovn-controller log."),
     )
@@ -83,7 +83,7 @@ def balanced_for_outside_only(trace: TracedPacket, model: Model) -> Finding | No
         f"cr-{entry.inport}" in known_bindings(model).ports
     ):  # a pod of an underlay or of another VPC is outside
         return None
-    verdict = Verdict.UNKNOWN if _node_may_forward(trace, model) else Verdict.DROPPED
+    verdict = Effect.MAY_STOP if _node_may_forward(trace, model) else Effect.STOPS
     vip = (address, str(trace.packet.dst_port))
     for balancer in northbound_rows(model, "Load_Balancer", "name", "vips"):
         if vip in map(split_port, balancer["vips"] or {}):
@@ -117,7 +117,7 @@ def unused_cluster_ip(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     return verdict_finding(
         "unused_cluster_ip",
-        Verdict.UNKNOWN,
+        Effect.MAY_STOP,
         tr("{address} is in the Service range, but no Service with this address was found.", address=address),
         tr("A recreated Service gets a new address. Compare with kubectl get services -A"),
     )
@@ -135,7 +135,7 @@ def port_not_served(trace: TracedPacket, model: Model) -> Finding | None:
     port = f"{packet.protocol} {packet.dst_port}"
     finding = verdict_finding(
         "not_served",
-        Verdict.DROPPED,
+        Effect.STOPS,
         tr(
             "{end} has no port {port}. Its ports: {ports}.",
             end=trace.destination.key,
@@ -192,7 +192,7 @@ def no_load_balancer(trace: TracedPacket, model: Model) -> Finding | None:
     if STATELESS_ACTION in trace.flows.trace.actions:
         return verdict_finding(
             "stateless",
-            Verdict.DROPPED,
+            Effect.STOPS,
             tr(
                 "An allow-stateless ACL of {switch} makes the packet skip the load balancers, which serve {end} "
                 "({address}).",
@@ -202,21 +202,21 @@ def no_load_balancer(trace: TracedPacket, model: Model) -> Finding | None:
             ),
         )
     has_no_route = trace.reason == "resolve" and router_with_own_next_hop(trace, model)
-    if trace.goes_to_physical_network or trace.flows.verdict is Verdict.DROPPED or has_no_route:
-        return _not_balanced(Verdict.DROPPED, trace)
+    if trace.goes_to_physical_network or trace.flows.effect is Effect.STOPS or has_no_route:
+        return _not_balanced(Effect.STOPS, trace)
     return _cluster_ip_at_next_hop(trace)
 
 
 def _cluster_ip_at_next_hop(trace: TracedPacket) -> Finding | None:
     """Report a cluster IP that a route sends to a pod. It is lost in its sender, or a gateway without a rule."""
-    is_at_pod = trace.flows.verdict is Verdict.DELIVERED and not trace.goes_to_nodes
+    is_at_pod = trace.flows.arrives and not trace.goes_to_nodes
     if not is_at_pod or trace.last_address() not in trace.destination.ips:
         return None
     gateway = trace.observed.gateway
     if gateway is None and trace.source.lsp not in trace.outputs:
-        return replace(_not_balanced(Verdict.UNKNOWN, trace), key="cluster_ip_at_pod")
+        return replace(_not_balanced(Effect.MAY_STOP, trace), key="cluster_ip_at_pod")
     may_translate = gateway and (gateway.dnat or not gateway.is_known)
-    return None if may_translate else _not_balanced(Verdict.DROPPED, trace)
+    return None if may_translate else _not_balanced(Effect.STOPS, trace)
 
 
 def left_to_kube_proxy(trace: TracedPacket, model: Model) -> Finding | None:
@@ -278,7 +278,7 @@ def first_connection_lost(trace: TracedPacket, model: Model) -> Finding | None:
 
     The first packet selects an endpoint and is dropped. A userspace datapath drops its retransmissions too.
     """
-    if trace.flows.verdict is not Verdict.DELIVERED:
+    if not trace.flows.arrives:
         return None
     actions = trace.flows.trace.actions
     has_affinity = trace.observed.is_affinity_repeat or any("commit_lb_aff(" in action for action in actions)
@@ -286,7 +286,7 @@ def first_connection_lost(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     return verdict_finding(
         "first_connection",
-        Verdict.PARTLY,
+        Effect.STOPS_SOME,
         tr(
             "Session affinity: with a userspace datapath, the first connection of each client times out. The "
             "next one works."
@@ -307,11 +307,11 @@ def _ports(trace: TracedPacket) -> str:
     return ", ".join(f"{port.protocol} {port.number}" for port in service_ports(trace.destination))
 
 
-def _left_if_handed_over(trace: TracedPacket) -> Verdict | None:
-    return Verdict.LEFT if trace.goes_to_nodes or trace.goes_to_physical_network else None
+def _left_if_handed_over(trace: TracedPacket) -> Effect | None:
+    return Effect.LEAVES if trace.goes_to_nodes or trace.goes_to_physical_network else None
 
 
-def _not_balanced(verdict: Verdict | None, trace: TracedPacket) -> Finding:
+def _not_balanced(verdict: Effect | None, trace: TracedPacket) -> Finding:
     source = trace.source
     address = trace.packet.ip_dst
     return verdict_finding(

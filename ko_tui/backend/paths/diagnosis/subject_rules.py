@@ -34,6 +34,7 @@ from ko_tui.backend.paths.diagnosis.bindings import exit_port, nodes_passed
 from ko_tui.backend.paths.diagnosis.endpoint_rules import other_vpc
 from ko_tui.backend.paths.diagnosis.model import unconfirmed_drop
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.output.trace_model import UNBOUND
 from ko_tui.ovn.verdict import Verdict
 
@@ -66,7 +67,7 @@ def outdated_node(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     for problem in problems:
         if isinstance(problem, (Silent, Disconnected, Paused, Stuck, FlowsRejected)):
-            finding = path_finding(problem, Verdict.DROPPED, model.namespace)
+            finding = path_finding(problem, Effect.STOPS, model.namespace)
             return unconfirmed_drop(finding.title, finding.next_step)
     for error in result.errors:
         if error.withholds_verdict and error.node in nodes and error.source != INSIDE_PODS:
@@ -121,17 +122,17 @@ def end_finding(
 
 def deciding_finding(problems: Iterable[Problem], path: PacketPath) -> Finding | None:
     """Return the finding of the first problem with the worst effect on a packet; None if none affects it."""
-    verdicts: dict[Problem, Verdict | None] = {}
+    verdicts: dict[Problem, Effect | None] = {}
     for problem in problems:
         try:
             if problem.affects(path):
                 verdicts[problem] = problem.verdict_on(path)
         except UnreadError:
-            verdicts[problem] = Verdict.UNKNOWN
+            verdicts[problem] = Effect.MAY_STOP
     if not verdicts:
         return None
     worst = min(
-        verdicts, key=lambda problem: (verdicts[problem] is not Verdict.DROPPED, verdicts[problem] is None)
+        verdicts, key=lambda problem: (verdicts[problem] is not Effect.STOPS, verdicts[problem] is None)
     )
     finding = path_finding(worst, verdicts[worst], path.model.namespace)
     return replace(finding, facts={**finding.facts, "is_sender": finding.facts.get("port") == path.sender})

@@ -13,12 +13,12 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.gateways.pods import GatewayPass
 from ko_tui.backend.network.services.proxy import ProxiedService
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.priorities import policy_purpose
 from ko_tui.ovn.explain.trace.verdict import egress_port, main_outcome, next_hop
 from ko_tui.ovn.output.trace_model import Outcome, Stage
 from ko_tui.ovn.packet import Packet, Protocol
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
 WORKLOAD_KINDS = ("pod", "vm", "attachment")
@@ -186,7 +186,7 @@ class TracedPacket(Struct, frozen=True, dict=True):
         """Whether the packet needs a load balancer and passes none, although it got far enough to do so."""
         if not self.needs_load_balancer or self.is_load_balanced:
             return False
-        ends_early = self.goes_to_physical_network or self.flows.verdict is Verdict.DROPPED
+        ends_early = self.goes_to_physical_network or self.flows.effect is Effect.STOPS
         return not (ends_early and self.stays_on_switch)
 
     @property

@@ -9,8 +9,8 @@ from ko_tui.backend.network.services.endpoints import ready_endpoints
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
 from ko_tui.backend.paths.diagnosis.service_rules import no_endpoint_finding, served_port
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
+from ko_tui.ovn.effects import STOPPING
 from ko_tui.ovn.packet import with_port
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import abbreviate, tr
 
 _MAX_NAMED = 3  # backends in one sentence
@@ -19,7 +19,7 @@ _MAX_NAMED = 3  # backends in one sentence
 def balancer_cause(trace: TracedPacket, model: Model, decision: Diagnosis) -> Finding | None:
     """Return what the rows and objects show about a lost connection to a Service, or None. Raises KoError."""
     key = decision.of_packet.key
-    if key not in ("not_balanced", "no_backend") or decision.verdict is not Verdict.DROPPED:
+    if key not in ("not_balanced", "no_backend") or decision.verdict not in STOPPING:
         return None
     if not trace.is_service_request or model.flags.enable_lb is False:
         return None

@@ -21,11 +21,11 @@ from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.deciding_route import route_name
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.ovn.addresses import in_networks, parse_network
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.language.validity import is_invalid_match
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row, many
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
@@ -68,7 +68,7 @@ def invalid_reroute(trace: TracedPacket, model: Model, router: str) -> Finding |
     for step, policy in _invalid_policies_passed(trace, model):
         if step.datapath == router and policy["nexthops"] and _names_packet(model, policy["match"], step):
             for finding in _findings(model, _POLICY, policy["_uuid"]):
-                return replace(finding, verdict=Verdict.DROPPED, severity=SEVERITY_OF[Verdict.DROPPED])
+                return replace(finding, verdict=Effect.STOPS, severity=SEVERITY_OF[Effect.STOPS])
     return None
 
 

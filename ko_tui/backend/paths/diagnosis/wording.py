@@ -10,22 +10,22 @@ from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.packet_findings import SKIPS_POLICY
 from ko_tui.backend.paths.diagnosis.model import ENDPOINT_NOTES, Diagnosis
 from ko_tui.backend.paths.hops import Hop
+from ko_tui.ovn.effects import Part
 from ko_tui.ovn.explain.model import EndpointRemark, ExplainedTrace, Remark, Waypoint
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import join
 
 
 def worded(flows: ExplainedTrace, diagnosis: Diagnosis, end: Hop) -> ExplainedTrace:
     """Return flows with the texts of a diagnosis. ``end`` is the hop that decides about this one packet."""
-    is_by_flows = end.part == "table"
+    is_by_flows = end.part is Part.TABLE
     causes = [diagnosis.of_packet] if diagnosis.hop.doubt and not diagnosis.summary else []
     titles = [cause.title for cause in (*causes, *diagnosis.causes)]
     return replace(
         flows,
-        verdict=diagnosis.verdict,
+        diagnosed=diagnosis.verdict,
         headline=diagnosis.headline,
         hops=_waypoints(flows.hops, end),
-        rule_verdict=None if is_by_flows else end.statement.verdict,
+        rule_effect=None if is_by_flows else end.effect,
         reason=flows.reason if is_by_flows else end.statement.title,
         decided=flows.decided if is_by_flows else "",
         cause=titles[0] if len(titles) == 1 else join("\n", titles),
@@ -41,11 +41,7 @@ def _waypoints(points: Sequence[Waypoint], end: Hop) -> Sequence[Waypoint]:
     finding = end.statement
     if points and finding.facts.get("is_inside_pod"):
         points = points[:1] if finding.facts.get("is_sender", True) else points
-    elif (
-        not points
-        or finding.verdict is not Verdict.DROPPED
-        or not (finding.key == "no_route" or points[-1].kind == "controller")
-    ):
+    elif not points or not end.stops or not (finding.key == "no_route" or points[-1].kind == "controller"):
         return points
     return [*points[:-1], replace(points[-1], kind="drop")]
 

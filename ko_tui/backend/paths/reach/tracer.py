@@ -41,6 +41,7 @@ from ko_tui.backend.paths.trace.quick import QuickTracer
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.sender_port import NoSenderPortError
 from ko_tui.errors import UsageError
+from ko_tui.ovn.effects import Part
 from ko_tui.ovn.packet import Protocol
 from ko_tui.texts.i18n import tr
 
@@ -187,5 +188,5 @@ class DestinationTracer:
             why = tr("Leaves OVN: whether {address} responds is unknown.", address=finding.facts["address"])
         make = Reach.blocked if path.responds is False else Reach.undecided
         return self._completed(
-            make(source, finding.key, why, finding.cause if path.end.part == "table" else None)
+            make(source, finding.key, why, finding.cause if path.end.part is Part.TABLE else None)
         )

@@ -18,8 +18,8 @@ from ko_tui.backend.paths.diagnosis.cause import find_cause
 from ko_tui.backend.paths.trace.local import simulate_verdict
 from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.ovn.addresses import in_networks, split_addresses
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.packet import BROADCAST, IP_PROTOCOLS, Protocol, solicited_mac
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
@@ -35,7 +35,7 @@ class Resolution(NamedTuple):
     @property
     def mac(self) -> str:
         """The address in OVN's reply; "" without one."""
-        is_answered = self.trace.flows.verdict is Verdict.REPLIED
+        is_answered = self.trace.flows.is_answered
         mac = self.trace.traced.last_packet.get("eth.src", "") if is_answered else ""
         return "" if mac == self.trace.plan.packet.eth_src else mac  # that of a flooded copy of the request
 
@@ -62,7 +62,7 @@ class Resolution(NamedTuple):
     def loss(self) -> Finding | None:
         """The finding that a rule drops the request or its reply."""
         trace = self.trace.traced
-        if trace.flows.verdict is not Verdict.DROPPED or trace.reason not in _FILTERED:
+        if trace.flows.effect is not Effect.STOPS or trace.reason not in _FILTERED:
             return None
         cause = read_or(None, find_cause, trace, self.trace.model)
         request = (trace.source.display_key, trace.packet.ip_dst, *str(trace.packet.protocol).split())
@@ -74,7 +74,7 @@ class Resolution(NamedTuple):
             why=(cause and cause.title) or trace.flows.headline,
         )
         return verdict_finding(
-            "arp_blocked", Verdict.DROPPED, title, tr("Trace the lookup: {command}", command=command)
+            "arp_blocked", Effect.STOPS, title, tr("Trace the lookup: {command}", command=command)
         )
 
     def is_router(self, mac: str) -> bool:

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
 from ko_tui.backend.paths.trace.model import Leg, TraceLeg, TracePlan
+from ko_tui.ovn.effects import STOPPING, Effect
 from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.explain.trace.verdict import packet_at
 from ko_tui.ovn.output.outcomes import overall_verdict
@@ -46,7 +47,7 @@ def trace_worst_next_hop(result: Leg, trace: Callable[[TracePlan], Leg]) -> Leg:
         count=len(hops),
         why=why,
     )
-    verdict = Verdict.PARTLY if worst.diagnosis.verdict is Verdict.DROPPED else Verdict.UNKNOWN
+    verdict = Effect.STOPS_SOME if worst.diagnosis.verdict in STOPPING else Effect.MAY_STOP
     return worst.observing(ecmp=verdict_finding("next_hops", verdict, title))
 
 
@@ -60,7 +61,7 @@ def _ecmp_members(trace: Trace) -> list[int]:
 
 def _badness(result: Leg) -> tuple[bool, bool]:
     """Return a sort key: dropped first, then unknown, then arriving."""
-    return result.diagnosis.arrives, result.diagnosis.verdict is not Verdict.DROPPED
+    return result.diagnosis.arrives, result.diagnosis.verdict not in STOPPING
 
 
 def trace_deciding_packet(result: Leg, trace: TraceLeg) -> Leg:
@@ -133,12 +134,12 @@ def _second_packet_if_lost(result: Leg, trace: TraceLeg) -> Leg:
     """
     plan = result.plan
     opens_connection = result.connections is not None and not plan.request.ct
-    if not opens_connection or result.diagnosis.verdict is not Verdict.DELIVERED:
+    if not opens_connection or result.flows.is_answered or result.diagnosis.verdict is not Effect.PASSES:
         return result
     if result.traced.last_address() in ("", plan.packet.ip_dst):
         return result
     second = trace(plan, connections=result.connections)
-    if second.diagnosis.verdict is not Verdict.DROPPED:
+    if second.diagnosis.verdict not in STOPPING:
         return result
     if plan.packet.protocol is Protocol.UDP:
         text = tr(

@@ -52,11 +52,11 @@ from ko_tui.backend.paths.trace.sender_port import (
     no_common_family,
 )
 from ko_tui.ovn.addresses import in_family, in_networks, split_list
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.linux.netfilter import translating_rule
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.ovsdb.rows import Row, many, referenced_rows
 from ko_tui.ovn.packet import PORT_PROTOCOLS, split_port, with_port
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import plural, tr
 
 CLIENT_MAC = "0a:00:00:00:00:01"  # for a sender on a physical network, which OVN has no port for
@@ -277,7 +277,7 @@ class _EntranceSearch:
         rule = translating_rule(read_nat_rules(self.cluster, pod), "PREROUTING", flow)
         values = {"gateway": pod.key, "address": address}
         if loss := unattached_network(current_model(self.cluster), pod, address):
-            raise (LostAtGatewayError if loss.verdict is Verdict.DROPPED else NotTraceableError)(
+            raise (LostAtGatewayError if loss.verdict is Effect.STOPS else NotTraceableError)(
                 loss.title, loss.next_step
             )
         if missing_address(self.cluster, pod, address):

@@ -30,8 +30,8 @@ from ko_tui.backend.paths.trace.plan import UNKNOWN_MAC, plan_between
 from ko_tui.backend.paths.trace.quick import describe_loss
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.ovn.addresses import is_plain_address, split_addresses
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.explain.logs.messages import kube_ovn_message
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import join, tr
 from ko_tui.util.regex import regex
 
@@ -86,7 +86,7 @@ class _GatewayCheck:
             localnet = known_bindings(self._model).localnet_of(self._nic.lsp)
             return self._on_physical_network(localnet) if localnet else self._unanswered()
         ping = simulate_verdict(cluster, self._plan(resolution.mac))
-        is_dropped = ping.flows.verdict is Verdict.DROPPED
+        is_dropped = ping.flows.effect is Effect.STOPS
         if pings and is_dropped:
             return self._dropped(ping)
         if note := self._port_problem():

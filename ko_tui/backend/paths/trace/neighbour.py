@@ -18,6 +18,7 @@ from ko_tui.backend.paths.diagnosis.wording import worded
 from ko_tui.backend.paths.hops import swapped
 from ko_tui.backend.paths.trace.local import run_local
 from ko_tui.backend.paths.trace.model import Leg
+from ko_tui.ovn.effects import Part
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN
 from ko_tui.ovn.explain.trace.verdict import main_outcome
@@ -47,7 +48,7 @@ def resumed_after_reply(cluster: Cluster, result: Leg, cancel: Cancel | None) ->
     rest = _stages_after_wait(waiting, resumed)
     if not rest:
         return result
-    wait = next((hop for hop in reversed(result.hops) if hop.part == "table"), result.end)
+    wait = next((hop for hop in reversed(result.hops) if hop.part is Part.TABLE), result.end)
     assuming = replace(wait.statement, title=_headline(waiting.unresolved_hop, resumed, outcome))
     return replace(
         result,

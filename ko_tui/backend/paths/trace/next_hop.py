@@ -37,9 +37,9 @@ from ko_tui.backend.paths.diagnosis.second_address import SECOND_ADDRESS, may_be
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.addresses import in_family, in_networks, parse_networks, split_list
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import BROADCAST, Protocol, link_local_mac, multicast_mac, solicited_mac
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.regex import regex
 
@@ -54,8 +54,8 @@ class NoDestinationMacError(ClusterError):
     reason = "no_mac"
 
     @property
-    def verdict(self) -> Verdict:
-        return Verdict.UNKNOWN if self.may_arrive else Verdict.DROPPED
+    def verdict(self) -> Effect:
+        return Effect.MAY_STOP if self.may_arrive else Effect.STOPS
 
 
 class PhysicalMacError(NoDestinationMacError):

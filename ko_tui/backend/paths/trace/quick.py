@@ -50,11 +50,11 @@ class QuickTracer:
         if leg.diagnosis.is_by_flows and not leg.end.passes:
             cause = self._find_cause(leg)
             title = describe_loss(leg, cause if cause and cause.title else None)
+            end = attributed(leg.end, cause, leg.traced)
             loss = replace(
-                leg.end.statement, key=leg.diagnosis.reason_key, title=title, cause=cause and cause.cause
+                end.statement, key=leg.diagnosis.reason_key, title=title, cause=cause and cause.cause
             )
-            end = replace(attributed(leg.end, cause, leg.traced), finding=loss)
-            leg = replace(leg, hops=swapped(leg.hops, leg.end, end))
+            leg = replace(leg, hops=swapped(leg.hops, leg.end, replace(end, finding=loss)))
         self.legs.append(leg)
         return leg
 

@@ -22,8 +22,8 @@ from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.backend.paths.trace.neighbour import resumed_after_reply
 from ko_tui.backend.paths.trace.plan import prefetch_path
 from ko_tui.backend.paths.trace.single_packet import trace_packet
+from ko_tui.ovn.effects import STOPPING
 from ko_tui.ovn.simulate.conntrack import Tracker
-from ko_tui.ovn.verdict import Verdict
 
 
 def trace_leg(
@@ -39,7 +39,7 @@ def trace_leg(
         """Trace a packet that follows the first. The second of a connection is explained only if it is lost."""
         if connections:
             quick = simulate_verdict(cluster, plan, connections=connections)
-            if quick.diagnosis.verdict is not Verdict.DROPPED:
+            if quick.diagnosis.verdict not in STOPPING:
                 return quick
         return trace_packet(cluster, plan, cancel, connections)
 

@@ -142,7 +142,7 @@ class TraceComparison(Struct, frozen=True, dict=True):
 
     @property
     def verdicts(self) -> list[str]:
-        return [str(self.a.verdict), str(self.b.verdict)]
+        return [str(self.a.effect), str(self.b.effect)]
 
     @property
     def stages(self) -> int:

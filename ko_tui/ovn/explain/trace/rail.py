@@ -8,12 +8,12 @@ from typing import Literal
 
 from msgspec import Struct
 
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.explain.dataflow import earlier_stages, registers_set
-from ko_tui.ovn.explain.model import Effect, ExplainedStage, ExplainedTrace, PathStep, Weight
+from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, PathStep, Weight
 from ko_tui.ovn.explain.trace.effect import sets_next_hop
 from ko_tui.ovn.explain.trace.verdict import main_outcome
 from ko_tui.ovn.output.trace_model import MISROUTED, Outcome
-from ko_tui.ovn.verdict import Verdict
 
 _ROUTE_FAULTS = ("resolve", MISROUTED)
 _ROUTINE = ("no_rule", "tracked.")  # effects that every switch on the path has
@@ -61,12 +61,12 @@ class Rail(Struct, frozen=True):
         return self.trace.resumed or self.trace
 
     @property
-    def verdict(self) -> Verdict:
-        """What becomes of this packet. A Service as a whole may have another verdict."""
-        verdict = self.ending.rule_verdict
-        if verdict is not None and verdict is not Verdict.PARTLY:
-            return verdict
-        return self.outcome.verdict if self.outcome is not None else Verdict.UNKNOWN
+    def effect(self) -> Effect:
+        """What becomes of this packet. The effect on a Service as a whole may differ."""
+        effect = self.ending.rule_effect
+        if effect is not None and effect is not Effect.STOPS_SOME:
+            return effect
+        return self.outcome.verdict.effect if self.outcome is not None else Effect.MAY_STOP
 
     def rows(self, least: Weight, revealed: Collection[int] = ()) -> list[RailRow]:
         """Return the rows for the stages of at least this weight, and for the ``revealed`` ones."""
@@ -152,7 +152,7 @@ class Rail(Struct, frozen=True):
 
     def _stopping_stage(self) -> int | None:
         outcome = self.outcome
-        if outcome is None or outcome.verdict in (Verdict.DELIVERED, Verdict.REPLIED):
+        if outcome is None or outcome.verdict.effect is Effect.PASSES:
             return None
         decided = outcome.decided or outcome.stage
         return next((index for index in self.path if self.stages[index].stage is decided), None)

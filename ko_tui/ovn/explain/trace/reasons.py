@@ -13,6 +13,7 @@ from ko_tui.ovn.explain.priorities import ACL_OFFSET, acl_use, admin_tier, group
 from ko_tui.ovn.explain.trace.verdict import NEXT_HOP, known_value, packet_at
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import NOT_IN_TEXT, Outcome, Stage
+from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
@@ -34,6 +35,13 @@ _PLACEHOLDERS: Mapping[str, Mapping[str, tuple[str, ...]]] = {
     "invalid_source": {"ip": ("ip4.src",)},
     "invalid_destination": {"ip": ("ip4.dst",)},
 }
+
+
+def drop_text(flow: Stage, datapath: str, pipeline: str, reason: str) -> str:
+    """Return :func:`reason_text` for a dropping flow outside of any trace."""
+    return reason_text(
+        Outcome(Verdict.DROPPED, datapath, pipeline, reason=reason, decided=flow), (), ObjectNames()
+    )
 
 
 def reason_text(outcome: Outcome, stages: Sequence[ExplainedStage], names: ObjectNames) -> str:

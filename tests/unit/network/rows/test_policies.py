@@ -22,6 +22,7 @@ from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.reach.result import ReachState
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.request import check_request, parse_words
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.verdict import Verdict
@@ -274,7 +275,7 @@ def test_traces_name_a_stale_peer_and_a_missing_one(cluster: ChangedCluster) -> 
     stale, missing, allowed, blocked = (
         trace_one_path(session, make_plan(session, request)).diagnosis for request in requests.values()
     )
-    assert (stale.verdict, missing.verdict) == (Verdict.DELIVERED, Verdict.DROPPED)
+    assert (stale.verdict, missing.verdict) == (Effect.PASSES, Effect.BLOCKS)
     assert [note.key for note in stale.notes] == ["drift.policy_too_open"]
     flows = ExplainedTrace(Trace(""), Verdict.DELIVERED, "")
     assert [verdict_line(worded(flows, result, result.hop))[0][1] for result in (stale, allowed)] == [
