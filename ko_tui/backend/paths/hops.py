@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from typing import TypedDict, Unpack
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -63,10 +64,6 @@ class Hop(PathStep, frozen=True):
             key, self.effect, tr("{name}: {text}", name=self.place, text=self.text), place=self.place
         )
 
-    def in_doubt(self, doubt: Finding) -> Hop:
-        """Return a loss as only assumed, for the reason ``doubt``."""
-        return replace(self, basis=Basis.ASSUMED, doubt=doubt)
-
     def in_reply(self) -> Hop:
         """Return the hop with a finding that is worded for a reply."""
         if self.passes or self.finding is None:
@@ -82,10 +79,23 @@ class Hop(PathStep, frozen=True):
         )
 
 
+class HopTexts(TypedDict, total=False):
+    """The fields of a hop that only explain it."""
+
+    finding: Finding | None
+    causes: tuple[Finding, ...]
+    next_steps: tuple[NextStep, ...]
+
+
 def obstacle(hops: Iterable[Hop]) -> Hop | None:
-    """Return the first hop that stops packets; else the first that may, or was not read. None if all pass."""
+    """Return the first hop that stops packets; else the first that may, or was not read. None if all pass.
+
+    A loss in a logical table does not count if the OpenFlow of a node does not confirm it.
+    """
+    found = [hop for hop in hops if not hop.passes]
+    is_unconfirmed = any(hop.part is Part.OPENFLOW and hop.doubt for hop in found)
     return min(
-        (hop for hop in hops if not hop.passes),
+        (hop for hop in found if not (is_unconfirmed and hop.part is Part.TABLE)),
         key=lambda hop: (not hop.is_loss, not hop.stops, hop.effect is Effect.NOT_READ),
         default=None,
     )
@@ -96,9 +106,11 @@ def last_described(hops: Sequence[Hop]) -> Hop:
     return next((hop for hop in reversed(hops) if hop.finding), hops[-1])
 
 
-def swapped(hops: Iterable[Hop], old: Hop, new: Hop) -> tuple[Hop, ...]:
-    """Return the hops with one in place of another."""
-    return tuple(new if hop is old else hop for hop in hops)
+def with_texts(hops: Iterable[Hop], hop: Hop, **texts: Unpack[HopTexts]) -> tuple[Hop, ...]:
+    """Return the hops with the explanation of one of them. This cannot change an effect or a basis."""
+    if finding := texts.get("finding"):
+        texts["finding"] = replace(finding, verdict=hop.effect)
+    return tuple(replace(each, **texts) if each is hop else each for each in hops)
 
 
 def physical_route(address: str, exit_hop: Hop | None = None) -> Hop:

@@ -274,11 +274,20 @@ def simulate_in_network(
     if _same_result(network.trace(), plain.trace(), compare_drops=bool(differences)):
         network.corrections = ()
         path_matters = {"locality", "unknown_action"} & {*differences} or uses_local_backends(network.trace())
-        return network if any_path or path_matters else None
+        return (
+            network
+            if any_path or path_matters or (_is_balanced(plain) and not _is_balanced(network))
+            else None
+        )
     if not differences and not begins:
         return None
     network.corrections = differences or ("connections",)
     return network
+
+
+def _is_balanced(simulation: Simulation) -> bool:
+    """Return whether a switch balances the packet. ovn-trace also lets it where the packet has skipped conntrack."""
+    return any(step.flow and step.flow.name == "ls_in_lb" and step.flow.priority for step in simulation.steps)
 
 
 def _is_first_packet(plain: Simulation, options: SimulationOptions, begins: bool) -> bool:

@@ -138,6 +138,8 @@ class _Probe:
         hop = Hop(Part.PROBE, "", self._summary(), basis=Basis.ASSUMED)
         if finding:
             hop = Hop.of(Part.PROBE, finding.facts.get("place", ""), finding, hop.text, Basis.OBSERVED)
+        if finding and finding is (assumed := read.diagnosis.hop).finding:
+            hop = replace(hop, causes=assumed.causes, next_steps=assumed.next_steps)
         times = [response.milliseconds for response in self._source.responses if not response.error]
         error = "".join(self._errors[:1])
         attempt = Attempt(
@@ -256,8 +258,10 @@ class _Probe:
 
     def _after_failure(self) -> Finding | None:
         is_silent = self._source.is_silent
-        result = self._result = self._result if is_silent else _confirmed(self._result)
+        result = self._result
         is_total = len(self._errors) == len(self._source.responses) and not self._met_only_faults()
+        if loss := self._confirmed_loss(is_total):
+            return loss
         is_explained = result.works is False and (is_silent or not is_total or loses_all(result))
         record, loss = (None if is_explained else self._capture(result)) or (None, None)
         self._result = replace(result, counts=record.points) if record else result
@@ -273,10 +277,18 @@ class _Probe:
             loss, title=join(" ", (tr("{text}.", text=self._summary()), loss.title)), verdict=verdict
         )
 
+    def _confirmed_loss(self, is_total: bool) -> Finding | None:
+        """Return the loss that the trace only assumes, if it explains the failed attempts."""
+        assumed = self._result.diagnosis.hop
+        if self._source.is_silent or not assumed.doubt:
+            return None
+        is_explained = not is_total or all(path.end.stops for path in self._result.paths)
+        return assumed.finding if is_explained else None
+
     def _met_only_faults(self) -> bool:
         """Return whether only some endpoints fail, and all attempts went to these, as with session affinity."""
         paths = self._result.endpoints
-        failing = {address for address, path in paths.items() if path.end.is_loss and path.end.stops}
+        failing = {address for address, path in paths.items() if path.end.stops}
         hit = set(self._source.endpoints().values()) if 0 < len(failing) < len(paths) else set()
         return bool(hit) and hit <= failing
 
@@ -291,12 +303,3 @@ class _Probe:
         except KoError as failure:
             self._limits.append(tr(_NOT_CAPTURED, why=failure.what))
             return None
-
-
-def _confirmed(result: Connection) -> Connection:
-    """Return a trace without the doubt whether the nodes drop what the logical flows do."""
-    paths = (
-        path.ending_with(replace(path.end, basis=Basis.READ, doubt=None)) if path.end.doubt else path
-        for path in result.paths
-    )
-    return replace(result, paths=tuple(paths))

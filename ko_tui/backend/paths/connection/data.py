@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import cached_property
+from typing import Unpack
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.access.recorded import PointCounts, RecordedPackets
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.paths.hops import Hop, NextStep, last_described, obstacle, swapped
+from ko_tui.backend.paths.hops import Hop, HopTexts, NextStep, last_described, obstacle, with_texts
 from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
 from ko_tui.ovn.effects import Basis, Effect, Part
@@ -97,11 +98,17 @@ class Path(Struct, frozen=True, dict=True):
         """Return the path with further hops of the request."""
         return replace(self, request=self.request + hops)
 
-    def ending_with(self, end: Hop) -> Path:
-        """Return the path with another hop in place of :attr:`end`."""
-        return replace(
-            self, request=swapped(self.request, self.end, end), reply=swapped(self.reply, self.end, end)
-        )
+    def explaining_end(self, **texts: Unpack[HopTexts]) -> Path:
+        """Return the path with other texts for its :attr:`end`."""
+        request, reply = (with_texts(hops, self.end, **texts) for hops in (self.request, self.reply))
+        return replace(self, request=request, reply=reply)
+
+    def followed_by_openflow(self, doubt: Finding) -> Path:
+        """Return a path that a logical table loses with a hop for the nodes, whose OpenFlow does not confirm that."""
+        if not (self.end.is_loss and self.end.part is Part.TABLE):
+            return self
+        hop = replace(self.end, part=Part.OPENFLOW, place="", basis=Basis.ASSUMED, doubt=doubt, stage=None)
+        return replace(self, reply=(*self.reply, hop)) if self.ends_in_reply else self.followed_by(hop)
 
 
 class ConnectionData(Struct, frozen=True, dict=True):

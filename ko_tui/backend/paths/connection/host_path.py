@@ -9,7 +9,7 @@ from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.service import notes_for_any_endpoint
 from ko_tui.backend.paths.connection.walk import Walk
 from ko_tui.backend.paths.diagnosis.next_steps import next_step
-from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, NextStep, obstacle
+from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, NextStep, obstacle, with_texts
 from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.ovn.effects import Effect, Part
 from ko_tui.texts.i18n import tr
@@ -55,13 +55,14 @@ def _delivered(walk: Walk, path: Path) -> Path:
     title = tr("{name} gets the request, and the reply returns.", name=walk.server)
     difference = path.legs[0].difference
     steps = (NextStep(difference.key, difference.next_step),) if difference else ()
-    last = replace(
+    request = with_texts(
+        path.request,
         path.request[-1],
         finding=verdict_finding("delivered", Effect.PASSES, title),
         next_steps=steps,
         causes=(),
     )
-    return replace(path, request=(*path.request[:-1], last))
+    return replace(path, request=request)
 
 
 def _completed(path: Path, logical: Path, *, has_entered: bool) -> Path:
@@ -73,10 +74,10 @@ def _completed(path: Path, logical: Path, *, has_entered: bool) -> Path:
     if end and end.is_loss and end.stops:
         if not _explains(expected, end) or logical.ends_in_reply:
             return path
-        explained = replace(
-            end, finding=expected.finding, causes=expected.causes, next_steps=expected.next_steps
+        explained = path.explaining_end(
+            finding=expected.finding, causes=expected.causes, next_steps=expected.next_steps
         )
-        return replace(path.ending_with(explained), skips_ovn=False)
+        return replace(explained, skips_ovn=False)
     if logical.ends_in_reply:
         reply = logical.reply if expected.is_loss else (*path.reply, expected)
         return replace(path, reply=reply, reply_leg=logical.reply_leg)

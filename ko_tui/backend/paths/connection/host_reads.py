@@ -112,7 +112,10 @@ def walk_hosts(cluster: Cluster, logical: Connection) -> Connection:
     path = path_of_walk(first, logical.path, predicted)
     if logical.path.end.is_loss and path.end.statement == logical.path.end.statement:
         doubt = None if path.ends_in_reply else unconfirmed_by_openflow(cluster, predicted)
-        return logical.showing(path).doubting_tables(doubt) if doubt else logical.showing(path)
+        paths = logical.showing(path).paths
+        return replace(
+            logical, paths=tuple(each.followed_by_openflow(doubt) if doubt else each for each in paths)
+        )
     endpoints = () if logical.plan.request.backend else first.record.endpoints
     others = [endpoint for endpoint in endpoints if endpoint != first.record.endpoint]
     walks = [first, *(Walk(predicted, endpoint).run() for endpoint in others[: MAX_ENDPOINTS - 1])]
@@ -120,8 +123,8 @@ def walk_hosts(cluster: Cluster, logical: Connection) -> Connection:
     result = _from_walks(logical, predicted, walks, others[MAX_ENDPOINTS - 1 :])
     end = result.path.end
     if note := read_or(None, loss_between_nodes, end.statement.key, result):
-        advised = replace(end, next_steps=(NextStep(note.key, note.next_step),))
-        return result.showing(result.path.ending_with(advised)).noting(note)
+        advised = result.path.explaining_end(next_steps=(NextStep(note.key, note.next_step),))
+        return result.showing(advised).noting(note)
     return result
 
 

@@ -14,7 +14,6 @@ from ko_tui.backend.paths.connection.data import ConnectionData, Path
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.model import Leg
-from ko_tui.ovn.effects import Part
 from ko_tui.ovn.explain.model import ExplainedTrace
 
 
@@ -54,16 +53,6 @@ class Connection(ConnectionData, frozen=True, dict=True):
     def showing(self, path: Path) -> Connection:
         """Return the connection with a path in place of the shown one."""
         return replace(self, paths=(*self.paths[: self.shown], path, *self.paths[self.shown + 1 :]))
-
-    def doubting_tables(self, doubt: Finding) -> Connection:
-        """Return the connection with its losses in logical tables as only assumed, since a node may differ."""
-        paths = (
-            path.ending_with(path.end.in_doubt(doubt))
-            if path.end.is_loss and path.end.part is Part.TABLE
-            else path
-            for path in self.paths
-        )
-        return replace(self, paths=tuple(paths))
 
     def depending_on(self, *hops: Hop) -> Connection:
         """Return the connection with further hops that all paths share."""

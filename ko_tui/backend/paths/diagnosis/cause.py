@@ -190,6 +190,8 @@ class _CauseSearch(Struct, frozen=True):
             names = known_names(self.cluster, self.trace.source, self.trace.destination)
             policy = names.known_port_group(group[1])
             if policy is not None and policy.kind == "NetworkPolicy":
+                if not self._mentions_peer and (first := self._network_policy(policy, refused)).cause:
+                    return first
                 return self._network_policies([policy, *self._other_policies(stage, refused, names)], refused)
         return self._other_acl(stage, refused, is_of_switch=group is None)
 
@@ -226,7 +228,7 @@ class _CauseSearch(Struct, frozen=True):
 
     def _other_policies(self, stage: Stage, refused: _Refused, names: ObjectNames) -> list[ObjectRef]:
         """Return the other NetworkPolicies that isolate the same pod. This alone does not load the database."""
-        if not self._mentions_peer or not southbound_is_cached(self.cluster):
+        if not southbound_is_cached(self.cluster):
             return []
         port = self.trace.egress_port if refused.direction == "ingress" else self.trace.packet.inport
         shared = shared_flows(self.cluster)

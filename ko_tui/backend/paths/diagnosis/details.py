@@ -12,7 +12,6 @@ from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import is_of_problem, noting_unread
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import endpoint_of_port, known_names
-from ko_tui.backend.model.outcome import is_blocked_by_policy
 from ko_tui.backend.model.packet_findings import warning_note
 from ko_tui.backend.paths.diagnosis.acl_passages import policy_difference
 from ko_tui.backend.paths.diagnosis.cause import find_cause
@@ -32,12 +31,27 @@ TUNNEL_NOT_SHOWN = "gateway"  # the key of the note that the tunnel to a gateway
 _LISTINGS = frozenset({"acl", "own_hop", "policy", "private_subnet", "route"})  # the keys of next steps
 
 
-def diagnose_in_detail(
+def wrong_rows(
     trace: TracedPacket, model: Model, decision: Diagnosis
-) -> tuple[Diagnosis, Finding | None]:
-    """Return a diagnosis with cause and next steps, and the note on a wrong row that changes the packet's way."""
+) -> tuple[Finding | None, list[Finding]]:
+    """Return the note on a wrong row that changes the packet's way, and those on invalid rules and failed reads."""
+    difference = None
+    notes: list[Finding] = []
+    with noting_unread(notes, "Logical_Router_Static_Route"):
+        notes += (
+            note for note in invalid_rule_notes(trace, model) if note.title not in decision.of_packet.title
+        )
+    with noting_unread(notes, N_("Kube-OVN objects")):
+        difference = routing_difference(trace, model, decision)
+    return difference, notes
+
+
+def diagnose_in_detail(
+    trace: TracedPacket, model: Model, decision: Diagnosis, difference: Finding | None
+) -> Diagnosis:
+    """Return the diagnosis of the same hop with its cause, further notes and next steps."""
     unread = _shown_notes(trace, decision.notes)
-    cause = drift = difference = None
+    cause = drift = None
     route_notes: list[Finding] = []
     with noting_unread(unread, N_("Deciding rule")):
         cause = find_cause(trace, model) if decision.is_by_flows else None
@@ -45,8 +59,6 @@ def diagnose_in_detail(
         route_notes = _unused_row_notes(trace, model, decision, cause)
     with noting_unread(unread, N_("The policies of the pods")):
         drift = policy_difference(trace, model)
-    with noting_unread(unread, N_("Kube-OVN objects")):
-        difference = routing_difference(trace, model, decision)
     steps = _next_steps(trace, model, decision)
     if difference is None:
         with noting_unread(unread, N_("Kube-OVN objects")):
@@ -64,27 +76,7 @@ def diagnose_in_detail(
         steps = [NextStep(difference.key, difference.next_step), *steps]
     stale = () if decision.deciding.key == STALE else doubts(model.cluster)
     notes = (*filter(None, [difference, drift]), *route_notes, *unread, *stale)
-    return Diagnosis(
-        replace(attributed(decision.hop, cause, trace), next_steps=tuple(steps)), notes
-    ), difference
-
-
-def attributed(hop: Hop, cause: Finding | None, trace: TracedPacket) -> Hop:
-    """Return a hop with the object that owns its flow. It blocks on purpose if that is a policy, and is current."""
-    cause = cause if cause and cause.title else None
-    owner = (cause and cause.cause) or hop.statement.cause
-    effect = hop.effect
-    is_outdated = cause and (is_of_problem(cause) or cause.key == "acl_removed")
-    if hop.stops and not is_outdated and is_blocked_by_policy(hop.statement.key, owner):
-        effect = Effect.BLOCKS
-    elif hop.part is Part.TABLE and trace.flows.waits and owner and trace.destination.kind != "address":
-        effect = Effect.STOPS  # its next hop is from a route for other destinations
-    return replace(
-        hop,
-        effect=effect,
-        finding=hop.finding and replace(hop.finding, verdict=effect),
-        causes=(cause,) if cause else (),
-    )
+    return Diagnosis(decision.hop, notes, [cause] if cause and cause.title else [], steps)
 
 
 def unintended_way(trace: TracedPacket, diagnosis: Diagnosis, difference: Finding | None) -> Hop | None:
@@ -93,7 +85,7 @@ def unintended_way(trace: TracedPacket, diagnosis: Diagnosis, difference: Findin
     if not trace.flows.arrives or hop.is_loss:
         return None
     fault = next((note for note in diagnosis.notes if note.facts.get(WOULD_REROUTE)), None)
-    if fault and diagnosis.verdict is not Effect.PASSES:
+    if fault and hop.effect is not Effect.PASSES:
         title = tr("{fault} Without it: {result}", fault=fault.title, result=diagnosis.headline)
         return Hop.of(Part.ROUTER, fault.object, replace(fault, title=title, verdict=Effect.MAY_STOP))
     if trace.has_undefined_path and (hop.passes or not is_of_problem(diagnosis.deciding)):
@@ -102,8 +94,15 @@ def unintended_way(trace: TracedPacket, diagnosis: Diagnosis, difference: Findin
         )
         return Hop.of(Part.ROUTER, fault.object, replace(fault, verdict=Effect.MAY_STOP))
     may_differ = any("difference" in note.facts or note.key == "unread" for note in diagnosis.findings)
-    if hop.effect is Effect.LEAVES and may_differ:  # a host may make up for a missing translation or route
-        return replace(hop, effect=Effect.MAY_STOP, basis=Basis.ASSUMED)
+    if hop.effect is Effect.LEAVES and (
+        difference or may_differ
+    ):  # a host may make up for a missing NAT or route
+        return replace(
+            hop,
+            effect=Effect.MAY_STOP,
+            basis=Basis.ASSUMED,
+            finding=replace(hop.statement, verdict=Effect.MAY_STOP),
+        )
     return None
 
 
@@ -132,11 +131,10 @@ def _with_field(
 def _unused_row_notes(
     trace: TracedPacket, model: Model, decision: Diagnosis, cause: Finding | None
 ) -> list[Finding]:
-    """Return a note for each route, policy or ACL that would apply to the packet, but that OVN leaves out."""
+    """Return a note for each route or policy that would apply to the packet, but that OVN leaves out."""
     packet = trace.packet
     routes = ignored_routes(model.cluster, trace.flows.stages, src=packet.ip_src, dst=packet.ip_dst)
     notes = [warning_note(_problem_key(route), route.text()) for route in routes]
-    notes += invalid_rule_notes(trace, model)
     stated = f"{decision.of_packet.title} {cause.title if cause else ''}"
     return [note for note in notes if note.title not in stated]
 

@@ -20,8 +20,15 @@ from ko_tui.backend.model.crashes import Crash, run_check
 from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.facts.ports import BINDINGS, known_bindings
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.findings import add_unread, is_of_problem, is_up_to_guest, unread_finding
+from ko_tui.backend.model.findings import (
+    add_unread,
+    is_of_problem,
+    is_up_to_guest,
+    noting_unread,
+    unread_finding,
+)
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.outcome import is_blocked_by_policy
 from ko_tui.backend.model.packet_findings import SEVERITY_OF, verdict_finding
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.backend.paths.diagnosis import (
@@ -37,10 +44,11 @@ from ko_tui.backend.paths.diagnosis import (
     service_rules,
     subject_rules,
 )
+from ko_tui.backend.paths.diagnosis.cause import CauseDetail, find_cause
 from ko_tui.backend.paths.diagnosis.lossy_hops import action_hops
 from ko_tui.backend.paths.diagnosis.model import unconfirmed_drop
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
-from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, obstacle, swapped
+from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, obstacle
 from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Basis, Effect, Part
 from ko_tui.ovn.explain.model import ExplainedStage
@@ -192,11 +200,8 @@ def visit_places(trace: TracedPacket, model: Model) -> tuple[tuple[Hop, ...], tu
     A check that crashes gives a note: see ``collecting_crashes``.
     """
     visit = _Visit(trace, model)
-    hops = tuple(visit.hops())
-    end = obstacle(hops)
-    if end and end.stops and (doubt := visit.doubt_about(end)):
-        hops = swapped(hops, end, end.in_doubt(doubt))
-    elif not (end and end.is_loss) and not endpoint_rules.to_itself(trace, model):
+    hops = tuple(map(visit.with_basis, visit.hops()))
+    if not any(hop.is_loss or hop.doubt for hop in hops) and not endpoint_rules.to_itself(trace, model):
         hops += tuple(visit.gaps())
     for error in visit.errors:
         add_unread(visit.notes, error)
@@ -208,8 +213,8 @@ def endpoints_decide(trace: TracedPacket) -> bool:
     return any(_Visit(trace, Model(None)).results(_NEED_NO_FLOWS))
 
 
-def table_hops(trace: TracedPacket) -> list[Hop]:
-    """Return a hop for each table that the packet itself passes. The last has the verdict of the flows."""
+def table_hops(trace: TracedPacket, rule: Finding | None = None) -> list[Hop]:
+    """Return a hop for each table that the packet itself passes. The last ends it, by the deciding ``rule``."""
     flows = trace.flows
     rail = make_rail(flows)
     hops = [
@@ -217,10 +222,21 @@ def table_hops(trace: TracedPacket) -> list[Hop]:
         for stage in map(rail.stages.__getitem__, rail.path)
     ]
     last = hops.pop() if hops else Hop(Part.TABLE, trace.source.switch)
-    finding = Finding(
-        SEVERITY_OF[flows.effect], trace.reason or "no_outcome", flows.headline, verdict=flows.effect
-    )
-    return [*hops, replace(Hop.of(Part.TABLE, last.place, finding), stage=last.stage)]
+    effect = _last_effect(trace, rule)
+    finding = Finding(SEVERITY_OF[effect], trace.reason or "no_outcome", flows.headline, verdict=effect)
+    return [
+        *hops,
+        replace(Hop.of(Part.TABLE, last.place, finding), stage=last.stage, causes=(rule,) if rule else ()),
+    ]
+
+
+def _last_effect(trace: TracedPacket, rule: Finding | None) -> Effect:
+    """A table blocks a packet on purpose if its flow is from a policy that still has it."""
+    if rule is None or rule.cause is None or rule.key == "acl_removed":
+        return trace.flows.effect
+    if trace.flows.waits and trace.destination.kind != "address":
+        return Effect.STOPS  # its next hop is from a route for other destinations
+    return Effect.BLOCKS if is_blocked_by_policy(trace.reason, rule.cause) else trace.flows.effect
 
 
 def _effect_of(stage: ExplainedStage) -> Effect:
@@ -244,15 +260,19 @@ class _Visit:
             if hop.part is Part.BYPASS or not (hop.passes or is_up_to_guest(hop.statement)):
                 return
         list(self.results(_TABLE_NOTES))
-        *tables, end = table_hops(self._trace)
         later = self._hops_at(AFTER_TABLES)
-        yield from tables
-        # A packet that waits for ovn-controller does so after all else.
-        rest = chain(later, [end]) if end.effect is Effect.MAY_STOP else chain([end], later)
-        for hop in rest:
-            yield hop
-            if hop.stops:
-                return
+        # A packet that waits for ovn-controller does so after all else. Its route decides only if that passes.
+        earlier = list(_up_to_stop(later)) if self._trace.flows.effect is Effect.MAY_STOP else []
+        *tables, end = table_hops(self._trace, None if obstacle(earlier) else self._deciding_rule())
+        yield from _up_to_stop(chain(tables, earlier, [end], later))
+
+    def _deciding_rule(self) -> Finding | None:
+        """Return the rule or route that keeps the flows from passing the packet. No labels are read for its text."""
+        rule = None
+        if self._trace.flows.effect is not Effect.PASSES:
+            with noting_unread(self.notes, N_("Deciding rule")):
+                rule = run_check(find_cause, self._trace, self._model, CauseDetail.OBJECT)
+        return None if isinstance(rule, Crash) else rule
 
     def _hops_at(self, places: Iterable[Place]) -> Iterator[Hop]:
         for place in places:
@@ -286,6 +306,11 @@ class _Visit:
             elif result and not isinstance(result, Crash):
                 yield result
 
+    def with_basis(self, hop: Hop) -> Hop:
+        """Return a new hop; as only assumed if it is a loss that the nodes may not have."""
+        doubt = self.doubt_about(hop) if hop.stops else None
+        return replace(hop, basis=Basis.ASSUMED, doubt=doubt) if doubt else hop
+
     def doubt_about(self, loss: Hop) -> Finding | None:
         """Return why the nodes may not lose a packet that the databases do."""
         if not _follows_from_databases(self._trace, loss.statement):
@@ -299,6 +324,13 @@ class _Visit:
         failed = (error for error in self.errors if error.withholds_verdict or error.source == BINDINGS)
         if finding := next(map(_unread_path, failed), None) or _stale_verdict(self._model):
             yield Hop.unread(Part.NODE, finding.object, finding)
+
+
+def _up_to_stop(hops: Iterable[Hop]) -> Iterator[Hop]:
+    for hop in hops:
+        yield hop
+        if hop.stops:
+            return
 
 
 def _drop_after_commit(trace: TracedPacket, model: Model) -> Finding | None:

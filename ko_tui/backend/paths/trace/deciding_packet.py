@@ -11,12 +11,9 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
 from ko_tui.backend.paths.trace.model import Leg, TraceLeg, TracePlan
 from ko_tui.ovn.effects import STOPPING, Effect
-from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.explain.trace.verdict import packet_at
-from ko_tui.ovn.output.outcomes import overall_verdict
 from ko_tui.ovn.output.trace_model import Trace, states_for_answer
 from ko_tui.ovn.packet import Protocol, with_port
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
@@ -98,8 +95,6 @@ def _retransmission(result: Leg, trace: TraceLeg) -> Leg:
     port = fields.get(f"{plan.packet.protocol}.dst", "")
     if not address or not port.isdecimal():
         return result
-    if address in plan.source.ips:
-        return _as_hairpin(result)
     packet = replace(plan.packet, ip_dst=address, dst_port=int(port))
     endpoint = Endpoint("address", address, ips=(address,))
     repeat = trace(replace(plan, packet=packet, destination=endpoint, lb_dst="", commands=result.commands))
@@ -113,18 +108,6 @@ def _retransmission(result: Leg, trace: TraceLeg) -> Leg:
     )
     repeat = repeat.observing(notes=(note, *repeat.observed.notes), is_affinity_repeat=True)
     return replace(repeat, balanced=result.service_endpoints)
-
-
-def _as_hairpin(result: Leg) -> Leg:
-    """Return a trace that selected the sender itself as delivered to the sender."""
-    trace = result.flows.trace
-    for outcome in trace.outcomes:
-        if outcome.verdict is Verdict.DROPPED:
-            outcome.verdict = Verdict.DELIVERED
-            outcome.reason = "output"
-            outcome.port = result.plan.packet.inport
-    trace.verdict = overall_verdict(trace)
-    return replace(result, flows=explain_trace(trace, backend=result.plan.lb_dst)).observing()
 
 
 def _second_packet_if_lost(result: Leg, trace: TraceLeg) -> Leg:

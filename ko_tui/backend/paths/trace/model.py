@@ -25,10 +25,14 @@ from ko_tui.backend.paths.hops import Hop, last_described, obstacle
 from ko_tui.backend.paths.trace.request import Engine, TraceRequest
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.explain.model import ExplainedTrace
+from ko_tui.ovn.explain.trace.explain import explain_trace
+from ko_tui.ovn.explain.trace.verdict import main_outcome, packet_at
+from ko_tui.ovn.output.outcomes import overall_verdict
 from ko_tui.ovn.packet import BROADCAST, IP_PROTOCOLS, Packet, Protocol, split_port
 from ko_tui.ovn.simulate.conntrack import Tracker
 from ko_tui.ovn.simulate.flow_index import Step as SimulatedStep
 from ko_tui.ovn.simulate.simulator import Simulation
+from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_
 
 
@@ -162,7 +166,7 @@ class Leg(Struct, frozen=True, dict=True):
         """Return the leg for the flows of a plan. ``notes`` are the engine's."""
         warnings = (warning_note("request", text) for text in plan.warnings)
         observed = Observations((*warnings, *notes, *flow_notes(flows)))
-        return cls(plan, flows, observed, model, (), **fields).observing()
+        return cls(plan, _with_hairpin(plan, flows), observed, model, (), **fields).observing()
 
     def observing(self, **changes: Any) -> Leg:
         """Return the leg with other fields of ``observed``, and with the hops that follow from them."""
@@ -207,6 +211,19 @@ class Leg(Struct, frozen=True, dict=True):
             known_bindings(self.model).ports.get, (self.plan.packet.inport, *self.flows.trace.outputs)
         )
         return any(port and len(port.hosts) > 1 for port in ports)
+
+
+def _with_hairpin(plan: TracePlan, flows: ExplainedTrace) -> ExplainedTrace:
+    """Correct flows that end where session affinity has selected the sender itself. A node delivers that packet."""
+    outcome = main_outcome(flows.trace)
+    fields = packet_at(outcome, flows.stages) if outcome and outcome.reason == "affinity" else {}
+    if outcome is None or fields.get(f"ip{plan.packet.family}.dst") not in plan.source.ips:
+        return flows
+    outcome.verdict = Verdict.DELIVERED
+    outcome.reason = "output"
+    outcome.port = plan.packet.inport
+    flows.trace.verdict = overall_verdict(flows.trace)
+    return explain_trace(flows.trace, backend=plan.lb_dst)
 
 
 TraceLeg = Callable[..., Leg]

@@ -15,7 +15,7 @@ from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.bindings import place_on_nodes
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.paths.diagnosis.wording import worded
-from ko_tui.backend.paths.hops import swapped
+from ko_tui.backend.paths.hops import with_texts
 from ko_tui.backend.paths.trace.local import run_local
 from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.ovn.effects import Part
@@ -53,7 +53,7 @@ def resumed_after_reply(cluster: Cluster, result: Leg, cancel: Cancel | None) ->
     return replace(
         result,
         flows=replace(result.flows, resumed=replace(resumed, stages=rest)),
-        hops=swapped(result.hops, wait, replace(wait, finding=assuming)),
+        hops=with_texts(result.hops, wait, finding=assuming),
     )
 
 

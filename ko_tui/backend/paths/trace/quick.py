@@ -12,12 +12,14 @@ from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.gateways.pods import GatewayPass
 from ko_tui.backend.paths.diagnosis.cause import UNNAMED_CAUSES, CauseDetail, find_cause
-from ko_tui.backend.paths.diagnosis.details import attributed
-from ko_tui.backend.paths.hops import swapped
+from ko_tui.backend.paths.diagnosis.install_rules import proxy_node
+from ko_tui.backend.paths.hops import with_texts
 from ko_tui.backend.paths.trace.deciding_packet import trace_deciding_packet, trace_worst_next_hop
 from ko_tui.backend.paths.trace.gateway import pass_gateway
 from ko_tui.backend.paths.trace.local import simulate_verdict
 from ko_tui.backend.paths.trace.model import Leg, TracePlan
+from ko_tui.backend.paths.trace.run import check_rows
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.simulate.conntrack import Tracker
 from ko_tui.ovn.simulate.flow_index import Step
 from ko_tui.texts.i18n import join
@@ -46,15 +48,13 @@ class QuickTracer:
         """Return the leg of the packet that decides a connection. The finding of a loss includes its cause."""
         leg = self._simulate(plan, connections)
         if not leg.traced.is_reply:
-            leg = pass_gateway(self._cluster, trace_deciding_packet(leg, self._simulate))
+            leg = trace_deciding_packet(leg, self._simulate)
+        if not leg.traced.is_reply or plan.destination.lsp in leg.traced.outputs:  # any other reply is lost
+            leg = pass_gateway(self._cluster, leg)
         if leg.diagnosis.is_by_flows and not leg.end.passes:
-            cause = self._find_cause(leg)
-            title = describe_loss(leg, cause if cause and cause.title else None)
-            end = attributed(leg.end, cause, leg.traced)
-            loss = replace(
-                end.statement, key=leg.diagnosis.reason_key, title=title, cause=cause and cause.cause
-            )
-            leg = replace(leg, hops=swapped(leg.hops, leg.end, replace(end, finding=loss)))
+            leg = self._explained(leg)
+        elif _may_take_other_way(leg):
+            leg = check_rows(leg)
         self.legs.append(leg)
         return leg
 
@@ -63,19 +63,33 @@ class QuickTracer:
         self.runs += leg.steps
         return leg if connections else trace_worst_next_hop(leg, self._simulate)
 
-    def _find_cause(self, leg: Leg) -> Finding | None:
-        # A hairpin has the Service's address as its source, so the rule alone would mislead.
-        is_hairpin = not leg.traced.is_reply and leg.traced.last_address() in leg.plan.source.ips
-        detail = CauseDetail.PEER if is_hairpin else CauseDetail.RULE
-        cause = read_or(
-            None, find_cause, leg.traced, leg.model, detail if self.names_rules else CauseDetail.OBJECT
-        )
+    def _explained(self, leg: Leg) -> Leg:
+        cause = next(iter(leg.end.causes), None)
+        if cause and self.names_rules:
+            # A hairpin has the Service's address as its source, so the rule alone would mislead.
+            is_hairpin = not leg.traced.is_reply and leg.traced.last_address() in leg.plan.source.ips
+            cause = read_or(
+                None, find_cause, leg.traced, leg.model, CauseDetail.PEER if is_hairpin else CauseDetail.RULE
+            )
         if cause is not None and cause.cause is not None:
             self.causes.append(cause)
-        return cause
+        causes = (cause,) if cause and cause.title else ()
+        loss = replace(
+            leg.end.statement,
+            key=leg.diagnosis.reason_key,
+            title=describe_loss(leg, *causes),
+            cause=cause and cause.cause,
+        )
+        return replace(leg, hops=with_texts(leg.hops, leg.end, finding=loss, causes=causes))
 
 
-def describe_loss(result: Leg, cause: Finding | None) -> str:
+def _may_take_other_way(leg: Leg) -> bool:
+    """Return whether :func:`check_rows` can change the outcome. Most packets need none of its reads."""
+    leaves = leg.end.effect is Effect.LEAVES and not proxy_node(leg.traced)
+    return leaves or leg.traced.has_undefined_path
+
+
+def describe_loss(result: Leg, cause: Finding | None = None) -> str:
     """Return in one sentence why the flows lose a packet."""
     flows = result.flows
     if cause is None:

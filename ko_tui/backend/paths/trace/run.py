@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -12,9 +14,10 @@ from ko_tui.backend.model.crashes import (
     run_check,
 )
 from ko_tui.backend.paths.diagnosis.bindings import place_on_nodes
-from ko_tui.backend.paths.diagnosis.details import diagnose_in_detail, unintended_way
+from ko_tui.backend.paths.diagnosis.details import diagnose_in_detail, unintended_way, wrong_rows
 from ko_tui.backend.paths.diagnosis.install_rules import proxy_node
-from ko_tui.backend.paths.hops import swapped
+from ko_tui.backend.paths.diagnosis.model import Diagnosis
+from ko_tui.backend.paths.hops import with_texts
 from ko_tui.backend.paths.trace.deciding_packet import trace_deciding_packet, trace_worst_next_hop
 from ko_tui.backend.paths.trace.gateway import pass_gateway
 from ko_tui.backend.paths.trace.local import simulate_verdict
@@ -52,20 +55,33 @@ def trace_leg(
         result = pass_gateway(cluster, result)
     if proxy_node(result.traced) and result.end.passes and not plan.request.ct:
         return result  # the leg from that node is shown
-    return resumed_after_reply(cluster, _detailed(cluster, result), cancel)
+    result = replace(result, flows=place_on_nodes(result.traced, result.model))
+    return resumed_after_reply(cluster, check_rows(result, _explained), cancel)
 
 
-def _detailed(cluster: Cluster, leg: Leg) -> Leg:
-    """Return a leg with the nodes on its path, and the cause of its end."""
-    flows = place_on_nodes(leg.traced, leg.model)
-    trace = leg.plan.traced(flows, leg.observed)
-    details = run_check(diagnose_in_detail, trace, leg.model, leg.diagnosis)
-    if isinstance(details, Crash):
-        return replace(leg, flows=flows)
-    diagnosis, difference = details
-    hops = swapped(leg.hops, leg.end, diagnosis.hop)
-    notes = diagnosis.notes
-    if doubt := unintended_way(trace, diagnosis, difference):
-        hops = (doubt, *hops)
-        notes = [note for note in notes if note.key != doubt.statement.key]
-    return replace(leg, flows=flows, hops=hops, notes=tuple(notes), difference=difference)
+def check_rows(leg: Leg, explain: Callable[[Leg], Leg] = lambda leg: leg) -> Leg:
+    """Return a leg with a first hop in doubt if the rows of OVN give it another way than the objects specify.
+
+    That hop takes its texts from the result of ``explain``, but does not depend on it.
+    """
+    found = run_check(wrong_rows, leg.traced, leg.model, leg.diagnosis)
+    difference, notes = (None, []) if isinstance(found, Crash) else found
+    checked = replace(leg, difference=difference, notes=(*notes, *leg.notes))
+    leg = explain(checked)
+    doubt = unintended_way(leg.traced, Diagnosis(leg.end, checked.notes), difference)
+    if doubt is None:
+        return leg
+    return replace(
+        leg,
+        hops=(doubt, *leg.hops),
+        notes=tuple(note for note in leg.notes if note.key != doubt.statement.key),
+    )
+
+
+def _explained(leg: Leg) -> Leg:
+    """Return a leg with the cause of its end, and with next steps."""
+    found = run_check(diagnose_in_detail, leg.traced, leg.model, leg.diagnosis, leg.difference)
+    if isinstance(found, Crash):
+        return leg
+    hops = with_texts(leg.hops, leg.end, causes=tuple(found.causes), next_steps=tuple(found.next_steps))
+    return replace(leg, hops=hops, notes=tuple(found.notes))
