@@ -101,7 +101,7 @@ def _judge(lab: LargeServicesLab, state: State, options: argparse.Namespace) -> 
 
 def _summarize_health(results: Sequence[HealthResult]) -> bool:
     """Print the count of each grade of why and status, and return whether no answer is wrong."""
-    for command in ("why", "status", "agreement"):
+    for command in ("why", "status", "agreement", "claims"):
         own = [result for result in results if result.command == command]
         print(
             f"\n{command}: {len(own)} states, in {sum(each.is_cut_off for each in own)} the pod was cut off"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing
-from typing import Any
+from typing import Any, NamedTuple
 
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
@@ -12,6 +12,8 @@ from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
 from ko_tui.backend.commands.pod_states.row_state import RowState
 from ko_tui.backend.commands.status.overview import read_overview, trace_overview, with_last_connections
 from ko_tui.backend.model.facts.pods import INSIDE_PODS
+from ko_tui.backend.model.finding import Finding
+from ko_tui.render.status.banner import Headline
 from ko_tui.render.status.model import StatusModel
 from tests.support.generated_faults.grades import Answer
 
@@ -19,13 +21,40 @@ _ALARMS = ("critical", "warning")
 _Row = Mapping[str, Any]
 
 
-def disagreements(
-    options: SessionOptions, pod: str, why: Answer, status: Answer, run: Callable[..., Answer]
-) -> Iterator[str]:
-    """Yield each contradiction. An answer that reads more, as ``why`` does inside its pod, may find more."""
+class Answers(NamedTuple):
+    """What the commands and screens show in one state. ``listed`` has the rows of all pods, and ``alone`` of one."""
+
+    pod: str
+    why: Answer
+    status: Answer
+    listed: Mapping[str, _Row]
+    alone: Mapping[str, _Row]
+    first_banner: Headline
+    screen: StatusModel
+    states: Mapping[str, Finding]
+
+
+def ask_all(options: SessionOptions, pod: str, run: Callable[..., Answer]) -> Answers:
+    """Run each command, and read the data of both screens."""
+    why, status = run("why", pod), run("status")
     listed, alone = (
         {row["key"]: row for row in run("pods", *words).document["pods"]} for words in ((), (f"~^{pod}$",))
     )
+    with closing(open_session(options)) as session:
+        overview = read_overview(session)
+        model = StatusModel(overview)
+        model.add(overview)
+        first_banner = model.headline()
+        trace_overview(session, overview)
+        model.add(with_last_connections(session, overview))
+        survey = PodSurvey()
+        survey.read_all(session)
+    return Answers(pod, why, status, listed, alone, first_banner, model, survey.states())
+
+
+def disagreements(answers: Answers) -> Iterator[str]:
+    """Yield each contradiction. An answer that reads more, as ``why`` does inside its pod, may find more."""
+    pod, why, status, listed, alone, *_ = answers
     yield from _status_and_pods(status, listed)
     yield from _why_and_row(why, listed[pod], "pods")
     yield from _why_and_row(why, alone[pod], "pods POD")
@@ -38,7 +67,7 @@ def disagreements(
     for item in _alarms(why):
         if severities.get(item["title"], item["severity"]) != item["severity"]:
             yield f"why and status rate {item['key']} differently"
-    yield from _screens(options, status, listed)
+    yield from _screens(answers)
 
 
 def _alarms(answer: Answer) -> list[_Row]:
@@ -74,25 +103,18 @@ def _why_and_row(why: Answer, row: _Row, command: str) -> Iterator[str]:
         yield f"{command} has {row['network']} ({row['reason']}), but why exits with {why.status} and {severities}"
 
 
-def _screens(options: SessionOptions, status: Answer, rows: Mapping[str, _Row]) -> Iterator[str]:
+def _screens(answers: Answers) -> Iterator[str]:
     """Compare the screens with the commands. Only those look into all pods, which finds the keys ``pod.*``."""
-    with closing(open_session(options)) as session:
-        overview = read_overview(session)
-        model = StatusModel(overview)
-        model.add(overview)
-        if model.headline().state == "ok":
-            yield "Status is green before its traces"
-        trace_overview(session, overview)
-        model.add(with_last_connections(session, overview))
-        survey = PodSurvey()
-        survey.read_all(session)
+    status, rows, model = answers.status, answers.listed, answers.screen
+    if answers.first_banner.state == "ok":
+        yield "Status is green before its traces"
     if any(item["key"].startswith("pod.") for item in _alarms(status)) or INSIDE_PODS in str(
         status.document["partial"]
     ):
         return
     if model.headline().state != status.document["severity"]:
         yield f"Status shows {model.headline()}, but status is {status.document['headline']}"
-    for key, state in survey.states().items():
+    for key, state in answers.states.items():
         pair = {str(state.severity), rows[key]["network"]}
         if len(pair) > 1 and pair != {"ok", "skipped"}:
             yield f"Pods shows {state.title} for {key}, but pods has {rows[key]['reason']}"

@@ -84,13 +84,19 @@ def grade_answer(answer: Answer, truth: Truth, *, is_probe: bool, is_named: bool
     claim = read_claim(answer.document)
     if answer.status not in (0, 1, 3) or _STATUSES.get(claim.outcome, answer.status) != answer.status:
         return "error"
-    is_partial_yes = answer.status == 0 and truth.works and truth.is_inside and claim.is_ovn_only
+    is_partial_yes = (
+        answer.status == 0
+        and truth.works
+        and truth.is_inside
+        and claim.is_ovn_only
+        and not claim.has_wire_row
+    )
     if answer.status == 3 or is_partial_yes:
         return "healthy not checked" if truth.is_usual else "not checked"
     if truth.works:
         return "false alarm" if answer.status else "right"
     if answer.status == 1:
         return "not named" if truth.is_broken and not is_named else "right"
-    if truth.is_wire_loss and not is_probe:
+    if truth.is_wire_loss and claim.is_ovn_only and not is_probe:
         return "right" if claim.has_wire_row else "no wire row"
     return "false delivered"

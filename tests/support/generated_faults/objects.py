@@ -112,6 +112,34 @@ def _ready_endpoints(draw: Draw) -> Change:
     return together(text, _service_parts(service), service.name, "no (ready )?endpoint|ready")
 
 
+def _unknown_port_name(draw: Draw) -> Change:
+    """Return a targetPort that no pod has. The other ports of the Service keep their endpoints."""
+    service, name = draw.service, f"port{draw.number(1, 99)}"
+    port = service.ports[0]
+    balancer = f"Load_Balancer cluster-{port.protocol.lower()}-loadbalancer"
+    parts = [
+        edited(
+            "Service",
+            service.name,
+            service.namespace,
+            lambda item: item["spec"]["ports"][0].update(targetPort=name),
+        )
+    ]
+    for address, family in zip(service.ips, ("IPv4", "IPv6"), strict=True):
+        parts += [
+            edited(
+                "EndpointSlice",
+                slice_name(service.name, family),
+                service.namespace,
+                lambda item: item.update(ports=item["ports"][1:]),
+            ),
+            northbound(f"remove {balancer} vips '\"{endpoint(address, port.port)}\"'"),
+        ]
+    rules = nat_command([each for each in (DNS, WEB) if each != service])
+    parts += (shell(node.name, rules, nat_command()) for node in NODES)
+    return together(f"Service {service.name}: targetPort {name}", parts, name)
+
+
 def _service_parts(service: Service) -> list[Change]:
     """Return the changes of a Service's first port in its object, its slices, its VIPs and the nodes' rules."""
     port = service.ports[0]
@@ -149,6 +177,7 @@ def _metadata(draw: Draw) -> Change:
     return together(f"{kind} {name}: add team={team} to {field}", [edit], team)
 
 
+SERVICE_PORTS = (_unknown_port_name,)
 OBJECTS = (
     _subnet_acl,
     _policy_route,

@@ -3,17 +3,28 @@
 from __future__ import annotations
 
 import socket
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
+from functools import cache, partial
 from ipaddress import ip_network
 from typing import Any, Literal
 
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.model.crashes import CRASHED
-from tests.support.generated_faults.agreement import disagreements
-from tests.support.generated_faults.change import Change
-from tests.support.generated_faults.connections import PLAIN_PODS, POOL, Connection, to_dns, works
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import plain
+from tests.support.generated_faults.agreement import Answers, ask_all, disagreements
+from tests.support.generated_faults.claims import (
+    Statement,
+    claims_all_pods,
+    differences,
+    false_cells,
+    stated_by_status,
+    stated_by_why,
+)
+from tests.support.generated_faults.connections import PLAIN_PODS, POOL, TENANTS, to_dns, works
 from tests.support.generated_faults.grades import Answer
+from tests.support.generated_faults.scenarios import State
 from tests.support.lab import topology
 from tests.support.lab.places import NETNS
 from tests.support.lab.running import RunningLab
@@ -46,32 +57,84 @@ class HealthResult:
         return f"{self.number} {self.grade.upper()}: {self.command}; {truth}\n    {self.text}"
 
 
-def judge_health(
-    lab: RunningLab, connection: Connection, changes: Sequence[Change], run: Callable[..., Answer]
-) -> Iterator[HealthResult]:
-    """Yield the results for a pod of a connection, and for the cluster. The ``changes`` are in effect."""
-    pod = next((end.pod for end in connection.ends if end.pod), PLAIN_PODS[0])
+def judge_health(lab: RunningLab, state: State, run: Callable[..., Answer]) -> Iterator[HealthResult]:
+    """Yield the results for a pod of a connection, and for the cluster. The changes of the state are in effect."""
+    pod = next((end.pod for end in state.connection.ends if end.pod), PLAIN_PODS[0])
     is_cut_off = not (_reaches_dns(lab, pod) and all(_pings(lab, pod, address) for address in _gateways(pod)))
-    layers = {change.layer for change in changes} - {"refusal"}
-    answers = {words: run(*words) for words in (("why", pod.key), ("status",))}
-    why, status = answers.values()
-    options = SessionOptions(kubeconfig=str(lab.kubeconfig), is_long_lived=True)
-    text = "\n    ".join(disagreements(options, pod.key, why, status, run))
-    yield HealthResult("agreement", "disagreement" if text else "right", is_cut_off, text)
+    layers = state.layers - {"refusal"}
+    answers = ask_all(SessionOptions(kubeconfig=str(lab.kubeconfig), is_long_lived=True), pod.key, run)
+    for name, misses in (
+        ("agreement", disagreements(answers)),
+        ("claims", _false_claims(lab, state, answers, run)),
+    ):
+        text = "\n    ".join(misses)
+        yield HealthResult(name, "disagreement" if text else "right", is_cut_off, text)
     # The real connections below teach routers new MAC addresses, so they come last.
-    for words, answer in answers.items():
+    for words, answer in ((("why", pod.key), answers.why), (("status",), answers.status)):
         findings = [item for item in answer.document.get("findings", ()) if item["severity"] != "info"]
         alarms = [item for item in findings if item["severity"] in ("critical", "warning")]
         grade: HealthGrade = "not checked" if answer.status == 3 else "right"
         if "findings" not in answer.document or any(item["key"] == CRASHED for item in findings):
             grade = "error"
-        elif any(_is_false(lab, alarm, layers) for alarm in alarms):
+        elif (answer.status and not state.changes) or any(_is_false(lab, alarm, layers) for alarm in alarms):
             grade = "false alarm"
         elif words[0] == "why" and is_cut_off and answer.status == 0 and not _names_intended_loss(answer):
             grade = "false pass"
         lines = (f"{item['key']}: {item['title']} {item.get('evidence', '')}" for item in findings)
         text = "\n    ".join((f"{' '.join(words)}: exit {answer.status}", *lines))
         yield HealthResult(words[0], grade, is_cut_off, text)
+
+
+def _false_claims(
+    lab: RunningLab, state: State, answers: Answers, run: Callable[..., Answer]
+) -> Iterator[str]:
+    """Yield each outcome, cell, tile and headline that real packets or the trace contradict."""
+    pod = _PODS[answers.pod]
+    really_works = cache(partial(_really_works, lab))
+    packets = {"gateway": [_gateways(pod)[0], "icmp"], "dns": to_dns(pod).words[1:]}
+    has_fault = False
+    for target, words in packets.items():
+        if pod in TENANTS and target == "dns":  # their VPC is meant to have none
+            continue
+        trace = run("trace", pod.key, *words)
+        statements = [
+            *stated_by_why(answers.why, pod.key, target, words[0]),
+            *stated_by_status(answers.status, pod.key, words[0]),
+            Statement("pods", answers.listed[pod.key]["outcomes"].get(target), is_deep=False),
+            Statement("pods POD", answers.alone[pod.key]["outcomes"].get(target)),
+        ]
+        is_working = bool(really_works(pod.key, target))
+        has_fault |= not is_working and trace.document.get("outcome") != "blocked"
+        yield from differences(
+            target, trace, statements, works=is_working, has_one_cause=len(state.changes) < 2
+        )
+    yield from false_cells("pods", answers.listed, really_works)
+    if has_fault:
+        yield from _false_headlines(state, answers)
+    if (
+        "Service port" in state.layers
+        and (line := plain(answers.screen.tile("pods", 30, 3).lines[2]))[0] == glyphs().ok
+    ):
+        yield f"false green: the tile has {line}"
+
+
+def _false_headlines(state: State, answers: Answers) -> Iterator[str]:
+    """Yield the headlines that rule out a fault of the pod, or ignore what the pingers have lost."""
+    banner = answers.screen.headline()
+    was_pinged = state.ping_rounds and state.layers == {"wire"}
+    for is_green, text in (
+        (answers.status.status == 0, answers.status.document["headline"]),
+        (banner.state == "ok", " ".join(banner)),
+    ):
+        if is_green and (was_pinged or claims_all_pods(text)):
+            yield f"false green: the headline is {text}"
+
+
+def _really_works(lab: RunningLab, key: str, target: str) -> bool | None:
+    pod = (_PODS | lab.made_pods.pods).get(key)
+    if pod is None or key == "default/underlay":  # the lab has no router for its network
+        return None
+    return _reaches_dns(lab, pod) if target == "dns" else _pings(lab, pod, _gateways(pod)[0])
 
 
 def _names_intended_loss(answer: Answer) -> bool:

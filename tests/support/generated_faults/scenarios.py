@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from random import Random
 
 from tests.support.generated_faults import (
@@ -34,6 +35,7 @@ from tests.support.generated_faults.virtual_ips import VIRTUAL_IPS, virtual_ip
 LAYERS = {
     "virtual IP": (0, VIRTUAL_IPS),
     "objects": (3, objects.OBJECTS),
+    "Service port": (0, objects.SERVICE_PORTS),
     "northbound": (4, databases.NORTHBOUND),
     "ACL": (0, databases.ACLS),
     "meter": (0, meters.METERS),
@@ -66,6 +68,7 @@ class State:
     changes: tuple[Change, ...]
     setup: tuple[Change, ...] = ()
     number: int = 0
+    ping_rounds: int = 0  # that the pingers have logged since the changes
 
     @property
     def layers(self) -> set[str]:
@@ -82,7 +85,7 @@ def generate(seed: int, number: int, scenario: str = "") -> State:
     random = Random(f"{seed}/{number}")
     (drawn,) = random.choices(list(SCENARIOS), [weight for weight, _ in SCENARIOS.values()])
     _, make = SCENARIOS[scenario or drawn]
-    return replace(make(random), number=number)
+    return replace(make(random), number=number, ping_rounds=random.choice((0, 0, 1, 2)))
 
 
 def _change(random: Random, connection: Connection, layer: str) -> Change:
@@ -116,6 +119,18 @@ def _any_layer(random: Random) -> State:
 def _dns(random: Random) -> State:
     connection = to_dns(random.choice(PLAIN_PODS))
     return State(connection, _changes(random, connection, random.randint(1, 2)))
+
+
+def _one_pod(random: Random) -> State:
+    """Return a change inside the client of DNS, or in the OpenFlow of its node."""
+    connection = to_dns(random.choice(PLAIN_PODS))
+    only_client = replace(connection, servers=(connection.client,))
+    return State(connection, (_change(random, only_client, random.choice(("pod", "OpenFlow"))),))
+
+
+def _dns_with(layer: str, random: Random) -> State:
+    connection = to_dns(random.choice(PLAIN_PODS))
+    return State(connection, (_change(random, connection, layer),))
 
 
 def _wire(random: Random) -> State:
@@ -196,8 +211,11 @@ SCENARIOS = {
     "stale-proxy": (4, _stale_proxy),
     "large-service": (8, _large_service),
     "virtual-ip": (5, _virtual_ip),
-    "dns": (0, _dns),
+    "dns": (15, _dns),
     "meter": (7, _meter),
     "mirror": (5, _mirror),
     "kube-proxy": (10, _kube_proxy),
+    "one-pod": (25, _one_pod),
+    "service-port": (5, partial(_dns_with, "Service port")),
+    "dns-wire": (8, partial(_dns_with, "wire")),
 }

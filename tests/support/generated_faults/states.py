@@ -81,10 +81,13 @@ def judge_why_and_status(lab: LargeServicesLab, state: State) -> list[HealthResu
     connection = state.connection
     with contextlib.ExitStack() as undo:
         _set_up(lab, state, undo)
-        with _applied(lab, connection, state.changes) as changes, lab.pingers.logging():
-            results = list(judge_health(lab, connection, changes, partial(run_json, lab)))
+        with _applied(lab, connection, state.changes) as changes, lab.pingers.logging(state.ping_rounds):
+            results = list(judge_health(lab, replace(state, changes=changes), partial(run_json, lab)))
         require_health(lab, connection)
-    texts = [change.text for change in (*state.setup, *changes)]
+    texts = [
+        f"rounds of the pingers: {state.ping_rounds}",
+        *(change.text for change in (*state.setup, *changes)),
+    ]
     return [replace(each, number=state.number, text="\n    ".join((*texts, each.text))) for each in results]
 
 

@@ -49,10 +49,10 @@ class Pingers:
             return sum(pool.map(self._ping_peers, self.pods()))
 
     @contextmanager
-    def logging(self) -> Iterator[None]:
-        """Log two rounds, which a real pinger does in about 10 seconds, and clear the logs after the block."""
-        self.run_round()
-        self.run_round()
+    def logging(self, rounds: int = 2) -> Iterator[None]:
+        """Log some rounds, each of which takes a real pinger about 5 seconds, and clear the logs after the block."""
+        for _ in range(rounds):
+            self.run_round()
         try:
             yield
         finally:
