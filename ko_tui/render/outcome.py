@@ -11,14 +11,17 @@ from ko_tui.util.escaping import visible
 def outcome_sign(outcome: Outcome) -> Piece:
     """Return the symbol of an outcome, in its tone."""
     signs = glyphs()
-    by_outcome: dict[Outcome, Piece] = {
-        Outcome.DELIVERED: (signs.ok, "good"),
-        Outcome.ALLOWED: (signs.allowed, "accent"),
-        Outcome.BLOCKED: (signs.blocked, "change"),
-        Outcome.FAILS: (signs.bad, "bad"),
-        Outcome.NOT_CHECKED: (signs.unknown, "warn"),
-    }
-    return by_outcome[outcome]
+    match outcome:
+        case Outcome.FAILS:
+            return signs.bad, "bad"
+        case Outcome.BLOCKED:
+            return signs.blocked, "change"
+        case Outcome.NOT_CHECKED:
+            return signs.unknown, "warn"
+        case Outcome.ALLOWED:
+            return signs.allowed, "accent"
+        case Outcome.DELIVERED:
+            return signs.ok, "good"
 
 
 def outcome_piece(outcome: Outcome, headline: str = "") -> Piece:

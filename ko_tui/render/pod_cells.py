@@ -12,10 +12,6 @@ from ko_tui.render.lines import Line, Piece, short_count
 from ko_tui.render.outcome import outcome_piece, outcome_sign
 from ko_tui.texts.i18n import tr
 
-_WORST_FIRST = (Outcome.FAILS, Outcome.NOT_CHECKED, Outcome.BLOCKED, Outcome.ALLOWED, Outcome.DELIVERED)
-_WORKS = (Outcome.ALLOWED, Outcome.DELIVERED)
-_QUIET: Piece = ("ok", "dim")
-
 
 def cell_piece(row: PodCells, name: str) -> Piece:
     """Return the sign of a cell. That of the policies has the name of the first."""
@@ -23,8 +19,6 @@ def cell_piece(row: PodCells, name: str) -> Piece:
     sign, tone = outcome_sign(cell.outcome) if cell.outcome else (glyphs().dot, "dim")
     if cell.is_pending:
         return glyphs().ellipsis, "dim"
-    if cell.outcome in _WORKS:
-        return _QUIET
     if cell.outcome is Outcome.NOT_CHECKED and row.state.severity != "unknown":
         tone = "dim"  # no read has failed
     if name != "policy" or not cell.policies:
@@ -39,7 +33,8 @@ def cell_piece(row: PodCells, name: str) -> Piece:
 
 def cell_rank(row: PodCells | None, name: str) -> int:
     """Return the sort key of a cell, the worst first."""
-    return (*_WORST_FIRST, None).index(row.cells[name].outcome if row and row.cells else None)
+    outcome = row.cells[name].outcome if row and row.cells else None
+    return outcome.rank if outcome else len(Outcome)
 
 
 def cell_sentence(cell: Cell) -> Line:
@@ -48,13 +43,13 @@ def cell_sentence(cell: Cell) -> Line:
         return [(f"{tr('checking connections')}{glyphs().ellipsis}", "dim")]
     if cell.outcome is None:
         return [(cell.text, "dim")]
-    return [_named(cell.outcome), (f": {cell.text}" if cell.text else "", "")]
+    return [outcome_piece(cell.outcome), (f": {cell.text}" if cell.text else "", "")]
 
 
 def legend(rows: Iterable[PodCells]) -> str:
     """Return the meaning of the signs that the rows have."""
-    used = {cell.outcome for row in rows for cell in row.cells.values()}.difference(_WORKS)
-    return "  ".join(_named(outcome)[0] for outcome in reversed(_WORST_FIRST) if outcome in used)
+    used = {cell.outcome for row in rows for cell in row.cells.values()}
+    return "  ".join(outcome_piece(outcome)[0] for outcome in reversed(Outcome) if outcome in used)
 
 
 def sum_piece(cells: Sequence[Cell]) -> Piece:
@@ -63,23 +58,19 @@ def sum_piece(cells: Sequence[Cell]) -> Piece:
     if any(cell.is_pending for cell in cells) and Outcome.FAILS not in counts:
         return glyphs().ellipsis, "dim"
     for outcome, count in counts.items():
-        if outcome in _WORKS:
-            return _QUIET
         sign, tone = outcome_sign(outcome)
+        if outcome.works:
+            return sign, tone
         return f"{sign}{short_count(count)}" if count > 99 else f"{sign} {count}", tone
     return "", ""
 
 
 def sum_sentence(cells: Sequence[Cell]) -> Line:
     """Return how many of some cells have each outcome."""
-    named = ((_named(outcome), count) for outcome, count in _counts(cells).items())
+    named = ((outcome_piece(outcome), count) for outcome, count in _counts(cells).items())
     return [(f"{text}: {count:,}  ", tone) for (text, tone), count in named]
 
 
 def _counts(cells: Sequence[Cell]) -> dict[Outcome, int]:
     counts = Counter(cell.outcome for cell in cells)
-    return {outcome: counts[outcome] for outcome in _WORST_FIRST if counts[outcome]}
-
-
-def _named(outcome: Outcome) -> Piece:
-    return outcome_piece(outcome, tr("OK") if outcome is Outcome.DELIVERED else "")
+    return {outcome: counts[outcome] for outcome in Outcome if counts[outcome]}

@@ -73,7 +73,7 @@ def _objects_by_result(checks: Iterable[Finding]) -> dict[Finding, list[str]]:
     """Return each distinct result with the objects that have it."""
     objects: dict[Finding, list[str]] = {}
     for check in checks:
-        facts = check.facts if is_consequence(check) else {}
+        facts = check.facts if is_consequence(check) or "outcome" in check.facts else {}
         objects.setdefault(replace(check, object="", facts=facts), []).append(check.object)
     return objects
 
@@ -131,11 +131,7 @@ def _check_lines(check: Finding, width: int, location: str) -> list[Line]:
 
 
 def _passed_lines(check: Finding, title: str) -> list[Line]:
-    outcome = (
-        check.facts["outcome"]
-        if check.key in ("pod.traced", "pod.step", "vm.settings")
-        else Outcome.DELIVERED
-    )
+    outcome = check.facts.get("outcome", Outcome.DELIVERED)
     evidence = check.evidence
     if check.severity is Severity.SKIPPED and check.key != "pod.step":
         outcome = Outcome.NOT_CHECKED

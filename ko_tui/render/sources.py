@@ -5,104 +5,78 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.paths.reach.result import ReachState
 from ko_tui.ovn.packet import split_port
+from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, with_unknown
-from ko_tui.render.outcome import outcome_sign
-from ko_tui.render.status.signs import sign
-from ko_tui.texts.i18n import join, plural, tr
+from ko_tui.render.outcome import outcome_piece
+from ko_tui.texts.i18n import plural, tr
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.commands.why.sources import SourcesResult
-    from ko_tui.backend.paths.reach.result import Reach
+    from ko_tui.backend.commands.why.sources import SourceRow, SourcesResult
+    from ko_tui.backend.paths.connection.summary import ConnectionSummary
     from ko_tui.render.page import Page
 
 _MAX_NAMED_SOURCES = 3
 
 
-def state_word(state: ReachState) -> Piece:
-    """Return the name of a state's outcome, in its tone."""
-    outcome = state.outcome
-    if outcome is None:
-        return tr("n/a"), "dim"
-    is_partial = state in (ReachState.PARTLY, ReachState.PARTLY_BLOCKED)
-    word = tr("{outcome} partly", outcome=outcome.label) if is_partial else outcome.label
-    return word, "dim" if state is ReachState.UNVERIFIED else outcome_sign(outcome)[1]
+def _outcome(summary: ConnectionSummary) -> Piece:
+    if summary.is_separate:
+        return f"{glyphs().dot} {tr('n/a')}", "dim"
+    outcome = summary.outcome
+    return outcome_piece(outcome, tr("{outcome} partly", outcome=outcome.label) if summary.is_partial else "")
 
 
-def reach_state(result: Reach) -> Piece:
-    """Return the sign and the word for the result of one source."""
-    outcome = result.state.outcome
-    glyph, _ = outcome_sign(outcome) if outcome else sign("info")
-    word, tone = state_word(result.state)
-    return f"{glyph} {word}", tone
-
-
-def reach_reason(result: Reach) -> str:
+def _reason(row: SourceRow) -> str:
     """Return why a source cannot connect, with the endpoints that it misses; if it can, what is in doubt."""
-    if result.only_ovn:
-        return join(" ", filter(None, (tr("Allowed by OVN; node not checked."), tr(result.why))))
-    if not result.missed or not result.partly:
-        return tr(result.why)
+    summary = row.summary
+    if not (summary.missed and summary.is_partial):
+        return tr(summary.why)
     missed = [
-        tr("its own endpoint") if split_port(endpoint)[0] in result.source.ips else endpoint
-        for endpoint in result.missed
+        tr("its own endpoint") if split_port(endpoint)[0] in row.source.ips else endpoint
+        for endpoint in summary.missed
     ]
-    return tr("Fails for {missed}. {why}", missed=", ".join(missed), why=result.why)
+    return tr("Fails for {missed}. {why}", missed=", ".join(missed), why=summary.why)
 
 
-def reach_summary(results: Sequence[Reach]) -> str:
+def _counts(results: Sequence[ConnectionSummary]) -> str:
     """Return how many sources can connect."""
-    reached = sum(result.reached is True for result in results)
-    unknown = sum(result.state in (ReachState.UNKNOWN, ReachState.UNVERIFIED) for result in results)
-    partly = sum(result.partly for result in results)
+    reached = sum(result.works is True for result in results)
+    unknown = sum(result.works is None and not result.is_separate for result in results)
+    partly = sum(result.is_partial for result in results)
     summary = plural(
         len(results),
         "OVN allows {reached:,} of {count:,} source",
         "OVN allows {reached:,} of {count:,} sources",
         reached=reached,
     )
-    if only_ovn := sum(result.only_ovn for result in results):
-        summary = tr("{text} ({count:,} on nodes that were not queried)", text=summary, count=only_ovn)
     if partly:
         summary = tr("{text}, {count:,} partly", text=summary, count=partly)
     return with_unknown(summary, unknown, len(results))
 
 
-def reach_groups(results: Sequence[Reach]) -> list[list[Reach]]:
-    """Return the results in groups with the same state and reason, the worst first."""
-    groups: dict[tuple[Piece, str], list[Reach]] = {}
-    for result in results:
-        groups.setdefault((reach_state(result), reach_reason(result)), []).append(result)
-    return sorted(groups.values(), key=lambda group: group[0].state)
-
-
-def source_lines(results: Sequence[Reach], *, lists_all: bool) -> list[Line]:
+def source_lines(results: Sequence[SourceRow], *, lists_all: bool) -> list[Line]:
     """Return the summary, then each group with the names of its first sources, or of all."""
     max_names = len(results) if lists_all else _MAX_NAMED_SOURCES
-    lines: list[Line] = [[(_sentence(reach_summary(results)), "strong")], BLANK]
-    for group in reach_groups(results):
-        reason = visible(_sentence(reach_reason(group[0])))
+    groups: dict[tuple[Piece, str], list[SourceRow]] = {}
+    for row in sorted(results, key=lambda row: (bool(row.summary.works), row.summary.is_separate)):
+        groups.setdefault((_outcome(row.summary), _reason(row)), []).append(row)
+    lines: list[Line] = [[(_sentence(_counts([row.summary for row in results])), "strong")], BLANK]
+    for (outcome, reason), group in groups.items():
         names = ", ".join(result.source.display_key for result in group[:max_names])
         omitted = len(group) - max_names
         more = tr(" and {count} more (--all)", count=omitted) if omitted > 0 else ""
-        lines += [[reach_state(group[0]), (f"  {len(group):,}  ", "strong"), (reason, "")]]
+        lines += [[outcome, (f"  {len(group):,}  ", "strong"), (visible(_sentence(reason)), "")]]
         lines.append([(f"  {visible(names)}{more}", "dim")])
     return lines
 
 
 def trace_advice(result: SourcesResult, words: Sequence[str], page: Page) -> list[Line]:
     """Return the command that traces the worst source that cannot connect or was not checked."""
-    failed = [
-        reach
-        for reach in result.sources
-        if not reach.reached and reach.state is not ReachState.NOT_APPLICABLE
-    ]
+    failed = [row.source for row in result.sources if not (row.summary.works or row.summary.is_separate)]
     if result.ok or not failed:
         return []
-    blocked = min(failed, key=lambda reach: (reach.reached is None, reach.state)).source
-    command = page.options.command_line("trace", blocked.display_key, *words)
+    command = page.options.command_line("trace", failed[0].display_key, *words)
     return [BLANK, [(visible(tr("See the path and the next steps: {command}", command=command)), "dim")]]
 
 

@@ -79,21 +79,21 @@ def test_reach_queries_the_receiving_node_and_marks_the_other_nodes(session: Cou
     request = TraceRequest("everybody", "default/server")
     home = next(end.node for end in session.inventory().endpoints if end.key == "default/server")
     limit = NodeLimit(session, 1)
-    limited = {result.source.key: result for result in reach(session, request, nodes=limit)}
+    limited = {source.key: result for source, result in reach(session, request, nodes=limit)}
     for word in ("ovs/route/show", "connection-status", "dump-aggregate"):
         assert session.nodes_that_ran(word) == [home]
     assert session.execs() + (node_limit.MAX_NODES - 1) * 3 <= 25
     others = sorted({result.source.node for result in limited.values()} - {home})
     assert len(others) == len(NODES) - 1 and limit.findings[0].facts["nodes"] == others
 
-    for full in reach(session, request):
-        result = limited[full.source.key]
-        if full.source.kind == "node" and full.source.node != home:
-            assert (result.reached, result.key) == (None, "node_not_checked")
+    for source, full in reach(session, request):
+        result = limited[source.key]
+        if source.kind == "node" and source.node != home:
+            assert (result.works, result.reason) == (None, "node_not_checked")
         else:
-            assert (result.reached, result.key) == (full.reached, full.key)
+            assert (result.works, result.reason) == (full.works, full.reason)
             assert not full.only_ovn
-            assert result.only_ovn is bool(result.reached and result.source.node != home)
+            assert result.only_ovn is bool(result.works and result.source.node != home)
 
 
 @pytest.mark.slow
@@ -105,7 +105,7 @@ def test_reach_reads_whole_kinds_and_probes_a_gateway_once(
         results = reach(session, TraceRequest("everybody", "prod/api-6b9f7"))
         reach(session, TraceRequest("everybody", "default/server"))
     assert sum("arping" in run.argv for run in session.runs) <= 1  # OVN may have learned the address
-    assert len({result.source.namespace for result in results if result.key == "acl"}) > 1
+    assert len({source.namespace for source, result in results if result.reason == "acl"}) > 1
     kinds = {request.path.split("/")[-2] for request in running_lab.audit[earlier:] if request.verb == "get"}
     assert kinds.isdisjoint({"namespaces", "subnets"})
     assert not [run.argv for run in session.runs if "query" in run.argv]
@@ -116,7 +116,7 @@ def test_status_of_three_nodes_takes_at_most_45_execs() -> None:
     """It has a lab of its own, since other tests move the leaders and change the state that status reads."""
     with RunningLab() as lab, closing(CountingSession(lab)) as session:
         result = Status().run(session)
-        assert (result.nodes_not_queried, result.pods_not_read, result.health.unread) == (0, 0, {})
+        assert (result.nodes_not_queried, result.health.unread) == (0, {})
         assert session.execs("ovs-ovn") <= (2 + 5) * len(NODES), "the checks, and a whole connection"
         assert session.execs() + len(NODES) <= 45  # the kernel datapath adds the routes of each node
 
@@ -214,7 +214,7 @@ def test_a_bound_port_without_an_interface_gets_no_tick(
         results = reach(session, TraceRequest("everybody", "default/client"))
         (row,) = Pods("~^default/server$").run(session).pods
     assert trace.ok is False and "port.interface_lost" in [finding.key for finding in trace.findings]
-    assert [result.source.key for result in results if result.key == "port.interface_lost"] == [
+    assert [source.key for source, result in results if result.reason == "port.interface_lost"] == [
         "default/server"
     ]
     assert row.check == "port.interface_lost"
@@ -257,4 +257,4 @@ def test_reach_gives_no_tick_if_the_interfaces_could_not_be_read(
 ) -> None:
     with running_lab.image.without("ovs-vsctl"):
         sources = ("default/client", "default/web-0", "prod/api-6b9f7")
-        assert {reach_from(session, source, "default/server").reached for source in sources} == {None}
+        assert {reach_from(session, source, "default/server").works for source in sources} == {None}

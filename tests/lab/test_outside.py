@@ -28,6 +28,7 @@ from tests.support.lab.places import NETNS, run, script, until
 from tests.support.lab.row_loader import without_fallback_route
 from tests.support.lab.running import RunningLab
 from tests.support.lab.sockets import inside
+from tests.support.sources import reach_from
 
 pytestmark = pytest.mark.lab
 OUTSIDE, EIP = "203.0.113.1", "203.0.113.20"
@@ -248,7 +249,7 @@ def test_a_missing_rule_is_named(lab_cluster: Lab, session: Cluster, gateway: st
     assert result.explained.effect in STOPPING
     assert "it has no SNAT rule for 10.16.0.10" in result.explained.headline
     assert result.explained.next_steps == ["Add an IptablesSnatRule for 10.16.0.10."]
-    lost = {one.source.key for one in found if one.reached is False}
+    lost = {one.source.key for one in found if one.works is False}
     assert lost == {"vpc2/tenant-a", "vpc2/tenant-b"}
 
 
@@ -354,15 +355,14 @@ def test_an_eip_from_inside(
     ends = [f"{GATEWAY}.kube-system", "vpc2-net", "tenant-b.vpc2"]
     assert [hop.name for hop in result.explained.hops][-3:] == ends
     reached = {
-        one.source.key: one.reached for one in reach(session, parse_words(["all", EIP, "tcp", "8022"]))
+        source.key: one.works for source, one in reach(session, parse_words(["all", EIP, "tcp", "8022"]))
     }
     assert reached["vpc2/tenant-a"] is True
     nobody = f"SHARED_DNAT -d {EIP} -p tcp --dport 8024 -j DNAT --to-destination 10.16.0.250:8080"
     run("ip", "netns", "exec", gateway, *NAT.split(), "-A", *nobody.split())
     session.refresh()
-    results = reach(session, parse_words(["all", EIP, "tcp", "8024"]))
-    lost = next(one for one in results if one.source.key == "vpc2/tenant-a")
-    assert lost.reached is None and "10.16.0.250" in lost.why  # a pod may have added that address
+    lost = reach_from(session, "vpc2/tenant-a", EIP, "tcp", "8024")
+    assert lost.works is None and "10.16.0.250" in lost.why  # a pod may have added that address
     assert not connects(own, 8024, seconds=0.2)  # now the gateway's ARP request has had no reply
     session.refresh()
     assert traced(session, f"vpc2/tenant-a {EIP} tcp 8024").explained.effect in STOPPING

@@ -154,7 +154,7 @@ def test_what_fails_is_not_called_connected(running_lab: RunningLab, session: Cl
         found = reach_from(session, source, name, *what)
     except KoError:
         return
-    assert found.reached is not True
+    assert found.works is not True
 
 
 @pytest.mark.parametrize(("name", "port"), [("prod/api-6b9f7", 80), ("default/web-0", 8080)])
@@ -163,9 +163,9 @@ def test_who_reaches_a_pod_is_who_gets_an_answer(
 ) -> None:
     found = reach(session, parse_words(["everybody", name, "tcp", str(port)]))
     predicted = {
-        (one.source.key, pod(name).ips[0], port): one.reached
-        for one in found
-        if one.source.kind == "pod" and one.reached is not None
+        (source.key, pod(name).ips[0], port): one.works
+        for source, one in found
+        if source.kind == "pod" and one.works is not None
     }
     assert contradicted(running_lab, predicted) == []
     assert set(predicted.values()) == {True, False}

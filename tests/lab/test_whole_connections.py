@@ -15,7 +15,7 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.question import fresh_facts
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import ApiUnavailableError
-from ko_tui.backend.commands.status import node_connections
+from ko_tui.backend.commands.status import followed
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.overview import read_changes, read_overview
 from ko_tui.backend.commands.status.query import Status
@@ -330,7 +330,7 @@ def test_two_rules_are_two_causes(lab: RunningLab) -> None:
 def test_a_repeated_status_keeps_a_loss_until_it_ends(
     lab: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(node_connections, "FAILURE_SECONDS", 0)
+    monkeypatch.setattr(followed, "FAILURE_SECONDS", 0)
     server = "kube-system/coredns-7d9c4-abcde"
     with closing(open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), is_long_lived=True))) as session:
 

@@ -54,8 +54,12 @@ def test_the_service_without_endpoints_had_some_at_first(capsys: pytest.CaptureF
     assert status == 1 and "removed" in result["changes"][0]["text"][0]
 
 
-def test_no_pod_is_left_unread(capsys: pytest.CaptureFixture[str]) -> None:
-    assert run("status", capsys)[1]["pods_not_read"] == 0
+def test_no_port_is_left_unread(capsys: pytest.CaptureFixture[str]) -> None:
+    assert {row["outcomes"].get("port") for row in run("pods", capsys)[1]["pods"]} == {
+        "delivered",
+        "fails",
+        None,
+    }
 
 
 @pytest.mark.parametrize(

@@ -3,23 +3,24 @@
 from __future__ import annotations
 
 from enum import StrEnum
+from functools import cached_property
 
 from ko_tui.backend.access.kinds.registry import CLUSTER_POLICY_KINDS
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.texts.i18n import N_, tr
+from ko_tui.texts.i18n import tr
 
 LOST_REPLY = "reply_lost"  # the key for a packet that arrives, but whose reply does not
 _FILTERING_KINDS = frozenset({"NetworkPolicy", "SecurityGroup", "Subnet", *CLUSTER_POLICY_KINDS})
 
 
 class Outcome(StrEnum):
-    """What happens to a connection: to its request and its reply. The values appear in JSON."""
+    """What happens to a connection: to its request and its reply. The worst is first. The values appear in JSON."""
 
-    DELIVERED = "delivered"  # tried, or read to its end
-    ALLOWED = "allowed"  # by OVN alone, or up to the edge of the cluster or a VM's guest
-    BLOCKED = "blocked"  # by a policy, on purpose
     FAILS = "fails"  # always, or for some connections
+    BLOCKED = "blocked"  # by a policy, on purpose
     NOT_CHECKED = "not_checked"  # a part inside the cluster was refused, not understood or left out
+    ALLOWED = "allowed"  # by OVN alone, or with an assumed part, such as the wire or a VM's guest
+    DELIVERED = "delivered"  # tried, or read to its end
 
     @classmethod
     def of(cls, works: bool | None, *, is_end_to_end: bool = False, is_by_policy: bool = False) -> Outcome:
@@ -30,23 +31,40 @@ class Outcome(StrEnum):
             return cls.DELIVERED if is_end_to_end else cls.ALLOWED
         return cls.BLOCKED if is_by_policy else cls.FAILS
 
+    @cached_property
+    def rank(self) -> int:
+        """A sort key that puts the worst first."""
+        return list(Outcome).index(self)
+
+    @cached_property
+    def works(self) -> bool | None:
+        """Yes, no, or None if that is unknown. These are the exit statuses 0, 1 and 3."""
+        match self:
+            case Outcome.ALLOWED | Outcome.DELIVERED:
+                return True
+            case Outcome.FAILS | Outcome.BLOCKED:
+                return False
+            case Outcome.NOT_CHECKED:
+                return None
+
     @property
     def label(self) -> str:
         """Its translated name."""
-        return tr(_LABELS[self])
+        match self:
+            case Outcome.FAILS:
+                return tr("Fails")
+            case Outcome.BLOCKED:
+                return tr("Blocked")
+            case Outcome.NOT_CHECKED:
+                return tr("Not checked")
+            case Outcome.ALLOWED:
+                return tr("Allowed")
+            case Outcome.DELIVERED:
+                return tr("Delivered")
 
     def headline(self, detail: str) -> str:
         """Return its name, followed by a sentence."""
         return tr("{name}: {text}", name=self.label, text=detail)
-
-
-_LABELS = {
-    Outcome.DELIVERED: N_("Delivered"),
-    Outcome.ALLOWED: N_("Allowed"),
-    Outcome.BLOCKED: N_("Blocked"),
-    Outcome.FAILS: N_("Fails"),
-    Outcome.NOT_CHECKED: N_("Not checked"),
-}
 
 
 def is_blocked_by_policy(reason: str, cause: ObjectRef | None) -> bool:

@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping
 
 from ko_tui.backend.commands.status.connections import (
     TARGET_NAMES,
-    NodeConnection,
     PodConnections,
     TargetCheck,
     describe_counts,
-    describe_unread_pods,
 )
 from ko_tui.backend.commands.status.pingers import PingCount
 from ko_tui.backend.model.facts.pinger_output import ProbeKind
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.render.folding import wrapped
 from ko_tui.render.lines import Line, Piece, padded, section, with_unknown
+from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.status.signs import is_problem, sign
 from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.escaping import one_line
@@ -57,43 +57,24 @@ def ping_summary(pings: Mapping[ProbeKind, PingCount]) -> list[Line]:
     return [[(f" {tr('Pingers reach:')}", "dim"), *pieces]] if pieces else []
 
 
-def connection_lines(
-    connections: PodConnections | None, width: int, pods_not_read: int | None = 0
-) -> list[Line]:
+def connection_lines(connections: PodConnections | None, width: int) -> list[Line]:
     """Return the section with a line for each target, or with why none was traced."""
     if connections is None or connections.is_error:  # an error is among the parts that were not read
         return []
     lines: list[Line] = [
         [
             (" ", ""),
-            sign(check_state(check)),
+            outcome_sign(Outcome.ALLOWED) if check_state(check) == "ok" else sign(check_state(check)),
             (f" {padded(tr(TARGET_NAMES[check.target]), 12)}", ""),
             (describe_counts(check), "dim"),
         ]
         for check in connections.checks
     ]
-    lines += _node_lines(connections.nodes)
+    if lines:
+        lines.append([(f"   {connections.coverage}", "dim")])
     if connections.not_checked:
         text = one_line(
             tr("Gateways, DNS and the API server were not checked: {why}", why=connections.not_checked)
         )
         lines += [[(f" {row}", "dim")] for row in wrapped(text, max(20, width - 2))]
-    if pods_not_read != 0:
-        rows = wrapped(describe_unread_pods(pods_not_read), max(20, width - 2))
-        lines += [[(f" {row}", "dim")] for row in rows]
     return section(tr(" CONNECTIONS FROM PODS"), lines)
-
-
-def _node_lines(connections: Sequence[NodeConnection]) -> Iterator[Line]:
-    """Yield how many of the whole connections work."""
-    if not connections:
-        return
-    count = sum(item.works for item in connections)
-    state = "warning" if any(item.failure for item in connections) else "info"
-    text = tr("{count:,} of {total:,} nodes pass a sample connection", count=count, total=len(connections))
-    yield [
-        (" ", ""),
-        sign("ok" if count == len(connections) else state),
-        (f" {padded('OpenFlow', 12)}", ""),
-        (text, "dim"),
-    ]

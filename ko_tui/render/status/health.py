@@ -19,7 +19,7 @@ from ko_tui.render.status.connections import connection_lines, connection_summar
 from ko_tui.render.status.databases import database_table, leader_table
 from ko_tui.render.status.summary import age_lines, headline_line, summary_line, with_version
 from ko_tui.render.status.table import FixedColumn, headings, problem_lines, row_cells
-from ko_tui.texts.i18n import N_, join, plural, tr
+from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
@@ -76,12 +76,6 @@ def _not_checked(health: Health) -> Iterator[str]:
         yield tr("OVN rows of {kinds}", kinds=join(", ", (kinds for kinds, _ in health.not_checked)))
     if any(node.flows and node.node not in health.drop_counters for node in health.chassis):
         yield tr("flows that OVN did not create")
-    if health.pods_not_read is None:
-        yield tr("addresses inside pods")
-    elif health.pods_not_read:
-        yield plural(
-            health.pods_not_read, "addresses inside {count:,} pod", "addresses inside {count:,} pods"
-        )
     connections = health.connections
     if connections is not None and connections.not_checked and not connections.is_error:
         yield join(": ", (tr("Connections from pods"), connections.not_checked))
@@ -110,7 +104,7 @@ def health_sections(
         "unread": [line for text in health.partial for line in _unread_lines(text, width)],
         "notes": spaced(line for note in _notes(health) for line in note_lines(note, width)),
         "connections": [
-            *connection_lines(health.connections, width, health.pods_not_read),
+            *connection_lines(health.connections, width),
             *ping_summary(health.pings),
         ],
         "databases": database_table(health, width),

@@ -133,9 +133,7 @@ def _headline_without_problem(assessment: Assessment) -> Headline:
         return Headline("checking", tr("No problems so far"), tr("checking DNS"))
     if assessment.state != "ok":
         return Headline("unknown", assessment.overview.health.headline)
-    connections = assessment.overview.connections
-    is_dns_checked = connections is not None and connections.value.check("dns").reached
-    return Headline("ok", tr("No problems found"), "" if is_dns_checked else tr("DNS not checked"))
+    return Headline("ok", tr("Control plane"), assessment.overview.health.coverage)
 
 
 def _headline_note(first: ListedProblem, assessment: Assessment) -> str:

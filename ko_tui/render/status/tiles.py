@@ -325,7 +325,7 @@ def _services_line(health: Health) -> Line:
         return signed("unknown", tr("Services"))
     if count := len(health.empty_services):
         return signed("info", plural(count, "{count:,} empty Service", "{count:,} empty Svcs"))
-    return signed("ok", tr("Services OK"))
+    return signed("ok", tr("endpoints ready"))
 
 
 def _pod_suffix(pod: str) -> str:

@@ -86,7 +86,8 @@ class PodsScreen(DetailsScreen["Endpoint"]):
     topic = "inventory"
     activity = N_("listing pods")
     legend = {
-        "ok": N_("Allowed"),
+        "✔": N_("Delivered"),
+        "▷": N_("Allowed"),
         "⊘": N_("Blocked"),
         "✖": N_("Fails"),
         "?": N_("Not checked"),
@@ -145,7 +146,9 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         super().__init__()
         self.inventory: Inventory | None = None
         self.states: dict[str, PodCells] = {}  # by endpoint key; shared with the columns and the filter
-        self.state_reader = StateReader(self, self._show_states, lambda: self.table.visible_rows())
+        self.state_reader = StateReader(
+            self, self._show_states, lambda: self.table.visible_rows(), lambda: self.table.current
+        )
         self.updates = InventoryUpdates(self, self._update_rows)
         self._filter = PodTableFilter(self, self.states, self._describe_rows)
         self._columns = ColumnCommands(self)
@@ -503,7 +506,7 @@ def _grouping(pod_filter: PodFilter) -> str:
 
 
 def _reference(kind: str, path: str) -> ObjectRef:
-    from ko_tui.ovn.object_ref import ObjectRef  # not before the first paint
+    from ko_tui.ovn.object_ref import ObjectRef
 
     namespace, _, name = path.rpartition("/")
     return ObjectRef(kind, name, namespace=namespace)

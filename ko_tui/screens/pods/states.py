@@ -14,7 +14,7 @@ from ko_tui.errors import KoError
 from ko_tui.render.lines import Piece
 from ko_tui.screens.frame.age import age_piece, is_old
 from ko_tui.screens.frame.base import BaseScreen
-from ko_tui.screens.frame.pacing import busy_seconds, is_shown
+from ko_tui.screens.frame.pacing import IDLE_AFTER_SECONDS, busy_seconds, is_shown
 from ko_tui.screens.frame.tasks import short_switch_interval
 from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import now
@@ -31,6 +31,7 @@ if TYPE_CHECKING:
 # The parts that decide a state, in the order of their first reading, with the seconds between two readings.
 INTERVALS = {"visible": 0.5, "ports": 0.5, "findings": 10.0, "connections": 1.0}
 PAINT_SECONDS = 0.02
+REST_SECONDS = 1.0  # without a key, until the selected pod is read inside
 RETRY_SECONDS = 60.0
 LOGIN_RETRY_SECONDS = 5.0
 RELOAD_SECONDS = 30.0  # at least, between two loads after a login: each lists all pods
@@ -40,7 +41,7 @@ OUTDATED_SECONDS = 5.0  # a small cluster is traced again sooner, so its rows do
 class StateReader:
     """Reads the states while ``screen`` is in front, and passes them to ``show`` by endpoint key.
 
-    ``visible`` returns the rows to check first.
+    ``visible`` returns the rows to check first, and ``selected`` the one whose connections are followed.
     """
 
     def __init__(
@@ -48,6 +49,7 @@ class StateReader:
         screen: BaseScreen,
         show: Callable[[dict[str, PodCells]], None],
         visible: Callable[[], Sequence[Endpoint]],
+        selected: Callable[[], Endpoint | None],
     ) -> None:
         self._screen = screen
         self._show_states = show
@@ -55,6 +57,7 @@ class StateReader:
         self.parts_read: set[str] = set()
         self._states: dict[str, PodCells] = {}
         self._visible = visible
+        self._selected = selected
         self._visible_rows: VisibleRows | None = None
         self._waiting: dict[str, Timer] = {}  # the parts that a timer will read
         self._reloaded_at = -inf
@@ -66,12 +69,21 @@ class StateReader:
         if not is_shown(self._screen) or (part in self.parts_read and self._should_wait(part)):
             self._read_later(part, 1)
             return
+        if self.survey and part == "connections" and part in self.parts_read:
+            self.survey.selected = self._resting_row()
         self._screen.run_task(
             part,
             partial(self._read_in_thread, part, self._visible() if part == "visible" else ()),
             lambda _: self._finished(part),
             on_error=partial(self._failed, part),
             on_progress=self._update,
+        )
+
+    def _resting_row(self) -> Sequence[Endpoint]:
+        """Return the selected row, unless the cursor is moving or the screen is idle: its reading takes execs."""
+        row = self._selected()
+        return (
+            [row] if row and REST_SECONDS < now() - self._screen.ko.last_key_at < IDLE_AFTER_SECONDS else []
         )
 
     def _should_wait(self, part: str) -> bool:

@@ -8,7 +8,6 @@ from pathlib import Path
 from unittest.mock import patch
 
 import pytest
-from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import has_own_port
@@ -17,7 +16,7 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.model.names.lookup import find_destination, service_ports
 from ko_tui.backend.paths.reach import reachability
 from ko_tui.backend.paths.reach.reachability import Reachability
-from ko_tui.backend.paths.reach.result import Reach
+from ko_tui.backend.paths.reach.results import SourceSummary
 from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.ovn.simulate.simulator import Simulator
 from tests.lab.differential.random_pods import OUTSIDE, RandomPods
@@ -48,20 +47,20 @@ def _answers(cluster: Cluster, destinations: Sequence[str]) -> Answers:
         request = parse_words(["all", *words.split()])
         destination = find_destination(cluster, request.destination, request.namespace)
         results = tracer.results(request, tracer.sources(destination), destination)
-        yield from _by_source(words, replace(results, checked=-1))
+        yield from _by_source(words, results)
 
 
-def _by_source(destination: str, results: Iterable[Reach]) -> Answers:
-    for result in results:
+def _by_source(destination: str, results: Iterable[SourceSummary]) -> Answers:
+    for source, result in results:
         verdict = (
-            result.reached,
+            result.works,
             result.state,
-            result.key,
+            result.reason,
             str(result.why),
             result.cause and result.cause.path,
         )
         backends = result.tried, result.missed, tuple(map(str, result.reasons)), result.unknown
-        yield (destination, result.source.key), (*verdict, *backends)
+        yield (destination, source.key), (*verdict, *backends)
 
 
 def check(snapshot: Path, destinations: Sequence[str]) -> None:

@@ -44,8 +44,8 @@ def results(
         for target in targets:
             request = parse_line(f"{pods[0].key} {target}")
             destination = find_destination(cluster, request.destination, "")
-            for reach in tracer.results(request, tracer.roster.mask(pods), destination):
-                found[reach.source.key, target] = reach.reached, reach.key
+            for source, reach in tracer.results(request, tracer.roster.mask(pods), destination):
+                found[source.key, target] = reach.works, reach.reason
     return found
 
 

@@ -85,15 +85,15 @@ def differences(
     reasons = {trace.document.get("reason"), *(item["key"] for item in trace.document.get("findings", ()))}
     for each in (Statement("trace", traced), *statements):
         text = f"{each.command} has {each.outcome} {each.reason} for {target}; trace: {trace.document['headline']}"
+        is_comparable = each.outcome in _LOST and traced in _LOST and (each.is_deep or has_one_cause)
         if each.outcome == "delivered" and not works:
             yield f"false green: {text}"
         elif each.outcome in _LOST and works:
             yield f"false loss: {text}"
         elif _is_opposite(each, traced):
             yield f"opposite outcome: {text}"
-        elif each.outcome in _LOST and traced in _LOST and (each.is_deep or has_one_cause):
-            if each.outcome != traced or each.reason not in {"", *reasons}:
-                yield f"other cause: {text} {reasons}"
+        elif is_comparable and (each.outcome != traced or each.reason not in {"", *reasons}):
+            yield f"other cause: {text} {reasons}"
 
 
 def _is_opposite(statement: Statement, traced: str | None) -> bool:

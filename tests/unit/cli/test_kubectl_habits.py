@@ -15,11 +15,12 @@ from ko_tui.backend.access.source import UnknownNameError
 from ko_tui.backend.commands.pods.query import Pods
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.snapshot.query import SnapshotQuery
-from ko_tui.backend.commands.status.connections import PodConnections, PodPath, TargetCheck
+from ko_tui.backend.commands.status.connections import PodConnections, TargetCheck
 from ko_tui.backend.commands.status.consequences import unverified_states
 from ko_tui.backend.commands.workloads import with_chosen_pods
 from ko_tui.backend.model.names.lookup import find_destination, find_subject
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.paths.connection.summary import ConnectionSummary
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
@@ -61,7 +62,7 @@ def test_a_reply_gets_the_port_of_the_service() -> None:
 
 def test_a_path_that_ovn_does_not_decide_is_not_ok() -> None:
     states = unverified_states(
-        PodConnections([TargetCheck("dns", {"a/b": PodPath(None, Outcome.NOT_CHECKED)})])
+        PodConnections([TargetCheck("dns", {"a/b": ConnectionSummary(Outcome.NOT_CHECKED)})])
     )
     assert {pod: state.severity for pod, state in states.items()} == {"a/b": "info"}
 

@@ -21,12 +21,12 @@ from ko_tui.backend.commands.pod_states.port_states import (
 from ko_tui.backend.commands.pods.query import Pods
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.why.query import Why
-from ko_tui.backend.commands.why.sources import _answers
+from ko_tui.backend.commands.why.sources import SourceRow, _answers
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.names.lookup import find_endpoint
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.paths.reach.result import ReachState
 from ko_tui.render.folding import folded
 from ko_tui.render.lines import Line, plain
 from ko_tui.render.page import Page
@@ -95,17 +95,18 @@ def test_a_policy_does_not_hide_a_failed_read(healthy: Cluster) -> None:
 @pytest.mark.slow
 def test_sources_that_are_not_meant_to_connect(healthy: Cluster) -> None:
     result = Why("prod/api", ("tcp", "80")).run(healthy)
-    states = {reach.source.key: reach.state for reach in result.sources}
-    assert states["default/server"] is ReachState.BLOCKED
-    assert states["default/underlay"] is ReachState.UNVERIFIED
-    assert states["vpc2/tenant-a"] is ReachState.NOT_APPLICABLE
+    states = {source.key: reach.summary for source, reach in result.sources}
+    assert states["default/server"].outcome is Outcome.BLOCKED
+    assert states["default/underlay"].outcome is Outcome.NOT_CHECKED
+    assert states["vpc2/tenant-a"].is_separate
     assert result.ok is False
     assert_calm(source_lines(result.sources, lists_all=False))
 
 
 def test_a_separate_vpc_decides_only_alone(healthy: Cluster) -> None:
     client, tenant = (
-        reach_from(healthy, key, "default/web-1", "icmp") for key in ("default/client", "vpc2/tenant-a")
+        SourceRow(find_endpoint(healthy, key, ""), reach_from(healthy, key, "default/web-1", "icmp"))
+        for key in ("default/client", "vpc2/tenant-a")
     )
     assert _answers([client, tenant], faults_only=False) == [True]
     assert _answers([tenant], faults_only=False) == [False]
@@ -123,7 +124,7 @@ def test_a_peered_vpc_is_meant_to_connect(healthy: Cluster, monkeypatch: pytest.
 
     monkeypatch.setattr(healthy.source, "list", with_peering)
     result = reach_from(healthy, "vpc2/tenant-a", "default/web-1", "icmp")
-    assert result.state is ReachState.FAILS
+    assert result.is_lost and not result.is_separate
 
 
 @pytest.mark.slow

@@ -79,7 +79,7 @@ def test_a_trace_blames_the_object(
     cluster: Cluster, source: str, destination: str, culprit: ObjectRef
 ) -> None:
     result = reach_from(cluster, source, destination, "tcp", "9000")
-    assert (result.reached, result.cause) == (False, culprit)
+    assert (result.works, result.cause) == (False, culprit)
 
 
 def test_a_logged_policy_can_have_dots() -> None:

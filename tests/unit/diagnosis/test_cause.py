@@ -106,10 +106,10 @@ def test_endpoints_that_a_service_has_lost_are_named(monkeypatch: pytest.MonkeyP
     assert "Reachable: 10.16.0.10 (default/client)." in explained.notes
     (one,) = [
         one
-        for one in reach(session, parse_words(["all", "svc/default/web", "tcp", "80"]))
-        if one.source.key == "default/server"
+        for source, one in reach(session, parse_words(["all", "svc/default/web", "tcp", "80"]))
+        if source.key == "default/server"
     ]
-    assert (one.missed, set(one.reasons)) == (("10.16.0.12:8080", "10.16.0.13:8080"), {lost})
+    assert (one.missed, one.why) == (("10.16.0.12:8080", "10.16.0.13:8080"), lost)
 
 
 @pytest.mark.parametrize(
@@ -286,7 +286,7 @@ def test_subnets_and_routers_name_their_entry() -> None:
 @pytest.mark.slow
 def test_reach_names_the_rule_once_for_all_who_fail_by_it(session: Cluster) -> None:
     found = reach(session, parse_words(["all", "prod/api", "tcp", "80"]))
-    reasons = {one.why for one in found if "NetworkPolicy" in one.why}
+    reasons = {one.why for _, one in found if "NetworkPolicy" in one.why}
     assert reasons == {
         "NetworkPolicy prod/np1: "
         "Ingress rule 1 allows TCP 80 only from pods with role=client in namespace default."

@@ -39,7 +39,7 @@ from ko_tui.render.status.health import health_lines
 from ko_tui.render.trace.stages import trace_lines
 from tests.support.changed_model import NO_NODE, Change, changed_model, model_with_early_drop
 from tests.support.saved import MODEL_FILE, uncached
-from tests.support.sources import reach_from
+from tests.support.sources import reach_all, reach_from
 
 GATEWAY = "cr-ovn-cluster-ovn-external"
 
@@ -79,10 +79,8 @@ def test_no_packet_goes_by_a_port_without_a_node(port: str, line: str, owner: st
 @pytest.mark.slow
 def test_reach_does_not_count_an_unbound_port() -> None:
     session = changed_model(("sb", "Port_Binding", "server.default", NO_NODE))
-    found = {
-        one.source.key: one for one in reach(session, parse_words(["all", "default/server", "tcp", "80"]))
-    }
-    assert found["default/client"].reached is False
+    found = reach_all(session, parse_words(["all", "default/server", "tcp", "80"]))
+    assert found["default/client"].works is False
     assert "is not bound to any node" in found["default/client"].why
 
 
@@ -204,7 +202,7 @@ def test_whether_a_packet_reaches_an_address_of_two_ports_is_unknown(
     assert f"grep -w {address}" in explained.next_steps[0] and not trace_reply(session, result).path.reply
     source, *words = line.split()
     one = reach_from(session, source, *words)
-    assert (one.reached, one.why, one.key) == (None, explained.headline, "port.shared_address")
+    assert (one.works, one.why, one.reason) == (None, explained.headline, "port.shared_address")
 
 
 @pytest.mark.slow
@@ -250,7 +248,7 @@ def test_nothing_leaves_by_a_node_without_the_physical_network(line: str) -> Non
     assert explained.effect in STOPPING and explained.headline.startswith(lacks)
     source, *words = line.split()
     one = reach_from(session, source, *words)
-    assert (one.reached, one.key) == (False, "chassis.mapping")
+    assert (one.works, one.reason) == (False, "chassis.mapping")
 
 
 @pytest.mark.slow
@@ -319,7 +317,7 @@ def test_the_status_names_services_with_old_endpoints() -> None:
 def test_two_vpcs_may_have_the_same_address() -> None:
     """vpc2/tenant-b has 10.16.0.11 too."""
     session = changed_model(options=SessionOptions(snapshot=MODEL_FILE))
-    assert "port.shared_address" not in {one.key for one in collect_health(session).findings}
+    assert "port.shared_address" not in {one.reason for one in collect_health(session).findings}
     assert not traced(session, "default/client default/server tcp 80").explained.notes
 
 
@@ -375,8 +373,8 @@ def test_a_port_that_another_node_has_claimed_is_told() -> None:
         "default/server runs on kube-ovn-worker, but kube-ovn-worker2 has claimed"
     )
     found = reach(session, parse_words(["all", "default/server", "tcp", "8080"]))
-    (one,) = [one for one in found if one.source.key == "default/web-1"]
-    assert (one.reached, one.why) == (None, explained.headline)
+    (one,) = [one for source, one in found if source.key == "default/web-1"]
+    assert (one.works, one.why) == (None, explained.headline)
     # Facts of the ends come first.
     assert "is in VPC" in traced(session, "vpc2/tenant-a default/server tcp 8080").explained.headline
 
@@ -390,8 +388,8 @@ def test_an_acl_that_only_the_second_packet_to_a_service_meets_is_found(address:
     assert explained.headline == "2 of 3 endpoints of svc/default/web are reachable."
     assert "The first packet arrives and the connection opens." in explained.notes[1]
     found = {
-        one.source.key: one.missed
-        for one in reach(session, parse_words(["all", "svc/default/web", "tcp", "80"]))
+        source.key: one.missed
+        for source, one in reach(session, parse_words(["all", "svc/default/web", "tcp", "80"]))
     }
     assert (found["default/server"], found["default/client"]) == ((f"{address}:8080",), ())
 
@@ -418,7 +416,7 @@ def test_a_load_balancer_of_a_router_serves_no_pods() -> None:
         rows.append(("Logical_Flow", f"{uuid}{number}", flow | {"pipeline": "ingress"}))
     databases["sb"] = databases["sb"].changed(rows)
     session.cache.forget()
-    found = {one.source.key: one for one in reach(session, parse_words(["all", "203.0.113.50", "tcp", "80"]))}
+    found = reach_all(session, parse_words(["all", "203.0.113.50", "tcp", "80"]))
     told = "Load balancer rlb on the VPC's router serves 203.0.113.50 only for clients outside the VPC."
     # One is on the gateway node; for default/client the routes of its node decide, which a snapshot lacks.
     for key, reached in (
@@ -427,7 +425,7 @@ def test_a_load_balancer_of_a_router_serves_no_pods() -> None:
         ("default/client", None),
     ):
         explained = traced(session, f"{key} 203.0.113.50 tcp 80").explained
-        assert (explained.headline, found[key].why, found[key].reached) == (told, told, reached)
+        assert (explained.headline, found[key].why, found[key].works) == (told, told, reached)
         assert explained.effect is (Effect.STOPS if reached is False else Effect.MAY_STOP)
     assert traced(session, "default/client 203.0.113.51 tcp 80").explained.effect is Effect.LEAVES
 
@@ -560,7 +558,7 @@ def test_a_vlan_that_is_another_in_ovn_is_told() -> None:
     with pytest.raises(NoDestinationMacError, match=told) as raised:
         prepare_trace(session, parse_line(line))
     one = reach_from(session, *line.split())
-    assert (raised.value.exit_code, one.reached, str(one.why)) == (1, False, raised.value.what)
+    assert (raised.value.exit_code, one.works, str(one.why)) == (1, False, raised.value.what)
     with pytest.raises(ProbeNotAllowedError) as unknown:
         prepare_trace(changed_model(), parse_line(line))
     assert unknown.value.exit_code == 3

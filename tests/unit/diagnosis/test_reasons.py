@@ -95,19 +95,19 @@ def test_a_trace_why_not_and_the_counters_name_the_same_reason(version: str) -> 
 def test_a_pair_of_the_model_has_the_same_reason_in_reach_and_trace(destination: str) -> None:
     session = open_model()
     compared = 0
-    for one in reach(session, parse_words(["everybody", *destination.split()])):
-        if not one.key:
+    for source, one in reach(session, parse_words(["everybody", *destination.split()])):
+        if not one.reason:
             continue
         compared += 1
         try:
-            result = trace_request(session, parse_line(f"{one.source.key} {destination}"))
+            result = trace_request(session, parse_line(f"{source.key} {destination}"))
         except KoError as error:
             assert one.why in error.what
             continue
         explained = result.explained
-        assert result.diagnosis.reason_key == one.key, one.source.key
+        assert result.diagnosis.reason_key == one.reason, source.key
         told = " ".join([explained.headline, explained.cause, *explained.notes]).lower()
-        assert one.why.lower() in told or one.cause, one.source.key
+        assert one.why.lower() in told or one.cause, source.key
     session.close()
     assert compared
 

@@ -23,7 +23,7 @@ def test_refused_node_gives_no_tick(cluster: ChangedCluster) -> None:
     cluster.edit_output("kube-ovn-worker2", "ovs-", refuse)
     words = ("default/web-1", "tcp", "8080")
     assert TraceQuery(("default/server", *words)).run(cluster.session).ok is None
-    assert reach_from(cluster.session, "default/server", *words).reached is None
+    assert reach_from(cluster.session, "default/server", *words).works is None
     assert Pods("~^default/web-1$").run(cluster.session).ok is None
 
 

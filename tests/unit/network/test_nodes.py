@@ -22,7 +22,6 @@ from ko_tui.backend.network.nodes.kernel import NodeKernel, check_forwarding, ch
 from ko_tui.backend.network.nodes.logs import NodeLogs, check_logs
 from ko_tui.backend.network.ports import binding, rows
 from ko_tui.backend.paths.connection.tracing import trace_request
-from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
 from ko_tui.ovn.effects import Effect
 from tests.support.changed_rows import ChangedCluster
@@ -30,6 +29,7 @@ from tests.support.examples.nodes import NODE, log_errors, use_real_rules
 from tests.support.followed_paths import way
 from tests.support.pod_states import read_states
 from tests.support.problem_examples import subclasses_in_network
+from tests.support.sources import reach_all
 from tests.unit.network.questions import (
     FROM_POD,
     POD,
@@ -136,11 +136,9 @@ def test_status_of_a_controller_that_is_down(
 @pytest.mark.slow
 def test_disconnected_controller_concerns_only_its_node(cluster: ChangedCluster) -> None:
     make(cluster, daemons.Disconnected)
-    results = {
-        result.source.key: result for result in reach(cluster.session, parse_words(["all", "default/server"]))
-    }
-    assert (results[POD].reached, results[POD].key) == (None, daemons.Disconnected.key)
-    assert results["default/client"].reached
+    results = reach_all(cluster.session, parse_words(["all", "default/server"]))
+    assert (results[POD].works, results[POD].reason) == (None, daemons.Disconnected.key)
+    assert results["default/client"].works
 
 
 @pytest.mark.slow

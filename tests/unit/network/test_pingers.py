@@ -5,19 +5,23 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.access.cluster.pods import CNI, ComponentNotFoundError
-from ko_tui.backend.commands.status.connections import FailedPodConnection, PodConnections, TargetCheck
+from ko_tui.backend.commands.status.connections import PodConnections, TargetCheck
 from ko_tui.backend.commands.status.consequences import with_problems
 from ko_tui.backend.commands.status.pingers import PingCount, nodes_losing_pings
 from ko_tui.backend.commands.status.query import Status
+from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.facts.pingers import CURRENT_SECONDS
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import find_endpoint
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.network.nodes.conditions import NotReady
-from ko_tui.backend.network.nodes.pinger import Isolated, PodUnreached
+from ko_tui.backend.network.nodes.pinger import PASSED_SECONDS, Isolated, PodUnreached
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.nodes.tunnels import WrongTunnelAddress
+from ko_tui.backend.paths.connection.summary import ConnectionSummary
+from ko_tui.ovn.effects import Part
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.nodes import NODE
 from tests.support.examples.pingers import OTHERS, log, lose_pings, ping_to, pod_on
@@ -42,10 +46,33 @@ def test_what_is_not_a_problem(cluster: ChangedCluster) -> None:
     assert not problem_types(cluster)
 
 
-def test_one_failure_only_makes_its_target_suspect(cluster: ChangedCluster) -> None:
-    log(cluster, ping_to(cluster, OTHERS[0]), rounds=1)
-    assert not problem_types(cluster)
+def test_one_lost_ping_of_an_unfinished_round_is_a_problem_with_its_age(cluster: ChangedCluster) -> None:
+    log(cluster, ping_to(cluster, OTHERS[0]), rounds=1, age=20)
+    (problem,) = check_subjects(Model(cluster.session), [NodeSubject.named(NODE)]).problems
+    assert (type(problem), problem.age) == (PodUnreached, 20)
     assert list(nodes_losing_pings(cluster.session, [NODE, *OTHERS])) == [OTHERS[0]]
+
+
+@pytest.mark.parametrize(("age", "problems"), [(5, []), (30, [PodUnreached])])
+def test_only_a_later_reply_refutes_one_lost_ping(
+    cluster: ChangedCluster, age: int, problems: list[type]
+) -> None:
+    log(cluster, ping_to(cluster, OTHERS[0]), rounds=1, age=20)
+    log(cluster, ping_to(cluster, NODE, 0), node=OTHERS[0], age=age)
+    assert problem_types(cluster) == problems
+
+
+@pytest.mark.parametrize(
+    ("lost", "age", "outcome"),
+    [(0, 5, "delivered"), (0, PASSED_SECONDS + 5, "allowed"), (3, 5, "not_checked")],
+)
+def test_the_last_ping_decides_about_the_wire(
+    cluster: ChangedCluster, lost: int, age: int, outcome: str
+) -> None:
+    log(cluster, ping_to(cluster, "kube-ovn-worker", lost), rounds=1, age=age)
+    result = TraceQuery(("default/client", "prod/api-6b9f7", "tcp", "80")).run(cluster.session)
+    (wire,) = (hop for hop in result.paths[0].request if hop.part is Part.WIRE)
+    assert (result.outcome, f"{age} s" in wire.text) == (outcome, outcome != "allowed")
 
 
 @pytest.mark.slow
@@ -112,8 +139,6 @@ def test_lost_pings_are_not_the_cause_of_a_loss_in_the_flows(cluster: ChangedClu
     log(cluster, ping("node", OTHERS[0], "172.18.0.3"))
     problems = check_subjects(Model(cluster.session), [NodeSubject.named(NODE)])
     ends = (find_endpoint(cluster.session, "default/web-1", ""),)
-    failure = FailedPodConnection(
-        "default/web-1", "dns", "no_backend", "", None, "10.96.0.10", "udp", 53, ends=ends
-    )
-    connections = PodConnections([TargetCheck("dns", failures=[failure])])
-    assert problems.problems and list(with_problems(connections, problems).failures()) == [failure]
+    loss = ConnectionSummary(Outcome.FAILS, "no_backend", suspects=ends)
+    connections = PodConnections([TargetCheck("dns", {"default/web-1": loss})])
+    assert problems.problems and with_problems(connections, problems) == connections

@@ -81,8 +81,8 @@ def test_commands_agree(cluster: ChangedCluster, example: Example) -> None:
         assert key in keys(trace.findings)
         assert not trace.ok
         result = reach_from(session, source, *words)
-        assert result.key == key
-        assert not result.reached
+        assert result.reason == key
+        assert not result.works
 
 
 @pytest.mark.slow

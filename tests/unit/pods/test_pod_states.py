@@ -86,7 +86,7 @@ def test_an_old_state_has_its_age_in_place_of_the_tick(model: Cluster) -> None:
     survey = PodSurvey({"default/client", "vpc2/tenant-b"})
     survey.read_all(model)
     rows = with_age(survey.cells(), "3 min ago")
-    assert state_piece(rows["default/client"].state) == ("· OK 3 min ago", "dim")
+    assert state_piece(rows["default/client"].state) == ("· checked 3 min ago", "dim")
     assert {cell.outcome for cell in rows["default/client"].cells.values()} == {"not_checked", None}
     assert rows["vpc2/tenant-b"].state.key == "port.unbound"
     assert rows["vpc2/tenant-b"].cells["port"].outcome == "fails"

@@ -16,18 +16,19 @@ from ko_tui.backend.access.snapshot.archive import FORMAT, SnapshotManifest, wri
 from ko_tui.backend.access.source import Cancel, RequestCancelledError
 from ko_tui.backend.commands.pod_states import pod_checks
 from ko_tui.backend.commands.pods.query import Pods
-from ko_tui.backend.commands.query import Query, Result
+from ko_tui.backend.commands.query import Frontend, Query, Result
 from ko_tui.backend.commands.snapshot.save import _Saver
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.whois.query import Whois
 from ko_tui.backend.commands.why.query import Why
+from ko_tui.backend.commands.why.sources import _trace_all
 from ko_tui.backend.model import checks
 from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.names.lookup import NotTraceableError
 from ko_tui.backend.model.node_limit import NodeLimit
-from ko_tui.backend.paths.reach import reachability
+from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.errors import ClusterError
 from tests.support.changed_model import changed_model
 from tests.support.saved import DOUBT, put_in_doubt
@@ -41,39 +42,18 @@ def model() -> Iterator[Cluster]:
     session.close()
 
 
-@pytest.fixture
-def queried(monkeypatch: pytest.MonkeyPatch) -> set[str]:
-    """The nodes that are queried, if the model counts as a live cluster with a limit of one node."""
-    create = NodeLimit.__init__
-    nodes: set[str] = set()
-
-    def create_limited(limit: NodeLimit, *args: Any, **options: Any) -> None:
-        create(limit, *args, **options)
-        limit._most = 1
-
-    def check_ends(_: object, _ends: object, names: list[str], _receivers: object) -> frozenset[str]:
-        nodes.update(names)
-        return frozenset(names)
-
-    def receivers(_: object, destination: Any) -> list[str]:
-        return [destination.node] if destination.node else ["first", "second"]
-
-    monkeypatch.setattr(NodeLimit, "__init__", create_limited)
-    monkeypatch.setattr(reachability.Reachability, "_receivers", receivers)
-    monkeypatch.setattr(reachability.Reachability, "_check_ends", check_ends)
-    return nodes
-
-
 def keys(result: Result) -> set[str]:
     return {finding.key for finding in result.findings}
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("queried")
-def test_reach_is_unknown_without_the_nodes_of_the_endpoints(model: Cluster) -> None:
-    result = Why("svc/default/web", ("tcp", "80")).run(model)
-    assert keys(result) >= {"nodes_not_checked", "nodes.left_out"}
-    assert not any(source.reached for source in result.sources)
+def test_reach_is_unknown_without_the_nodes_of_the_endpoints(
+    model: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(NodeLimit, "allows", lambda *_: False)
+    request = parse_words(["all", "svc/default/web", "tcp", "80"])
+    sources, is_complete = _trace_all(model, request, NodeLimit(model), Cancel(), Frontend())
+    assert sources and not is_complete
 
 
 @pytest.mark.slow
@@ -123,7 +103,7 @@ def test_a_running_sender_without_a_port_cannot_connect() -> None:
     session = without_port("client.default")
     trace = TraceQuery(("default/client", "default/server")).run(session)
     assert trace.ok is False and trace.findings[0].next_step.endswith("why default/client")
-    assert reach_from(session, "default/client", "default/server", "icmp").reached is False
+    assert reach_from(session, "default/client", "default/server", "icmp").works is False
 
 
 @pytest.mark.sweep
@@ -139,7 +119,7 @@ def test_a_port_that_may_be_newer_than_the_copy_is_unknown(
     with pytest.raises(NotTraceableError, match="why default/client") as raised:
         TraceQuery(("default/client", "default/server")).run(session)
     assert raised.value.exit_code == 3
-    assert reach_from(session, "default/client", "default/server", "icmp").reached is None
+    assert reach_from(session, "default/client", "default/server", "icmp").works is None
 
 
 @pytest.mark.slow

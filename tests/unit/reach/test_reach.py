@@ -14,11 +14,14 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import PODS, Cancel
+from ko_tui.backend.model.names.lookup import find_endpoint
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.network.gateways import pods as nat_gateway
+from ko_tui.backend.paths.connection.summary import ConnectionSummary
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.reach import reachability as tracing
 from ko_tui.backend.paths.reach.reachability import reach
-from ko_tui.backend.paths.reach.result import Reach, renamed
+from ko_tui.backend.paths.reach.renaming import renamed
 from ko_tui.backend.paths.reach.tracer import DestinationTracer
 from ko_tui.backend.paths.trace import gateway
 from ko_tui.backend.paths.trace.request import parse_words
@@ -28,7 +31,7 @@ from ko_tui.ovn.output.nat_rules import NatRule
 from ko_tui.texts.i18n import tr
 from tests.support.changed_model import Change, changed_model
 from tests.support.saved import ON_MODEL, open_model
-from tests.support.sources import reach_from
+from tests.support.sources import reach_all, reach_from
 
 
 @pytest.fixture(scope="module")
@@ -38,28 +41,28 @@ def model() -> Iterator[Cluster]:
     found.close()
 
 
-def reached(model: Cluster, words: str) -> dict[str, Reach]:
-    return {one.source.key: one for one in reach(model, parse_words(["everybody", *words.split()]))}
+def reached(model: Cluster, words: str) -> dict[str, ConnectionSummary]:
+    return reach_all(model, parse_words(["everybody", *words.split()]))
 
 
 @pytest.mark.slow
 def test_a_policy_lets_one_in_and_names_itself_to_the_others(model: Cluster) -> None:
     found = reached(model, "prod/api-6b9f7 tcp 80")
-    assert found["default/client"].reached is True
-    assert found["default/server"].reached is False
+    assert found["default/client"].works is True
+    assert found["default/server"].works is False
     assert found["default/server"].why.startswith("NetworkPolicy prod/np1: Ingress rule 1 ")
     assert "not in VPC vpc2" in found["vpc2/tenant-a"].why
-    assert found["default/underlay"].reached is None, "its gateway's MAC address would have to be asked for"
+    assert found["default/underlay"].works is None, "its gateway's MAC address would have to be asked for"
     assert "prod/api-6b9f7" not in found and "default/host-agent" not in found
-    assert [one.reached for one in found.values()] == sorted(
-        (one.reached for one in found.values()), key=[False, None, True].index
+    assert [one.works for one in found.values()] == sorted(
+        (one.works for one in found.values()), key=[False, None, True].index
     )
 
 
 @pytest.mark.sweep
 def test_a_pod_sends_by_its_nic_in_the_receiver_s_subnet(model: Cluster) -> None:
     found = reached(model, "default/multi-peer@net1 icmp")
-    assert found["default/multi"].reached is True and found["default/client"].reached is None
+    assert found["default/multi"].works is True and found["default/client"].works is None
     result = trace_request(model, parse_words(["default/multi", "10.20.0.6", "icmp"]))
     assert result.plan.source.key.startswith("default/multi@net1") and result.explained.arrives
 
@@ -72,7 +75,7 @@ def test_an_unused_policy_for_the_pods_of_a_node_is_named(model: Cluster) -> Non
     found = reached(changed_model(("sb", "Logical_Flow", policy, {"match": "0"})), "8.8.8.8 icmp")[
         "default/server"
     ]
-    assert (found.reached, found.key) == (False, "unused_policy")
+    assert (found.works, found.reason) == (False, "unused_policy")
 
 
 def test_a_virtual_address_that_only_port_security_has_gets_no_policy_of_the_node() -> None:
@@ -88,9 +91,9 @@ def test_a_pod_that_its_port_group_lacks_is_named() -> None:
     addresses = {"addresses": ["set", ["10.16.0.10", "10.16.0.31"]]}
     changed = changed_model(("sb", "Address_Set", "ovn.default.kube.ovn.worker_ip4", addresses))
     found = reached(changed, "8.8.8.8 icmp")
-    assert found["default/client"].key == "leaves" and found["default/server"].key == "not_in_group"
+    assert found["default/client"].reason == "leaves" and found["default/server"].reason == "not_in_group"
     assert (
-        found["default/server"].reached is False
+        found["default/server"].works is False
         and "ovn.default.kube.ovn.worker," in found["default/server"].why
     )
     explained = trace_request(changed, parse_words(["default/server", "8.8.8.8", "icmp"])).explained
@@ -123,9 +126,9 @@ def test_a_route_with_several_next_hops_is_judged_by_all(model: Cluster, hop: st
     both = changed_model(changed("ovn.default", str(policy["match"]), select, "lr_in_policy", 15), *members)
     found = reached(both, "8.8.8.8 icmp")["default/server"]
     explained = trace_request(both, parse_words(["default/server", "8.8.8.8", "icmp"])).explained
-    assert explained.effect == verdict and found.reached is (False if verdict == "stops_some" else None)
+    assert explained.effect == verdict and found.works is (verdict != "stops_some")
     if verdict == "stops_some":
-        assert found.key == "next_hops" and found.why == explained.headline
+        assert found.reason == "next_hops" and found.why == explained.headline
         assert explained.headline.startswith(
             "Arrives via only 1 of 2 ECMP next hops: No port has 100.64.0.99"
         )
@@ -138,9 +141,11 @@ def test_a_route_with_several_next_hops_is_judged_by_all(model: Cluster, hop: st
 @pytest.mark.slow
 def test_every_endpoint_of_a_service_counts(model: Cluster) -> None:
     found = reached(model, "svc/default/web tcp 80")
-    assert found["default/server"].reached is True and found["default/server"].tried == 3
+    assert found["default/server"].works is True and found["default/server"].tried == 3
     partly = found["default/dhcp-pod"]
-    assert partly.partly and partly.missed == ("10.16.0.12:8080",), "its answers leave by a floating address"
+    assert partly.is_partial and partly.missed == ("10.16.0.12:8080",), (
+        "its answers leave by a floating address"
+    )
     assert "Reply lost" in partly.why
     assert not any(key.startswith("node/") for key in found)
 
@@ -149,8 +154,8 @@ def test_every_endpoint_of_a_service_counts(model: Cluster) -> None:
 def test_a_source_without_a_port_does_not_end_the_others() -> None:
     model = changed_model(("sb", "Port_Binding", "server.default", {"logical_port": "another"}))
     found = reached(model, "prod/api-6b9f7 tcp 80")
-    assert found["default/client"].reached is True
-    assert found["default/server"].reached is False
+    assert found["default/client"].works is True
+    assert found["default/server"].works is False
     assert found["default/server"].why == "It has no logical port in OVN."
 
 
@@ -179,7 +184,7 @@ def test_a_gateway_may_translate_only_some(model: Cluster, monkeypatch: pytest.M
     monkeypatch.setattr(nat_gateway, "read_nat_rules", lambda *_: rules)
     each = reached(model, "8.8.8.8 icmp")
     assert (
-        each["default/server"].key == "gateway_unread"
+        each["default/server"].reason == "gateway_unread"
         and "no SNAT rule for 10.16.0.20" in each["prod/api-6b9f7"].why
     )
     monkeypatch.setattr(tracing, "MIN_SOURCES_TO_GROUP", 0)
@@ -190,8 +195,10 @@ def test_the_name_in_a_reason_is_the_source_s_own() -> None:
     one = Endpoint("pod", "a", "ns", ips=("10.0.0.1",), lsp="a.ns")
     other = Endpoint("pod", "b", "ns", ips=("10.0.0.10",), lsp="b.ns")
     why = tr("Port {port} may not send from {address}.", port="a.ns", address="10.0.0.1")
-    known = Reach.blocked(one, "port_security", why, ObjectRef("Pod", "a", namespace="ns"))
-    seen = renamed(known, other)
+    known = ConnectionSummary(
+        Outcome.FAILS, "port_security", why, cause=ObjectRef("Pod", "a", namespace="ns")
+    )
+    seen = renamed(known, (one, other))
     assert seen.why == "Port b.ns may not send from 10.0.0.10."
     assert seen.cause is not None and seen.cause.path == "ns/b"
 
@@ -199,9 +206,9 @@ def test_the_name_in_a_reason_is_the_source_s_own() -> None:
 @pytest.mark.slow
 def test_what_is_outside_is_not_judged_by_what_answers_there(model: Cluster) -> None:
     found = reached(model, "8.8.8.8 icmp")
-    assert found["default/client"].reached is None and found["default/client"].key == "leaves"
-    assert found["default/web-0"].reached is None and "203.0.113.1" in found["default/web-0"].why
-    assert found["vpc2/tenant-a"].reached is False
+    assert found["default/client"].outcome is Outcome.ALLOWED and found["default/client"].reason == "leaves"
+    assert found["default/web-0"].works is None and "203.0.113.1" in found["default/web-0"].why
+    assert found["vpc2/tenant-a"].works is False
 
 
 def test_it_stops_when_it_is_cancelled(model: Cluster) -> None:
@@ -256,7 +263,7 @@ def test_sources_have_the_names_of_the_list_of_pods(capsys: pytest.CaptureFixtur
     ],
 )
 def test_each_reason_has_a_key(model: Cluster, source: str, destination: str, key: str) -> None:
-    assert reached(model, f"{destination} tcp 80")[source].key == key
+    assert reached(model, f"{destination} tcp 80")[source].reason == key
 
 
 @pytest.mark.slow
@@ -276,7 +283,7 @@ def test_a_trace_without_a_packet_has_a_key_too(capsys: pytest.CaptureFixture[st
 @pytest.mark.slow
 def test_one_reason_is_one_sentence_for_all(model: Cluster, capsys: pytest.CaptureFixture[str]) -> None:
     found = reached(model, "fd00:10:96::64 tcp 80")
-    without = {one.why for one in found.values() if not one.source.ip(6)}
+    without = {one.why for key, one in found.items() if not find_endpoint(model, key, "").ip(6)}
     assert without == {"The sender has no address in the same IP family as svc/default/web (fd00:10:96::64)."}
     assert found["prod/db-0"].why == "SecurityGroup sg1 allows egress only for IPv4 to 0.0.0.0/0."
     assert (
@@ -296,8 +303,8 @@ def test_sources_with_the_same_ending_share_a_trace(
     with mock.patch.object(
         DestinationTracer, "trace", autospec=True, side_effect=DestinationTracer.trace
     ) as trace:
-        results = reached(model, packet)
-    in_subnet = [result.source for result in results.values() if result.source.switch == "ovn-default"]
+        results = reach(model, parse_words(["everybody", *packet.split()]))
+    in_subnet = [source for source, _ in results if source.switch == "ovn-default"]
     assert sum(call.args[1] in in_subnet for call in trace.call_args_list) <= len(in_subnet) / 2
 
 
@@ -306,4 +313,4 @@ def test_sources_with_the_same_ending_share_a_trace(
 def test_an_address_that_a_pod_may_have_added_is_not_checked(address: str) -> None:
     assert main(["--demo", "trace", "default/client", address, "tcp", "80"]) == 3
     with closing(open_session(SessionOptions(demo=True))) as demo:
-        assert reach_from(demo, "default/client", address, "tcp", "80").reached is None
+        assert reach_from(demo, "default/client", address, "tcp", "80").works is None

@@ -11,7 +11,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.source import ENDPOINT_SLICES
 from ko_tui.backend.commands.status import connection_cache as traced
-from ko_tui.backend.commands.status.connections import FailedPodConnection, PodConnections, TargetCheck
+from ko_tui.backend.commands.status.connections import PodConnections, TargetCheck
 from ko_tui.backend.commands.status.consequences import connection_findings, with_problems
 from ko_tui.backend.commands.status.model import Health
 from ko_tui.backend.commands.status.query import Status
@@ -23,11 +23,13 @@ from ko_tui.backend.model.finding import Finding, Severity, caused_by, causes_fi
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.row_subjects import row_subject
 from ko_tui.backend.model.session_state import session_state
 from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.services.lost_endpoints import LostEndpoints
+from ko_tui.backend.paths.connection.summary import ConnectionSummary
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.util.escaping import utc_time
 from tests.support.changed_model import NO_NODE, changed_model
@@ -74,9 +76,13 @@ def test_an_install_with_policies_is_healthy() -> None:
     assert result.connections is not None and result.connections.check("dns").reached
 
 
-def failure_of(name: str, reason: str, cause: ObjectRef | None = None) -> FailedPodConnection:
+def failure_of(name: str, reason: str, cause: ObjectRef | None = None) -> dict[str, ConnectionSummary]:
     pod = Endpoint("pod", name, namespace="a")
-    return FailedPodConnection(pod.key, "dns", reason, "", cause, is_intended=bool(cause), ends=[pod])
+    return {
+        pod.key: ConnectionSummary(
+            Outcome.BLOCKED if cause else Outcome.FAILS, reason, cause=cause, suspects=(pod,)
+        )
+    }
 
 
 class AnyDifference(Difference, frozen=True):
@@ -87,7 +93,7 @@ def test_a_policy_with_missing_rows_intends_nothing_for_its_pods() -> None:
     problem = AnyDifference(
         subject=row_subject(POLICY.kind, POLICY.path), type="missing", table="ACL", affected=["a/1"]
     )
-    check = TargetCheck("dns", failures=[failure_of(name, "acl", POLICY) for name in "12"])
+    check = TargetCheck("dns", failure_of("1", "acl", POLICY) | failure_of("2", "acl", POLICY))
     connections = with_problems(PodConnections([check]), CheckResult([problem]))
     (finding,) = connection_findings(connections, cluster_findings([problem], {}, ""))
     assert (finding.facts["objects"], finding.facts["caused_by"]) == (["a/1"], "drift.x")
@@ -96,9 +102,9 @@ def test_a_policy_with_missing_rows_intends_nothing_for_its_pods() -> None:
 @pytest.mark.parametrize("kind", ["ACL", "Subnet"])
 def test_an_acl_does_not_explain_another_loss_of_its_pods(kind: str) -> None:
     problem = AnyDifference(subject=row_subject(kind, "1"), type="unowned", table="ACL", affected=["a/1"])
-    check = TargetCheck("dns", failures=[failure_of("1", "no_route")])
+    check = TargetCheck("dns", failure_of("1", "no_route"))
     (failure,) = with_problems(PodConnections([check]), CheckResult([problem])).failures()
-    assert (failure.problem is None) == (kind == "ACL")
+    assert (failure.summary.problem is None) == (kind == "ACL")
 
 
 @pytest.mark.parametrize(("case", "is_blamed"), [("dhcp", False), ("router_port", True)])
@@ -106,9 +112,9 @@ def test_only_a_row_that_the_connection_uses_is_blamed(case: str, is_blamed: boo
     problem = AnyDifference(
         subject=row_subject("Subnet", "1"), type="missing", table="", case=case, affected=["a/1"]
     )
-    check = TargetCheck("dns", failures=[failure_of("1", "no_route")])
+    check = TargetCheck("dns", failure_of("1", "no_route"))
     (failure,) = with_problems(PodConnections([check]), CheckResult([problem])).failures()
-    assert (failure.problem is problem) is is_blamed
+    assert (failure.summary.problem is problem) is is_blamed
 
 
 def test_a_root_is_as_serious_as_its_consequences_and_comes_before_them() -> None:
@@ -141,9 +147,11 @@ def test_a_service_with_none_of_its_endpoints_is_critical() -> None:
     assert [finding.severity for finding in cluster_findings(of_dns, {}, "")] == [Severity.CRITICAL]
 
 
-def test_a_path_to_the_physical_network_is_allowed_with_a_remark() -> None:
-    path = traced.current_traces(ChangedCluster().session, None).connections.check("dns").paths["under/edge"]
-    assert path.outcome == "allowed" and "physical network" in path.why
+def test_a_path_through_a_physical_router_is_not_checked_and_raises_no_alarm() -> None:
+    summary = (
+        traced.current_traces(ChangedCluster().session, None).connections.check("dns").results["under/edge"]
+    )
+    assert (summary.outcome, summary.is_unread) == (Outcome.NOT_CHECKED, False)
 
 
 @pytest.mark.slow

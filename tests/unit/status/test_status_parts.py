@@ -11,12 +11,7 @@ from rich.cells import cell_len
 from ko_tui.backend.access.cluster.cache import Cached
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.services import Service
-from ko_tui.backend.commands.status.connections import (
-    FailedPodConnection,
-    PodConnections,
-    PodPath,
-    TargetCheck,
-)
+from ko_tui.backend.commands.status.connections import PodConnections, TargetCheck
 from ko_tui.backend.commands.status.consequences import connection_findings
 from ko_tui.backend.commands.status.model import ChassisHealth, Health
 from ko_tui.backend.commands.status.overview import Overview, RecentChanges
@@ -26,6 +21,7 @@ from ko_tui.backend.model.facts.members import RaftMember
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.object_subject import ObjectAudit
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.row_subjects import row_subject
 from ko_tui.backend.network.control_plane.central import NorthdHealth
 from ko_tui.backend.network.control_plane.summary import ControlPlane
@@ -35,6 +31,8 @@ from ko_tui.backend.network.ports.row_differences import WrongPortSecurity
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.network.services.rows import ServiceRows
 from ko_tui.backend.network.subnets.rows.differences import SubnetBalancers
+from ko_tui.backend.paths.connection.summary import ConnectionSummary
+from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.ovn.explain.changes.northbound import ObjectChange
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.cluster_status import RaftStatus
@@ -95,10 +93,10 @@ def lanes(model: StatusModel) -> list[str]:
 
 
 def failing(count: int) -> PodConnections:
-    failures = [FailedPodConnection(f"a/p{number}", "dns", "acl", "denied") for number in range(count)]
-    return PodConnections(
-        [TargetCheck("dns", {f"a/p{number}": PodPath(None) for number in range(10)}, failures=failures)]
-    )
+    results = {f"a/p{number}": ConnectionSummary(Outcome.ALLOWED) for number in range(10)}
+    for pod in list(results)[:count]:
+        results[pod] = ConnectionSummary(Outcome.FAILS, "acl", "denied", request=TraceRequest(pod, ""))
+    return PodConnections([TargetCheck("dns", results)])
 
 
 @pytest.mark.parametrize(

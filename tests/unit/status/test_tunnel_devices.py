@@ -114,7 +114,7 @@ def test_no_route_to_one_node_in_status_trace_and_reach() -> None:
     assert node.trace("default/client default/web-0 icmp") == (Effect.STOPS, "chassis.tunnel_route")
     assert node.trace("default/client default/web-1 icmp")[0] is Effect.PASSES
     results = reach(node.session, parse_words(["all", "default/client", "icmp"]))
-    reached = {result.source.key: result.reached for result in results}
+    reached = {source.key: result.works for source, result in results}
     assert [reached[f"default/{name}"] for name in ("server", "web-0", "web-1")] == [True, False, True]
 
 

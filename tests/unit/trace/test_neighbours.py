@@ -12,14 +12,13 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.paths.connection.tracing import trace_reply, trace_request
-from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
 from ko_tui.cli.entry import main
 from tests.support.changed_model import changed_model
 from tests.support.saved import MODEL_FILE, open_model
-from tests.support.sources import reach_from
+from tests.support.sources import reach_all, reach_from
 
 VIP = "default/client 10.16.0.50 tcp 80"
 
@@ -60,8 +59,8 @@ def test_facts_of_the_ends_need_no_mac_address(line: str, key: str) -> None:
     session = changed_model()
     diagnosis = trace_request(session, parse_line(line)).diagnosis
     found = reach_from(session, *line.split())
-    assert (diagnosis.reason_key, found.key) == (key, key)
-    assert (found.reached, found.why) == (False, diagnosis.headline)
+    assert (diagnosis.reason_key, found.reason) == (key, key)
+    assert (found.works, found.why) == (False, diagnosis.headline)
 
 
 @pytest.mark.sweep
@@ -94,9 +93,7 @@ def test_a_pod_whose_gateway_has_changed_cannot_leave_its_subnet() -> None:
     answered = trace_request(session, parse_line("default/client default/dhcp-pod tcp 80"))
     back = trace_reply(session, answered)
     assert back.diagnosis.deciding.facts["reason"] == caught.value.what, "it cannot reply either"
-    found = {
-        one.source.key: one for one in reach(session, parse_words(["all", "default/dhcp-pod", "tcp", "80"]))
-    }
+    found = reach_all(session, parse_words(["all", "default/dhcp-pod", "tcp", "80"]))
     assert "uses gateway 10.17.0.1" in found["default/client"].why
 
 

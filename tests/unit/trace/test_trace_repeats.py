@@ -18,13 +18,13 @@ from ko_tui.backend.paths.connection.tracing import (
     trace_whole_path,
 )
 from ko_tui.backend.paths.diagnosis import node_rules
-from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
 from ko_tui.cli.entry import main
 from ko_tui.ovn.effects import Effect
 from tests.support.changed_model import changed_model, model_in_kernel
 from tests.support.saved import ON_MODEL
+from tests.support.sources import reach_all
 
 
 @pytest.fixture(scope="module")
@@ -54,10 +54,10 @@ def test_a_switch_in_userspace_loses_the_first_connection() -> None:
     diagnosis = traced(session, line).diagnosis
     assert diagnosis.verdict is Effect.STOPS_SOME
     assert "the first connection of each client times out" in diagnosis.headline
-    found = {one.source.key: one for one in reach(session, parse_words(["all", *line.split()[1:]]))}
+    found = reach_all(session, parse_words(["all", *line.split()[1:]]))
     one = found["default/client"]
-    assert (one.reached, one.partly, one.why) == (False, True, diagnosis.headline)
-    assert one.key == diagnosis.reason_key == "first_connection"
+    assert (one.works, one.is_partial, one.why) == (False, True, diagnosis.headline)
+    assert one.reason == diagnosis.reason_key == "first_connection"
     assert main([ON_MODEL, "trace", *line.split()]) == 1
 
 
@@ -79,8 +79,8 @@ def test_a_switch_in_userspace_recirculates_a_packet_a_few_times(
     session, line = changed_model(), "default/client svc/default/web tcp 80"
     diagnosis = traced(session, line).diagnosis
     assert (diagnosis.verdict, diagnosis.reason_key) == (verdict, key)
-    found = {one.source.key: one for one in reach(session, parse_words(["all", *line.split()[1:]]))}
-    assert (found["default/client"].reached is True) == (not key)
+    found = reach_all(session, parse_words(["all", *line.split()[1:]]))
+    assert (found["default/client"].works is True) == (not key)
 
 
 def test_a_trace_that_ends_before_any_endpoint_lists_all_of_them(model: Cluster) -> None:
@@ -92,11 +92,9 @@ def test_a_trace_that_ends_before_any_endpoint_lists_all_of_them(model: Cluster)
 @pytest.mark.slow
 def test_affinity_changes_nothing_in_reach(model: Cluster) -> None:
     """sticky has two of the three endpoints of web."""
-    found = {
-        one.source.key: one for one in reach(model, parse_words(["all", "svc/default/sticky", "tcp", "80"]))
-    }
-    assert found["default/client"].reached is True and found["default/client"].tried == 2
-    assert found["default/dhcp-pod"].partly
+    found = reach_all(model, parse_words(["all", "svc/default/sticky", "tcp", "80"]))
+    assert found["default/client"].works is True and found["default/client"].tried == 2
+    assert found["default/dhcp-pod"].is_partial
     assert not any("affinity" in one.why for one in found.values())
 
 

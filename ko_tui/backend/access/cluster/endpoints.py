@@ -124,6 +124,11 @@ class Endpoint(Struct, frozen=True):
         """Return the first address of a family (4 or 6), or ""."""
         return next((ip for ip in self.ips if (":" in ip) == (family == 6)), "")
 
+    @property
+    def first_gateway(self) -> str:
+        """The first gateway in a family of which it has an address, or ""."""
+        return next((each for each in self.gateway.split(",") if self.ip(6 if ":" in each else 4)), "")
+
     def subnet_ip(self, family: int) -> str:
         """Return the address of a family in its own subnet: for a node, that of ovn0. Without one, :meth:`ip`."""
         own = (ip for ip in self.ips if in_networks(ip, self.cidr) and (":" in ip) == (family == 6))

@@ -18,11 +18,9 @@ from ko_tui.backend.commands.pod_states.port_states import (
 )
 from ko_tui.backend.commands.pod_states.row_state import CELL_TITLES, RowState
 from ko_tui.backend.commands.status.connections import (
-    OTHER_VPC_DNS,
     TARGET_NAMES,
+    PodConnections,
     Target,
-    TargetCheck,
-    TargetPacket,
 )
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import in_brief, pod_finding
@@ -32,7 +30,8 @@ from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.policies.written_rows.differences import PolicyDifference
 from ko_tui.backend.network.ports.subject import Nic
-from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.backend.paths.connection.summary import ConnectionSummary
+from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.texts.i18n import N_, join, tr
 
@@ -53,13 +52,13 @@ class Cell(Struct, frozen=True):
 
     outcome: Outcome | None = None
     text: str = ""
-    packet: TargetPacket | None = None
+    packet: TraceRequest | None = None
     policies: tuple[ObjectRef, ...] = ()
     is_pending: bool = False
 
     def request(self, source: Endpoint) -> TraceRequest | None:
         """Return the trace behind it, if there is one."""
-        return self.packet.request(source) if self.packet else None
+        return replace(self.packet, source=source.key, backend="") if self.packet else None
 
 
 PENDING = Cell(Outcome.NOT_CHECKED, is_pending=True)
@@ -105,7 +104,7 @@ def with_age(rows: Mapping[str, PodCells], age: str) -> dict[str, PodCells]:
         cells = {
             name: replace(cell, outcome=Outcome.NOT_CHECKED, text=old.title)
             for name, cell in row.cells.items()
-            if cell.outcome in (Outcome.DELIVERED, Outcome.ALLOWED)
+            if cell.outcome and cell.outcome.works
         }
         return PodCells(old if row.state.key == RowState.WELL.key else row.state, {**row.cells, **cells})
 
@@ -118,11 +117,11 @@ class _CellMaker:
     def __init__(self, checks: EndpointChecks, traces: EndpointTraces) -> None:
         self._checks = checks
         self._traces = traces
-        self._traced: dict[Target, dict[str, Cell]] = {
-            target: _traced_cells(traces.connections.check(target)) if traces.connections else {}
-            for target in TARGET_NAMES
-        }
-        self._marked = checks.problems.names
+        connections = traces.connections or PodConnections()
+        self._traced = {target: connections.check(target).results for target in TARGET_NAMES}
+        self._marked = checks.problems.names.union(
+            flow.port for flows in checks.foreign_drops.values() for flow in flows if flow.port
+        )
         self._special_nodes = {*self._marked, *checks.unread_nodes, *checks.foreign_drops}
         self._shared: dict[Hashable, PodCells] = {}
 
@@ -144,7 +143,7 @@ class _CellMaker:
             end.node in self._special_nodes and end.node,
             (end.pod_key in self._checks.entered_pods, self._traces.is_done(end)),
             *[(policy.kind, policy.path) for policy in own.policies],
-            *[id(cells.get(key)) for cells in self._traced.values()],
+            *[id(results.get(key)) for results in self._traced.values()],
         )
         row = self._shared.get(likeness)
         if row is None:
@@ -156,8 +155,6 @@ class _CellMaker:
             return {}
         paths = [self._path(end, target) for target in TARGET_NAMES]
         port = self._port(end, paths[0])
-        if end.vlan and paths[0].outcome is Outcome.ALLOWED and state.severity is Severity.CRITICAL:
-            paths[0] = replace(paths[0], outcome=Outcome.NOT_CHECKED)  # it may not reach the physical network
         return dict(zip(CELL_TITLES, (port, *paths, self._policy(end, paths)), strict=True))
 
     def _port(self, end: Endpoint, gateway: Cell) -> Cell:
@@ -168,7 +165,7 @@ class _CellMaker:
         if checks.is_preliminary:
             return PENDING
         of_node = next(filter(_is_of_node, checks.problems.inherited(end)), None)
-        if of_node and (end.vlan or gateway.outcome is not Outcome.ALLOWED):
+        if of_node and (end.vlan or not (gateway.outcome and gateway.outcome.works)):
             return replace(self._failed(of_node), outcome=Outcome.NOT_CHECKED)
         coverage = checks.failure or checks.unread_nodes.get(end.node) or port_coverage(end, checks)
         if coverage.severity is Severity.UNKNOWN:
@@ -193,15 +190,16 @@ class _CellMaker:
     def _path(self, end: Endpoint, target: Target) -> Cell:
         if end.kind == "node":
             return Cell(text=tr("Only pods are traced."))
-        cell = self._traced[target].get(end.key) or _untraced(end, target)
-        if cell.outcome in (Outcome.FAILS, Outcome.BLOCKED):
+        summary = self._traced[target].get(end.key)
+        cell = _traced_cell(summary) if summary else _untraced(end, target)
+        if cell.outcome and cell.outcome.works is False:
             return cell
         doubt = self._foreign_drop(end, cell) if cell.outcome is Outcome.ALLOWED else None
         return replace(self._undecided(end) or doubt or cell, packet=cell.packet)
 
     def _foreign_drop(self, end: Endpoint, cell: Cell) -> Cell | None:
         for problem in self._checks.foreign_drops.get(end.node, ()):
-            if cell.packet is None or problem.may_drop(cell.packet.protocol):
+            if cell.packet is None or problem.may_drop(end, cell.packet.protocol):
                 return _not_checked(pod_finding(problem, self._checks.namespace))
         return None
 
@@ -242,29 +240,23 @@ def _not_checked(reason: Finding) -> Cell:
 
 
 def _untraced(end: Endpoint, target: Target) -> Cell:
-    if target != "gateway" or not end.gateway:
+    if target != "gateway" or not end.first_gateway:
         return Cell(text=tr(_NO_TARGET[target]))
-    packet = TargetPacket(end.gateway.partition(",")[0], "icmp", 0)
+    packet = TraceRequest(EVERY_SOURCE, end.first_gateway, engine="local")
     if end.vlan:
-        return Cell(Outcome.ALLOWED, tr("The gateway is on the physical network."), packet)
+        return Cell(Outcome.NOT_CHECKED, tr("The gateway is on the physical network."), packet)
     return Cell(
         Outcome.NOT_CHECKED, tr("Only the NICs that the guest has are traced.") if end.vm else "", packet
     )
 
 
-def _traced_cells(check: TargetCheck) -> dict[str, Cell]:
-    """Return the cell of each pod that a check covers."""
-    usual = {Outcome.ALLOWED: tr("by the logical flows. A trace also checks the nodes.")}
-    shared = {
-        path: Cell(path.outcome, path.why or usual.get(path.outcome, ""), path.packet)
-        for path in set(check.paths.values())
-    }
-    cells = {pod: shared[path] for pod, path in check.paths.items()}
-    for failure in check.failures:
-        is_separate = failure.is_intended and failure.reason == OTHER_VPC_DNS
-        outcome = None if is_separate else Outcome.of(False, is_by_policy=failure.is_intended)
-        policies = (failure.cause,) if failure.cause and failure.is_intended else ()
-        cells[failure.pod] = Cell(
-            outcome, failure.why, None if is_separate else check.paths[failure.pod].packet, policies
-        )
-    return cells
+def _traced_cell(summary: ConnectionSummary) -> Cell:
+    if summary.is_separate:
+        return Cell(text=summary.why)
+    usual = tr("by the logical flows. A trace also checks the nodes.") if summary.works else ""
+    return Cell(
+        summary.outcome,
+        summary.why or usual,
+        summary.request if summary.request.destination else None,
+        (summary.cause,) if summary.cause and summary.is_intended else (),
+    )

@@ -147,9 +147,8 @@ class FewEndpoints:
 
     def _with_blamed(self, result: CheckResult, connections: PodConnections) -> CheckResult:
         """Add the problems of the objects that block connections, such as a policy of the DNS pods that lacks a row."""
-        blamed = [
-            failure.cause for failure in connections.failures() if failure.cause and failure.is_intended
-        ]
+        losses = (failure.summary for failure in connections.failures())
+        blamed = [loss.cause for loss in losses if loss.cause and loss.is_intended]
         if not blamed:
             return result
         with closing(Model(self._cluster, is_narrow=True, budget=Budget())) as model:

@@ -32,13 +32,18 @@ from ko_tui.backend.commands.status.connection_cache import (
     last_connections,
 )
 from ko_tui.backend.commands.status.connections import PodConnections
+from ko_tui.backend.commands.status.followed import (
+    MAX_PODS,
+    FollowedConnections,
+    session_connections,
+    sound_nodes,
+)
 from ko_tui.backend.commands.status.model import PORTS, Health
-from ko_tui.backend.commands.status.node_connections import NodeSamples, session_samples, sound_nodes
 from ko_tui.backend.commands.status.overview import recent_health
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.commands.status.trace_inputs import TraceInputs, changed_endpoints
 from ko_tui.backend.commands.status.tracing import MAX_FEW
-from ko_tui.backend.model.budget import Budget, has_own_netns
+from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.crashes import Crash, run_check
 from ko_tui.backend.model.doubts import doubts
@@ -72,7 +77,7 @@ class PodSurvey:
     def __init__(self, only: Collection[str] | None = None) -> None:
         self._is_needed: EndpointFilter = any_endpoint if only is None else lambda nic: nic.key in only
         self.read_at: dict[str, float] = {}  # when the result of each stage was last current
-        self.pods_not_read = 0  # from the inside
+        self.selected: Sequence[Endpoint] = ()  # whose connections are followed next
         self.health: Health | None = None
         self.checks = EndpointChecks(CheckResult(), is_preliminary=True)
         self.traces = EndpointTraces()
@@ -125,12 +130,10 @@ class PodSurvey:
             }
             nodes = {end.node for end in selected}.difference(self.checks.unqueried_nodes, faulty)
             with suppress(RequestCancelledError, ExecCancelledError):
-                self._sample(cluster, sorted(nodes), connections, cancel)
-        if cluster.live:
-            pods = {
-                nic.pod_key for nic in selected if has_own_netns(nic) and not self.checks.problems.own(nic)
-            }
-            self.pods_not_read = len(pods.difference(self.checks.entered_pods))
+                if len(selected) <= MAX_PODS:
+                    self._sample(cluster, (), connections, cancel, selected)
+                else:
+                    self._sample(cluster, sorted(nodes), connections, cancel)
 
     def read_ports(
         self, cluster: Cluster, cancel: Cancel | None = None, on_change: OnChange = _ignore
@@ -157,7 +160,7 @@ class PodSurvey:
     @background_work()
     def _check_ports(self, cluster: Cluster, endpoints: Sequence[Endpoint]) -> None:
         if self._is_needed is any_endpoint and (last := last_connections(cluster)) and last.value.checks:
-            self.traces = EndpointTraces(session_samples(cluster).applied_to(last.value))
+            self.traces = EndpointTraces(session_connections(cluster).applied_to(last.value))
             self.read_at["connections"] = last.taken_at
         nics = (nic for nic in endpoints if needs_port(nic) and (self._is_needed(nic) or nic.kind == "node"))
         with closing(Model(cluster, budget=Budget())) as model:
@@ -178,7 +181,6 @@ class PodSurvey:
         self.read_at["findings"] = health.taken_at
         if health.value is not self.health:
             self.health = health.value
-            self.pods_not_read = health.value.pods_not_read or 0
             self.checks = _checks_of(health.value, is_saved=not cluster.live)
             on_change()
 
@@ -199,7 +201,7 @@ class PodSurvey:
             if has_ports and time.monotonic() >= self._pause_until:
                 self._trace(cluster, cancel)
                 if self.health and self._connections:
-                    self._sample(cluster, sound_nodes(self.health), self._connections, cancel)
+                    self._sample(cluster, sound_nodes(self.health), self._connections, cancel, self.selected)
         except (RequestCancelledError, ExecCancelledError):
             self._connections = None
             self.traces = replace(self.traces, is_stopped=True)
@@ -208,15 +210,21 @@ class PodSurvey:
         if self.traces is not before:
             on_change()
 
-    def _samples(self, cluster: Cluster) -> NodeSamples:
-        return session_samples(cluster) if self._is_needed is any_endpoint else NodeSamples()
+    def _samples(self, cluster: Cluster) -> FollowedConnections:
+        return session_connections(cluster) if self._is_needed is any_endpoint else FollowedConnections()
 
     def _sample(
-        self, cluster: Cluster, nodes: Sequence[str], traced: PodConnections, cancel: Cancel | None
+        self,
+        cluster: Cluster,
+        nodes: Sequence[str],
+        traced: PodConnections,
+        cancel: Cancel | None,
+        pods: Sequence[Endpoint] = (),
     ) -> None:
-        """Add what whole connections from some nodes show, as the status does."""
+        """Add what whole connections from some nodes and pods show, as the status does."""
         samples = self._samples(cluster)
-        samples.follow(cluster, nodes, self._endpoints, traced, cancel)
+        samples.follow_nodes(cluster, nodes, self._endpoints, traced, cancel)
+        samples.follow_pods(cluster, pods or samples.suspects(self.checks.result.problems), traced, cancel)
         if (connections := samples.applied_to(traced)) != self.traces.connections:
             self.traces = replace(self.traces, connections=connections)
 

@@ -197,7 +197,7 @@ class EndpointTraces(Struct, frozen=True, dict=True):
         for failure in (self.connections or PodConnections()).failures():
             earlier = states.setdefault(failure.pod, [])
             is_explained = bool(earlier) and earlier[0].key == POD_KEYS["gateway"]
-            if not is_explained and (state := pod_state(failure)) is not None:
+            if not is_explained and (state := pod_state(failure.target, failure.summary)) is not None:
                 earlier.append(state)
         return states
 
@@ -255,7 +255,9 @@ def _why_no_port(endpoint: Endpoint, findings: Sequence[Finding]) -> Finding | N
 def _state_without_problem(endpoint: Endpoint, checks: EndpointChecks, traces: EndpointTraces) -> Finding:
     if unknown := checks.failure or traces.failure or checks.unread_nodes.get(endpoint.node):
         return unknown
-    if foreign := checks.foreign_drops.get(endpoint.node):
+    if foreign := [
+        flow for flow in checks.foreign_drops.get(endpoint.node, ()) if flow.port in ("", endpoint.lsp)
+    ]:
         return replace(finding_of(foreign[0], checks.namespace), severity=Severity.UNKNOWN)
     return traces.incomplete_state(endpoint) or port_coverage(endpoint, checks)
 

@@ -24,7 +24,7 @@ CELL_TITLES = {
 class RowState(Enum):
     """Each has a key, a severity and a title."""
 
-    WELL = "network.well", "ok", N_("OK")
+    WELL = "network.well", "ok", N_("port is up")
     NODE_UNQUERIED = "network.node_unqueried", "skipped", N_("port is bound; its node was not checked")
     INSIDE_SKIPPED = "network.inside_skipped", "skipped", N_("port is up; not checked inside the pod")
     GUEST_SKIPPED = "network.guest_skipped", "skipped", N_("port is up; not checked inside the guest")
@@ -44,7 +44,7 @@ class RowState(Enum):
     NOT_READY = "network.not_ready", "unknown", N_("not ready; ko-tui why checks its probes")
     NODE_UNREAD = "network.node_unread", "unknown", N_("its node could not be read")
     CONTAINERS = "network.containers", "info", N_("connected; its containers have not started")
-    OLD = "connection.old", "ok", N_("OK {age}")
+    OLD = "connection.old", "ok", N_("checked {age}")
 
     @property
     def key(self) -> str:

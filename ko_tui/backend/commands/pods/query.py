@@ -18,7 +18,7 @@ from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
 from ko_tui.backend.commands.pod_states.row_state import RowState
 from ko_tui.backend.commands.pods.groups import GROUP_FIELDS, count_pods, group_key
 from ko_tui.backend.commands.query import Frontend, Query, Result, all_ok, argument, option
-from ko_tui.backend.commands.status.connections import describe_unread_pods
+from ko_tui.backend.commands.status.followed import MAX_PODS
 from ko_tui.backend.model.crashes import (
     Crash,
     without_repeated_crashes,
@@ -189,8 +189,8 @@ class Pods(Query[PodsResult], frozen=True):
                 for key, row in states.items()
                 if row.state.key in _UNREAD
             }
-        if skipped := survey.pods_not_read:
-            frontend.note(describe_unread_pods(skipped))
+        if (connections := survey.traces.connections) and connections.checks and len(selected) > MAX_PODS:
+            frontend.note(tr("{coverage}. To read one: ko-tui why POD", coverage=connections.coverage))
         pairs = [(endpoint, states[endpoint.key]) for endpoint in selected if endpoint.key in states]
         if self.problems:
             pairs = [(endpoint, row) for endpoint, row in pairs if not _is_ok(row.state)]

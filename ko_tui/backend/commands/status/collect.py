@@ -49,7 +49,7 @@ from ko_tui.backend.model.current import whole_model
 from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.facts.drop_counters import drop_counters
 from ko_tui.backend.model.facts.nodes import all_node_names
-from ko_tui.backend.model.facts.pods import entered_pods, is_unplugged
+from ko_tui.backend.model.facts.pods import entered_pods
 from ko_tui.backend.model.finding import causes_first
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import read_or
@@ -117,8 +117,6 @@ def _checked(
         )
         result = check_scope(model, scope)
         chassis = chassis_rows(model, scope.nodes)
-        entered = entered_pods(model, pods)
-        has_looked = scope.inside_pods and (entered or cluster.live)
         return replace(
             health,
             checked=result,
@@ -127,10 +125,7 @@ def _checked(
             chassis=chassis,
             unread=unread_parts(result, chassis),
             not_queried=0 if scope.queried == "none" else sum(not row.was_queried for row in chassis),
-            entered_pods=entered,
-            pods_not_read=len({nic.pod_key for nic in pods if not is_unplugged(model, nic)} - entered)
-            if has_looked
-            else None,
+            entered_pods=entered_pods(model, pods),
             oldest_seconds=schedule.oldest_seconds,
             oldest_node_seconds=schedule.oldest_node_seconds if is_repeated else None,
             pings=count_pings(model, (*choice.due, *choice.kept)),

@@ -3,20 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
-from typing import Any, ClassVar, Literal, NamedTuple
+from functools import cached_property
+from typing import ClassVar, Literal
 
 from msgspec import Struct
+from msgspec.structs import replace
 
-from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.crashes import (
     Crash,
 )
 from ko_tui.backend.model.finding import Severity
-from ko_tui.backend.model.outcome import Outcome
-from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.packet import Protocol
+from ko_tui.backend.paths.connection.summary import ConnectionSummary
 from ko_tui.texts.i18n import N_, abbreviate, join, tr
 
 Target = Literal["gateway", "dns", "api"]
@@ -33,110 +30,50 @@ OTHER_VPC_DNS = "other_vpc_dns"
 """The reason of a failure of a pod in a custom VPC that uses the cluster's DNS. Without a VpcDns, it is intended."""
 
 
-class FailedPodConnection(Struct, frozen=True):
-    """A connection from ``pod`` that fails. ``reason`` is the key of its trace, and ``why`` the sentence.
+LIKE_SAMPLE = "like_sample"
+"""The reason why a connection is not checked, if only similar ones were followed, and none of those works."""
 
-    ``destination``, ``protocol`` and ``port`` are those of the trace. It ``is_intended`` if an object is meant to
-    block it, and ``is_partial`` if some endpoints of the Service respond. ``ends`` are the pods and the Service
-    that may be at fault, the most likely first. ``problem`` is what the checks have found as its cause.
-    """
+
+class PodConnection(Struct, frozen=True):
+    """The connection from a NIC, which has the key ``pod``, to a target."""
 
     pod: str
     target: Target
-    reason: str
-    why: str
-    cause: ObjectRef | None = None
-    destination: str = ""
-    protocol: str = ""
-    port: int = 0
-    is_intended: bool = False
-    is_partial: bool = False
-    ends: Sequence[Endpoint] = ()
-    problem: Problem | None = None
-    advice: str = ""  # if a trace would not show more
+    summary: ConnectionSummary
 
-    @property
-    def severity(self) -> Severity:
-        """The same in every command, however many pods have it."""
-        if self.is_intended:
-            return Severity.INFO
-        return Severity.WARNING if self.is_partial else Severity.CRITICAL
-
-    @property
-    def packet(self) -> dict[str, Any]:
-        """The facts that repeat the trace."""
-        return {
-            "pod": self.pod,
-            "destination": self.destination,
-            "protocol": self.protocol,
-            "port": self.port,
-        }
+    not_in_json: ClassVar = ("summary",)
+    also_in_json: ClassVar = {"summary.outcome": "outcome", "summary.why": "why"}
 
 
-class TargetPacket(NamedTuple):
-    """What a pod's trace to a target sends."""
-
-    destination: str
-    protocol: str
-    port: int
-
-    def request(self, source: Endpoint) -> TraceRequest:
-        """Return its trace from a NIC."""
-        return TraceRequest(source.key, self.destination, Protocol(self.protocol), self.port, engine="local")
-
-
-class PodPath(NamedTuple):
-    """The result of a pod for a target, unless it has a failure. Without a ``packet``, no trace was tried.
-
-    ``why`` is the reason if it was not checked, or a remark on how far it is allowed. It ``is_unread`` if a part inside
-    the cluster could not be read.
-    """
-
-    packet: TargetPacket | None
-    outcome: Outcome = Outcome.ALLOWED
-    why: str = ""
-    is_unread: bool = False
-
-
-class TargetCheck(Struct, frozen=True):
-    """The ``paths`` to one target by the key of each pod that needs it, and the ``failures`` among them."""
+class TargetCheck(Struct, frozen=True, dict=True):
+    """The ``results`` for one target, by the key of each pod that needs it."""
 
     target: Target
-    paths: Mapping[str, PodPath] = {}
-    failures: Sequence[FailedPodConnection] = ()
+    results: Mapping[str, ConnectionSummary] = {}
 
-    not_in_json: ClassVar = ("paths", "failures")
+    not_in_json: ClassVar = ("results",)
     also_in_json: ClassVar = ("traced", "unknown", "reached", "failed", "partly", "blocked_by_policy")
 
     @classmethod
     def combined(cls, target: Target, checks: Iterable[TargetCheck]) -> TargetCheck:
         """Return the checks of different pods as one."""
-        parts = list(checks)
-        return cls(
-            target,
-            {pod: path for check in parts for pod, path in check.paths.items()},
-            [failure for check in parts for failure in check.failures],
-        )
+        return cls(target, {pod: summary for check in checks for pod, summary in check.results.items()})
 
-    def without(self, pods: Set[str]) -> TargetCheck:
-        """Return the check of all other pods."""
-        return TargetCheck(
-            self.target,
-            {pod: path for pod, path in self.paths.items() if pod not in pods},
-            [failure for failure in self.failures if failure.pod not in pods],
-        )
+    @cached_property
+    def failures(self) -> dict[str, ConnectionSummary]:
+        return {pod: summary for pod, summary in self.results.items() if summary.is_lost}
 
     @property
     def traced(self) -> int:
-        return len(self.paths)
+        return len(self.results)
 
-    @property
-    def unknown_pods(self) -> list[str]:
-        return sorted(pod for pod, path in self.paths.items() if path.outcome is Outcome.NOT_CHECKED)
+    @cached_property
+    def unchecked(self) -> dict[str, ConnectionSummary]:
+        return {pod: summary for pod, summary in self.results.items() if summary.works is None}
 
     @property
     def unknown(self) -> int:
-        return len(self.unknown_pods)
+        return len(self.unchecked)
 
     @property
     def reached(self) -> int:
@@ -145,49 +82,42 @@ class TargetCheck(Struct, frozen=True):
 
     @property
     def failed(self) -> int:
-        return sum(failure.severity is Severity.CRITICAL for failure in self.failures)
+        return sum(failure.severity is Severity.CRITICAL for failure in self.failures.values())
 
     @property
     def partly(self) -> int:
-        return sum(failure.severity is Severity.WARNING for failure in self.failures)
+        return sum(failure.severity is Severity.WARNING for failure in self.failures.values())
 
     @property
     def blocked_by_policy(self) -> int:
         """The number of pods that a policy, or the isolation of their VPC, is meant to block."""
-        return sum(failure.is_intended for failure in self.failures)
+        return sum(failure.is_intended for failure in self.failures.values())
 
 
-class NodeConnection(Struct, frozen=True):
-    """A sample: the connection of a ``pod`` that was followed through the kernels and the OpenFlow of its ``node``.
-
-    If it does not work, the same is assumed for the other pods that it ``stands_for``.
-    """
-
-    node: str
-    pod: str
-    target: Target
-    outcome: Outcome
-    why: str
-    failure: FailedPodConnection | None = None
-    stands_for: Literal["pod", "node", "cluster"] = "node"
-
-    not_in_json: ClassVar = ("failure", "stands_for")
-
-    @property
-    def works(self) -> bool:
-        return self.outcome in (Outcome.DELIVERED, Outcome.ALLOWED)
-
-
-class PodConnections(Struct, frozen=True):
+class PodConnections(Struct, frozen=True, dict=True):
     """A check for each target that the cluster has, or why they were ``not_checked``. ``is_error`` if a read failed."""
 
     checks: Sequence[TargetCheck] = ()
     not_checked: str = ""
     is_error: bool = False
     crashes: Sequence[Crash] = ()
-    nodes: Sequence[NodeConnection] = ()
+    followed: Sequence[PodConnection] = ()  # through the kernels and the OpenFlow on their paths
 
     not_in_json: ClassVar = ("is_error", "crashes")
+    also_in_json: ClassVar = ("pods_read",)
+
+    @property
+    def pods_read(self) -> int:
+        """The number of pods with a connection that was followed to an outcome."""
+        return len({each.pod for each in self.followed if each.summary.works is not None})
+
+    @cached_property
+    def coverage(self) -> str:
+        """How many pods were read inside, in a few words."""
+        pods = {key.partition("@")[0] for check in self.checks for key in check.results}
+        if not pods:
+            return tr("connections not checked")
+        return tr("{count:,} of {total:,} pods read inside", count=self.pods_read, total=len(pods))
 
     def check(self, target: Target) -> TargetCheck:
         """Return the check of a target; one without traces if there is none."""
@@ -195,20 +125,28 @@ class PodConnections(Struct, frozen=True):
 
     def updated(self, pods: Set[str], traced: PodConnections) -> PodConnections:
         """Return the connections with those of some pods replaced. A pod that ``traced`` lacks is removed."""
-        checks = (
-            TargetCheck.combined(target, (self.check(target).without(pods), traced.check(target)))
-            for target in TARGET_NAMES
-        )
+        checks = []
+        for target in TARGET_NAMES:
+            kept = {pod: summary for pod, summary in self.check(target).results.items() if pod not in pods}
+            checks.append(TargetCheck(target, {**kept, **traced.check(target).results}))
         return PodConnections([check for check in checks if check.traced], crashes=traced.crashes)
 
-    def unread(self) -> dict[str, str]:
-        """Return the reason for each pod with a trace that could not be finished."""
-        return {pod: path.why for check in self.checks for pod, path in check.paths.items() if path.is_unread}
+    def with_results(self, connections: Sequence[PodConnection]) -> PodConnections:
+        """Return the connections with some of them replaced."""
+        checks = []
+        for check in self.checks:
+            new = {each.pod: each.summary for each in connections if each.target == check.target}
+            checks.append(TargetCheck(check.target, {**check.results, **new}) if new else check)
+        return replace(self, checks=checks)
 
-    def failures(self) -> Iterator[FailedPodConnection]:
+    def unread(self) -> dict[str, ConnectionSummary]:
+        """Return the connections that could not be read to an outcome, one for each pod."""
+        return {pod: each for check in self.checks for pod, each in check.unchecked.items() if each.is_unread}
+
+    def failures(self) -> Iterator[PodConnection]:
         """Yield the failures of all checks, those to the gateway first."""
         for check in self.checks:
-            yield from check.failures
+            yield from (PodConnection(pod, check.target, summary) for pod, summary in check.failures.items())
 
 
 def describe_counts(check: TargetCheck) -> str:
@@ -226,15 +164,8 @@ def describe_counts(check: TargetCheck) -> str:
             tr(
                 "{count:,} not checked ({names})",
                 count=check.unknown,
-                names=abbreviate(check.unknown_pods, 2),
+                names=abbreviate(sorted(check.unchecked), 2),
             ),
         ),
     )
     return join(", ", (text for count, text in counts if count))
-
-
-def describe_unread_pods(count: int | None) -> str:
-    """Return the note that the inside of ``count`` pods was not read; None stands for all."""
-    if count is None:
-        return tr("Addresses inside pods were not read.")
-    return tr("Addresses inside pods: {count:,} not read. To check a pod: ko-tui why POD", count=count)

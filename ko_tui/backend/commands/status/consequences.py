@@ -7,12 +7,12 @@ from collections.abc import Hashable, Iterator, Mapping, Sequence
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.commands.status.connection_summary import loss_advice
 from ko_tui.backend.commands.status.connections import (
+    LIKE_SAMPLE,
     OTHER_VPC_DNS,
     TARGET_NAMES,
     TARGET_PHRASES,
-    FailedPodConnection,
+    PodConnection,
     PodConnections,
     Target,
 )
@@ -43,6 +43,7 @@ from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.network.services.rows import ServiceRows
 from ko_tui.backend.network.subnets.rows.differences import EgressRows, NatRows
+from ko_tui.backend.paths.connection.summary import ConnectionSummary
 from ko_tui.backend.paths.diagnosis.model import SERVICE_SUMMARY
 from ko_tui.backend.paths.trace.targets import DNS_SERVICE
 from ko_tui.ovn.object_ref import ObjectRef
@@ -84,37 +85,40 @@ def with_problems(connections: PodConnections, result: CheckResult) -> PodConnec
     problems = EndpointProblems(result)
     by_key = {problem.key: problem for problem in reversed(result.problems)}
 
-    def explained(failure: FailedPodConnection) -> FailedPodConnection:
-        if failure.cause is not None:
-            problem = _problem_of_rule(failure, problems.of_object(failure.cause))
+    def explained(failure: PodConnection) -> PodConnection:
+        loss = failure.summary
+        if loss.cause is not None:
+            problem = _problem_of_rule(loss, problems.of_object(loss.cause))
         else:
-            problem = _problem_on_path(failure, problems, by_key.get(failure.reason))
-        return replace(failure, problem=problem, is_intended=False) if problem else failure
+            problem = _problem_on_path(failure, problems, by_key.get(loss.reason))
+        return replace(failure, summary=replace(loss, problem=problem)) if problem else failure
 
-    checks = [replace(check, failures=list(map(explained, check.failures))) for check in connections.checks]
-    return replace(connections, checks=checks)
+    return connections.with_results(list(map(explained, connections.failures())))
 
 
-def lacks_dns_server(failure: FailedPodConnection) -> bool:
+def lacks_dns_server(failure: ConnectionSummary) -> bool:
     """Return whether a connection fails because the cluster's DNS Service has no ready endpoint."""
-    return failure.reason == NoEndpoints.key and failure.packet["destination"] == DNS_SERVICE
+    return failure.reason == NoEndpoints.key and failure.request.destination == DNS_SERVICE
 
 
-def _problem_of_rule(failure: FailedPodConnection, problems: Sequence[Problem]) -> Problem | None:
+def _problem_of_rule(failure: ConnectionSummary, problems: Sequence[Problem]) -> Problem | None:
     """Return a problem of the object that drops the packets. That of a policy must affect one of the ends."""
     if not failure.is_intended:
         return min(problems, key=lambda problem: RANK[problem.severity], default=None)
-    names = {name for end in failure.ends for name in (end.key, end.display_key, end.lsp)}
+    names = {name for end in failure.suspects for name in (end.key, end.display_key, end.lsp)}
     faults = (item for item in differences_in(problems) if item.is_fault)
     return next((item for item in faults if not names.isdisjoint(item.affected)), None)
 
 
 def _problem_on_path(
-    failure: FailedPodConnection, problems: EndpointProblems, traced: Problem | None
+    failure: PodConnection, problems: EndpointProblems, traced: Problem | None
 ) -> Problem | None:
     """Return the problem that decided the trace, or else one of an end. ``traced`` is any with the trace's key."""
     of_ends = (
-        item for find in (problems.own, problems.inherited) for end in failure.ends for item in find(end)
+        item
+        for find in (problems.own, problems.inherited)
+        for end in failure.summary.suspects
+        for item in find(end)
     )
     faults = list(filter(_can_lose_packets, of_ends))
     if traced is not None and traced.severity is not Severity.INFO:
@@ -123,12 +127,12 @@ def _problem_on_path(
     return min(possible, key=lambda problem: isinstance(problem, PolicyDifference), default=None)
 
 
-def _can_cause(problem: Problem, failure: FailedPodConnection) -> bool:
+def _can_cause(problem: Problem, failure: PodConnection) -> bool:
     """Return whether a fault is in a part of the logical flows that a lost connection uses."""
     if isinstance(problem, ObservedLoss):  # a symptom
         return False
     if isinstance(problem, PolicyDifference):
-        return failure.reason in _MAY_BE_FILTERED
+        return failure.summary.reason in _MAY_BE_FILTERED
     if isinstance(problem, Difference):
         if problem.case == "dhcp" or problem.key in _HARMLESS_ROWS:
             return False
@@ -162,7 +166,7 @@ def with_connections(cluster: Cluster, health: Health, connections: PodConnectio
 
 def why_unfinished(connections: PodConnections) -> str | None:
     """Return why some traces that were tried have no result."""
-    if unread := connections.unread():
+    if unread := {pod: each.why for pod, each in connections.unread().items() if each.reason != LIKE_SAMPLE}:
         return join(": ", (abbreviate(sorted(unread), MAX_NAMED), unread[min(unread)]))
     return connections.not_checked if connections.is_error else None
 
@@ -172,34 +176,51 @@ def connection_findings(connections: PodConnections, causes: Sequence[Finding] =
     roots = {
         (cause.key, name): cause for cause in reversed(causes) for name in cause.facts.get("objects", ())
     }
-    return [_finding(failures, root) for root, failures in _groups(connections, roots)]
+    return [
+        _with_extent(_finding(failures, root), failures[0], connections)
+        for root, failures in _groups(connections, roots)
+    ]
+
+
+def _with_extent(finding: Finding, first: PodConnection, connections: PodConnections) -> Finding:
+    """Return the finding of a sample with the number of pods that it leaves in doubt."""
+    count = sum(each.reason == LIKE_SAMPLE for each in connections.check(first.target).unchecked.values())
+    if not count or first not in connections.followed:
+        return finding
+    effect = plural(
+        count,
+        "{count:,} more pod may be affected. It was not read inside.",
+        "{count:,} more pods may be affected. They were not read inside.",
+    )
+    return replace(finding, effect=effect)
 
 
 def blocked_by(connections: PodConnections, kind: str, name: str) -> Iterator[Finding]:
     """Yield a note for each target that the rules of an object are meant to block for some pods."""
     for check in connections.checks:
-        blocked = (each for each in check.failures if each.is_intended)
         if own := [
-            each for each in blocked if each.cause and (each.cause.kind, each.cause.path) == (kind, name)
+            PodConnection(pod, check.target, loss)
+            for pod, loss in check.failures.items()
+            if loss.is_intended and loss.cause and (loss.cause.kind, loss.cause.path) == (kind, name)
         ]:
             yield _finding(own, None)
 
 
 def _groups(
     connections: PodConnections, roots: Mapping[tuple[str, str], Finding]
-) -> list[tuple[Finding | None, list[FailedPodConnection]]]:
+) -> list[tuple[Finding | None, list[PodConnection]]]:
     """Return the failures that nothing intends, grouped by their root or cause, and by their targets."""
-    by_pod: dict[tuple[str, Hashable, bool], list[FailedPodConnection]] = {}
+    by_pod: dict[tuple[str, Hashable, bool], list[PodConnection]] = {}
     dns_pods = next(filter(_is_dns_failure, roots.values()), None)
     for failure in connections.failures():
-        if not failure.is_intended:
-            root = _root_of(failure, roots, dns_pods)
-            cause = root or _cause_key(failure)
-            by_pod.setdefault((failure.pod, cause, failure.is_partial), []).append(failure)
+        loss = failure.summary
+        if not loss.is_intended:
+            cause = _root_of(loss, roots, dns_pods) or _cause_key(loss)
+            by_pod.setdefault((failure.pod, cause, loss.is_partial), []).append(failure)
     without_gateway = {key[:2] for key, failures in by_pod.items() if failures[0].target == "gateway"}
     own_causes = list(dict.fromkeys(cause for _, cause, _ in by_pod if not isinstance(cause, Finding)))
     omitted = set(own_causes[MAX_CAUSES:])
-    groups: dict[tuple[Hashable, ...], list[FailedPodConnection]] = {}
+    groups: dict[tuple[Hashable, ...], list[PodConnection]] = {}
     for (pod, cause, is_partial), failures in by_pod.items():
         shown = failures
         if (pod, cause) in without_gateway:  # the other failures follow from that
@@ -215,20 +236,20 @@ def _is_dns_failure(finding: Finding) -> bool:
 
 
 def _root_of(
-    failure: FailedPodConnection, roots: Mapping[tuple[str, str], Finding], dns_pods: Finding | None
+    failure: ConnectionSummary, roots: Mapping[tuple[str, str], Finding], dns_pods: Finding | None
 ) -> Finding | None:
     if dns_pods and lacks_dns_server(failure):
         return dns_pods
     return roots.get((failure.problem.key, failure.problem.about)) if failure.problem else None
 
 
-def _cause_key(failure: FailedPodConnection) -> Hashable:
+def _cause_key(failure: ConnectionSummary) -> Hashable:
     cause = failure.cause
     return (cause.kind, cause.path, cause.uuid) if cause else failure.reason == OTHER_VPC_DNS
 
 
-def _finding(failures: Sequence[FailedPodConnection], root: Finding | None) -> Finding:
-    first = failures[0]
+def _finding(failures: Sequence[PodConnection], root: Finding | None) -> Finding:
+    first = failures[0].summary
     pods = list(dict.fromkeys(failure.pod for failure in failures))
     targets = list(dict.fromkeys(failure.target for failure in failures))
     named = abbreviate(pods, MAX_NAMED)
@@ -236,11 +257,11 @@ def _finding(failures: Sequence[FailedPodConnection], root: Finding | None) -> F
     facts |= {"targets": targets, "objects": pods, **first.packet}
     finding = Finding(
         first.severity,
-        CLUSTER_KEYS[first.target],
+        CLUSTER_KEYS[targets[0]],
         _title(first, len(pods), targets),
         tr("{pods}. For {pod}: {why}", **facts) if len(pods) > 1 else first.why,
-        next_step=first.advice or loss_advice(**first.packet),
-        object=first.pod,
+        next_step=first.advice,
+        object=pods[0],
         facts=plain_facts(facts),
         cause=first.cause,
     )
@@ -249,9 +270,9 @@ def _finding(failures: Sequence[FailedPodConnection], root: Finding | None) -> F
     return caused_by(replace(finding, evidence=named if len(pods) > 1 else "", next_step=""), root)
 
 
-def _title(first: FailedPodConnection, pods: int, targets: Sequence[Target]) -> str:
+def _title(first: ConnectionSummary, pods: int, targets: Sequence[Target]) -> str:
     phrases = _PARTIAL_PHRASES if first.is_partial else TARGET_PHRASES
-    values = {"pod": first.pod, "names": _either([tr(phrases[target]) for target in targets])}
+    values = {"pod": first.request.source, "names": _either([tr(phrases[target]) for target in targets])}
     if first.is_partial:
         return plural(
             pods, "{pod} reaches only some of {names}", "{count:,} pods reach only some of {names}", **values
@@ -265,26 +286,26 @@ def _either(names: Sequence[str]) -> str:
     return tr("{first} or {last}", first=join(", ", names[:-1]), last=names[-1])
 
 
-def pod_state(failure: FailedPodConnection) -> Finding | None:
+def pod_state(target: Target, failure: ConnectionSummary) -> Finding | None:
     """Return a failure as the state of its pod. Of what a policy is meant to block, only DNS is worth showing."""
-    if failure.is_intended and failure.target != "dns":
+    if failure.is_intended and target != "dns":
         return None
     cause = failure.cause or ObjectRef("", "")
     next_hop = cause.detail.rpartition(" via ")[2] if failure.reason == "misrouted" else ""
     facts = {"why": failure.why, "hop": next_hop, "name": cause.path, **failure.packet}
-    title = _pod_title(failure, next_hop)
+    title = _pod_title(target, failure, next_hop)
     return Finding(
         failure.severity,
-        POD_KEYS[failure.target],
+        POD_KEYS[target],
         tr(title, **facts),
         "" if "{why}" in title else failure.why,
-        next_step=failure.advice or loss_advice(**failure.packet),
+        next_step=failure.advice,
         facts=plain_facts(facts),
     )
 
 
-def _pod_title(failure: FailedPodConnection, next_hop: str) -> str:
-    if failure.is_intended and failure.reason == OTHER_VPC_DNS:
+def _pod_title(target: Target, failure: ConnectionSummary, next_hop: str) -> str:
+    if failure.is_separate:
         return N_("its VPC has no DNS")
     if failure.is_intended:
         return (
@@ -292,9 +313,9 @@ def _pod_title(failure: FailedPodConnection, next_hop: str) -> str:
             if failure.is_partial
             else N_("its DNS is blocked by {name}")
         )
-    if next_hop and failure.target == "dns" and not failure.is_partial:
+    if next_hop and target == "dns" and not failure.is_partial:
         return N_("a static route sends its traffic to {hop}")
-    return _POD_TITLES[failure.target, failure.is_partial]
+    return _POD_TITLES[target, failure.is_partial]
 
 
 def unverified_states(connections: PodConnections) -> dict[str, Finding]:
@@ -302,7 +323,7 @@ def unverified_states(connections: PodConnections) -> dict[str, Finding]:
     names: dict[str, list[str]] = {}
     unread = connections.unread()
     for check in connections.checks:
-        for pod in check.unknown_pods:
+        for pod in check.unchecked:
             if (
                 check.target != "api" or pod in names or pod in unread
             ):  # an outside server would mark every pod
@@ -313,7 +334,7 @@ def unverified_states(connections: PodConnections) -> dict[str, Finding]:
             Severity.UNKNOWN if pod in unread else Severity.INFO,
             UNVERIFIED,
             tr(title, names=join(", ", each)),
-            unread.get(pod, ""),
+            unread[pod].why if pod in unread else "",
         )
         for pod, each in names.items()
     }

@@ -106,7 +106,6 @@ class Health(Struct, frozen=True):
     unread: dict[str, str] = field(default_factory=dict)  # the English name of a part -> why it was not read
     crashes: list[Crash] = field(default_factory=list)  # a part that crashed is also ``unread``
     not_queried: int = 0  # nodes on which no command ran, because the cluster is large
-    pods_not_read: int | None = None  # running pods whose addresses were not read inside them; None for all
     doubt: str = ""  # why the copy of a database, which an open screen reads, may be stale
     oldest_seconds: float = (
         0.0  # the age of the oldest result of a command; an open screen renews them in turns
@@ -257,8 +256,19 @@ class Health(Struct, frozen=True):
         return 3 if self.is_unknown else _EXIT_CODES.get(self.severity or Severity.OK, 0)
 
     @property
+    def coverage(self) -> str:
+        """How many pods were read inside, and how many nodes were queried if not all."""
+        pods = (self.connections or PodConnections()).coverage
+        queried = sum(chassis.was_queried for chassis in self.chassis)
+        if queried == len(self.chassis):
+            return pods
+        return tr(
+            "{count:,} of {total:,} nodes queried, {pods}", count=queried, total=len(self.chassis), pods=pods
+        )
+
+    @property
     def headline(self) -> str:
-        """The state in one line: why it is unknown, the first finding, or "healthy"."""
+        """The state in one line: why it is unknown, the first finding, or what is healthy."""
         if self.is_unknown:
             reasons = [
                 *map(describe_unreached, self.plane.members.values()),
@@ -269,14 +279,8 @@ class Health(Struct, frozen=True):
             why = next(filter(None, reasons), tr("the databases could not be read"))
             return tr("unknown: {why}", why=why)
         problems = [finding for finding in self.findings if finding.severity not in NOTES]
-        if not problems and self.not_queried:
-            return tr(
-                "no problem found; {count:,} of {total:,} nodes not queried",
-                count=self.not_queried,
-                total=len(self.chassis),
-            )
         if not problems:
-            return tr("healthy")
+            return tr("control plane healthy; {coverage}", coverage=self.coverage)
         worst, *rest = problems
         others = [finding for finding in rest if not is_consequence(finding)]
         first = tr("{severity}: {finding}", severity=tr(worst.severity), finding=worst.title)

@@ -17,6 +17,7 @@ from ko_tui.backend.model.crashes import (
 )
 from ko_tui.backend.model.finding import Finding, Severity, causes_first
 from ko_tui.backend.model.findings import cluster_findings
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.network.control_plane.certificates import CertificateExpired
 from ko_tui.backend.network.control_plane.components import Unavailable
@@ -117,7 +118,7 @@ def _passed_comparison(health: Health) -> Iterator[Finding]:
 
 def _passed_connections(check: TargetCheck) -> Finding:
     """Return a check without a fault. If it does not cover all pods, its evidence accounts for the others."""
-    facts = {"reached": check.reached, "total": check.traced}
+    facts = {"reached": check.reached, "total": check.traced, "outcome": Outcome.ALLOWED.value}
     counts = tr("{reached:,} of {total:,}", **facts)
     finding = Finding(
         Severity.OK, CLUSTER_KEYS[check.target], tr(_REACHED[check.target]), counts, facts=facts

@@ -150,7 +150,7 @@ def unread_parts(result: CheckResult, chassis: Iterable[ChassisHealth]) -> dict[
         subject: errors for subject, errors in result.unread.items() if not isinstance(subject, RowSubject)
     }
     for error in CheckResult(unread=others).errors:
-        # The comparison reports the pods that may not be listed, and ``pods_not_read`` those that may not be entered.
+        # The comparison reports the pods that may not be listed. The headline counts those that were read.
         is_reported = not error.is_error and error.source in ("Pod", INSIDE_PODS, GATEWAYS)
         if not is_reported and error.node not in silent and error.source != CENTRAL:  # see ``Unreached``
             parts[_PARTS.get(error.source, PORTS)] = error.reason

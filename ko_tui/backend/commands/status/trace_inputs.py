@@ -12,6 +12,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint, has_own_port
 from ko_tui.backend.commands.status.tracing import target_services
 from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.nodes.pinger import PingerProblem
 from ko_tui.backend.network.ports.subject import Port
 from ko_tui.backend.network.services.backends import Backend
 from ko_tui.backend.network.services.endpoints import known_backends
@@ -61,12 +62,16 @@ def _without_containers(endpoint: Endpoint) -> Endpoint:
     return replace(endpoint, restarts=0, ready=endpoint.kind == "node" and endpoint.ready, attached=attached)
 
 
+def _without_age(problem: Problem) -> Problem:
+    return replace(problem, age=0) if isinstance(problem, PingerProblem) else problem
+
+
 def affected_pods(cluster: Cluster, old: TraceInputs, new: TraceInputs) -> set[str] | None:
     """Return the keys of the NICs whose traces may differ, also deleted ones; None for all. Raises ClusterError."""
     if old.backends != new.backends:
         return None
     ends = changed_endpoints(old.endpoints, new.endpoints)
-    problems = set(old.problems).symmetric_difference(new.problems)
+    problems = set(map(_without_age, old.problems)).symmetric_difference(map(_without_age, new.problems))
     subjects = [problem.subject for problem in problems if problem.verdict]
     if not ends and not subjects and old.has_tables_of(new.southbound):
         return set()

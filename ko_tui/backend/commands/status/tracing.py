@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
+from itertools import groupby
+from operator import itemgetter
 
 from msgspec.structs import replace
 
@@ -17,15 +19,7 @@ from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import VpcDns
 from ko_tui.backend.access.progress import step
 from ko_tui.backend.access.source import Cancel, ForbiddenError, NotInSnapshotError, RequestCancelledError
-from ko_tui.backend.commands.status.connections import (
-    OTHER_VPC_DNS,
-    FailedPodConnection,
-    PodConnections,
-    PodPath,
-    Target,
-    TargetCheck,
-    TargetPacket,
-)
+from ko_tui.backend.commands.status.connections import OTHER_VPC_DNS, PodConnections, Target, TargetCheck
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.crashes import (
     collecting_crashes,
@@ -37,14 +31,12 @@ from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.model.names.lookup import nics_by_port_binding, service_ports
 from ko_tui.backend.model.node_limit import MAX_NODES, NodeLimit
 from ko_tui.backend.model.outcome import Outcome
-from ko_tui.backend.network.endpoint_problems import EndpointProblems
 from ko_tui.backend.network.objects.ignored import Ignored
 from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.network.services.endpoints import backend_addresses, known_backends
-from ko_tui.backend.paths.diagnosis.model import UNCONFIRMED
-from ko_tui.backend.paths.hops import PATH_UNREAD
+from ko_tui.backend.paths.connection.summary import ConnectionSummary
 from ko_tui.backend.paths.reach.reachability import EndpointFilter, Reachability, any_endpoint
-from ko_tui.backend.paths.reach.result import Reach
+from ko_tui.backend.paths.reach.results import SourceSummary
 from ko_tui.backend.paths.reach.tracer import TargetPort
 from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest
 from ko_tui.backend.paths.trace.targets import API_SERVICE
@@ -55,15 +47,6 @@ from ko_tui.texts.i18n import N_, join, tr
 NO_VPC_DNS = "no_vpc_dns"
 """The reason of a failure if a VpcDns has no Service."""
 _NOT_MEANT_TO_ARRIVE = ("other_vpc", "other_nic", "nic_sends")
-UNREAD_REASONS = (
-    PATH_UNREAD,
-    UNCONFIRMED,
-    "not_traced",
-    "reply_not_traced",
-    "unowned_address",
-    "undefined_path",
-)
-_HANDED_OVER = ("leaves", "no_mac", "not_balanced", "node_sends")  # to the physical network, or to a proxy
 _VPC_DNS = f"{SwitchLBRule.service_prefix}vpc-dns-"
 MAX_SERVERS = 4  # of DNS and the API, whose nodes are queried for the sake of their clients
 MAX_FEW = 150
@@ -90,7 +73,7 @@ def trace_connections(
 
 
 def _expected(endpoints: Sequence[Endpoint], pods: Iterable[Endpoint]) -> Iterator[TargetPort]:
-    for address in {pod.gateway.partition(",")[0] for pod in pods if pod.gateway}:
+    for address in {pod.first_gateway for pod in pods} - {""}:
         yield TargetPort(Endpoint("address", address, ips=(address,)), Protocol.ICMP, 0)
     for service in target_services(endpoints):
         yield from (TargetPort(service, port.protocol, port.number) for port in service_ports(service))
@@ -110,8 +93,12 @@ class _Targets:
         by_gateway: dict[tuple[str, str], list[Endpoint]] = {}
         for pod in self._pods:
             subnet = self._subnets.get(pod.switch)
-            if pod.gateway and subnet is not None and (not subnet.spec.vlan or subnet.spec.logical_gateway):
-                by_gateway.setdefault((pod.switch, pod.gateway.partition(",")[0]), []).append(pod)
+            if (
+                pod.first_gateway
+                and subnet is not None
+                and (not subnet.spec.vlan or subnet.spec.logical_gateway)
+            ):
+                by_gateway.setdefault((pod.switch, pod.first_gateway), []).append(pod)
         checks = (
             self._trace("gateway", Endpoint("address", address, ips=(address,)), Protocol.ICMP, 0, pods)
             for (_, address), pods in by_gateway.items()
@@ -162,16 +149,15 @@ class _Targets:
         server = max(servers, key=lambda server: bool(server.status.active), default=None)
         if server is None:
             advice = tr("To give the pods of VPC {vpc} the cluster's DNS, create a VpcDns.", vpc=vpc)
-            yield self._to_other_vpc(usual, pods, advice, is_intended=True)
+            yield self._to_other_vpc(usual, pods, advice, is_separate=True)
         elif service := self._services.get(f"{_VPC_DNS}{server.name}"):
             yield from self._to_vpc_dns(server.name, service, usual, pods)
         else:
             why, advice = self._why_no_service(server.name)
-            cause = ObjectRef("VpcDns", server.name)
-            failures = [
-                FailedPodConnection(pod.key, "dns", NO_VPC_DNS, why, cause, advice=advice) for pod in pods
-            ]
-            yield TargetCheck("dns", {pod.key: PodPath(None) for pod in pods}, failures)
+            loss = ConnectionSummary(Outcome.FAILS, NO_VPC_DNS, why, advice, ObjectRef("VpcDns", server.name))
+            yield TargetCheck(
+                "dns", {pod.key: replace(loss, request=TraceRequest(pod.key, "")) for pod in pods}
+            )
 
     @cached_property
     def _services(self) -> Mapping[str, Endpoint]:
@@ -192,14 +178,13 @@ class _Targets:
         check = TargetCheck.combined(
             "dns", self._to_dns(service, [pod for pod in pods if pod.resolver != CLUSTER_DNS])
         )
-        failed = {failure.pod for failure in check.failures}
-        unsure = [pod for pod in pods if not pod.resolver and pod.key not in failed]
+        unsure = [pod for pod in pods if not pod.resolver and pod.key not in check.failures]
         yield check
         yield _unknown_dns(unsure, join(" ", (tr("The snapshot does not have its dnsPolicy."), advice)))
-        yield self._to_other_vpc(usual, pods, advice, is_intended=False)
+        yield self._to_other_vpc(usual, pods, advice, is_separate=False)
 
     def _to_other_vpc(
-        self, usual: Endpoint | None, pods: Sequence[Endpoint], advice: str, *, is_intended: bool
+        self, usual: Endpoint | None, pods: Sequence[Endpoint], advice: str, *, is_separate: bool
     ) -> TargetCheck:
         """Return the check for those pods of a custom VPC that use the DNS of the default VPC."""
         if usual is None:
@@ -209,19 +194,13 @@ class _Targets:
         ]
         check = self._trace("dns", usual, Protocol.UDP, 53, clients)
         why = tr("It uses the cluster's DNS at {address}, which its VPC cannot reach.", address=usual.ips[0])
-        failures = [
-            replace(
-                failure,
-                reason=OTHER_VPC_DNS,
-                why=why,
-                advice=advice,
-                cause=None,
-                is_intended=is_intended,
-                ends=(),
+        failures = {
+            pod: ConnectionSummary(
+                loss.outcome, OTHER_VPC_DNS, why, advice, request=loss.request, is_separate=is_separate
             )
-            for failure in check.failures
-        ]
-        return replace(check, failures=failures)
+            for pod, loss in check.failures.items()
+        }
+        return TargetCheck("dns", {**check.results, **failures})
 
     def _why_no_service(self, name: str) -> tuple[str, str]:
         """Return why a VpcDns has no Service, and what to do."""
@@ -237,78 +216,41 @@ class _Targets:
         pods = [pod for pod in pods if _shares_family(pod, destination)]
         if not pods:
             return TargetCheck(target)
-        request = TraceRequest(EVERY_SOURCE, destination.key, protocol, dst_port=port)
+        request = TraceRequest(EVERY_SOURCE, destination.key, protocol, dst_port=port, engine="local")
         with step(N_("tracing the connections of {count:,} pods"), len(pods)) as counter:
             results = list(
                 self._tracer.results(request, self._tracer.roster.mask(pods), destination, counter.update)
             )
         if counter.done < counter.count:
             raise RequestCancelledError(tr("Stopped before the result was complete."))
-        is_degraded = any(result.partly and not result.is_by_policy for result in results)
+        is_degraded = any(summary.is_partial and not summary.is_intended for _, summary in results)
         if is_degraded and self._finds_more_faults(
             destination
         ):  # the remaining endpoints decide about an outage
             return self._trace(target, destination, protocol, port, pods)
-        results = [result for result in results if target == "dns" or result.key not in _NOT_MEANT_TO_ARRIVE]
-        return self._check(target, request, destination, results)
+        meant = (each for each in results if target == "dns" or each[1].reason not in _NOT_MEANT_TO_ARRIVE)
+        return TargetCheck(target, dict(self._with_request(request, destination, meant)))
 
-    def _check(
-        self, target: Target, request: TraceRequest, destination: Endpoint, results: Sequence[Reach]
-    ) -> TargetCheck:
-        plain = PodPath(TargetPacket(request.destination, str(request.protocol), request.dst_port))
-        paths = {result.source.key: plain for result in results}
-        failures = []
-        may_be_down = any(result.key in _HANDED_OVER for result in results) and self._lacks_servers(
-            destination
-        )
-        for result in (result for result in results if not result.reached):
-            if result.reached is None and result.key in _HANDED_OVER and not may_be_down:
-                remark = tr("It depends on the physical network or on a proxy outside OVN.")
-                paths[result.source.key] = plain._replace(why=remark)
-            elif result.reached is None or self._awaits_mac(target, result):
-                is_unread = result.key in UNREAD_REASONS or result.is_by_fault
-                paths[result.source.key] = PodPath(plain.packet, Outcome.NOT_CHECKED, result.why, is_unread)
-            else:
-                failures.append(self._failure(target, request, destination, result))
-        return TargetCheck(target, paths, failures)
-
-    def _lacks_servers(self, service: Endpoint) -> bool:
-        """Return whether each ready endpoint of a Service is a pod with a fault that may lose packets."""
-        ready = {backend.pod for backend in known_backends(self._cluster, service) if backend.ready}
-        pods = [pod for key in ready if (pod := self._tracer.endpoints.get(key)) and needs_port(pod)]
-        with self._tracer.nodes.applied():
-            problems = EndpointProblems(check_subjects(self._tracer.nodes.model, map(Nic.of, pods)))
-        lost = {
-            pod.key for pod in pods for item in (*problems.own(pod), *problems.inherited(pod)) if item.verdict
-        }
-        return ready == lost and service.kind == "service" and service.key != API_SERVICE
-
-    def _awaits_mac(self, target: Target, result: Reach) -> bool:
-        """Return whether a connection may work once OVN has learned the MAC address of a physical router."""
-        subnet = self._subnets.get(result.source.switch)
-        return result.key == "resolve" and (target == "api" or (subnet is not None and not subnet.is_routed))
-
-    def _failure(
-        self, target: Target, request: TraceRequest, destination: Endpoint, result: Reach
-    ) -> FailedPodConnection:
-        return FailedPodConnection(
-            result.source.key,
-            target,
-            result.key,
-            result.why,
-            result.cause,
-            request.destination,
-            str(request.protocol),
-            request.dst_port,
-            is_intended=result.is_by_policy,
-            is_partial=result.partly,
-            ends=self._ends(result, destination),
-        )
-
-    def _ends(self, result: Reach, destination: Endpoint) -> tuple[Endpoint, ...]:
-        """Return the ends of a failed connection. A sender that reaches some endpoint is not suspected."""
-        receivers = [pod for backend in result.missed for pod in self._owners.get(host_of(backend), ())]
-        return (*receivers, destination) if result.partly else (result.source, *receivers, destination)
+    def _with_request(
+        self, request: TraceRequest, destination: Endpoint, results: Iterable[SourceSummary]
+    ) -> Iterator[tuple[str, ConnectionSummary]]:
+        """Yield the summary of each pod with its request. Only a loss has its own, with the ends that are suspected."""
+        for summary, alike in groupby(results, key=itemgetter(1)):
+            sources = (source for source, _ in alike)
+            if not summary.is_lost:
+                shared = replace(summary, request=request)
+                yield from ((source.key, shared) for source in sources)
+                continue
+            receivers = (
+                *(pod for each in summary.missed for pod in self._owners.get(host_of(each), ())),
+                destination,
+            )
+            for source in sources:
+                suspects = receivers if summary.is_partial else (source, *receivers)
+                yield (
+                    source.key,
+                    replace(summary, request=replace(request, source=source.key), suspects=suspects),
+                )
 
     def _finds_more_faults(self, service: Endpoint) -> bool:
         """Query the pods of a Service and their nodes, and return whether they have a fault that no flow shows."""
@@ -383,7 +325,9 @@ def _shares_family(pod: Endpoint, destination: Endpoint) -> bool:
 
 
 def _unknown_dns(pods: Sequence[Endpoint], why: str) -> TargetCheck:
-    return TargetCheck("dns", {pod.key: PodPath(None, Outcome.NOT_CHECKED, why) for pod in pods})
+    return TargetCheck(
+        "dns", dict.fromkeys((pod.key for pod in pods), ConnectionSummary(Outcome.NOT_CHECKED, why=why))
+    )
 
 
 def cluster_dns(endpoints: Iterable[Endpoint]) -> Endpoint | None:

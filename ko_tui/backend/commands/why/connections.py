@@ -11,31 +11,26 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.question import fresh_facts
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.pod_states.pod_network import passed_step
-from ko_tui.backend.commands.status.connection_summary import (
-    ConnectionSummary,
-    loss_advice,
-    summarize_connection,
-)
 from ko_tui.backend.commands.status.connections import (
     STEP_NAMES,
     TARGET_NAMES,
     TARGET_PHRASES,
-    FailedPodConnection,
     PodConnections,
     Target,
     TargetCheck,
 )
 from ko_tui.backend.commands.status.consequences import POD_KEYS, pod_state
-from ko_tui.backend.commands.status.tracing import UNREAD_REASONS
-from ko_tui.backend.commands.why.doubts import coverage_notes, why_unconfirmed
+from ko_tui.backend.commands.why.doubts import coverage_notes
 from ko_tui.backend.commands.why.needs import NeededConnection, PodNeeds, Purpose
 from ko_tui.backend.model.finding import Finding, Severity, quiet
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.round_trip import follow_connections
+from ko_tui.backend.paths.connection.summary import ConnectionSummary, summarize_connection
 from ko_tui.backend.paths.diagnosis.model import BETWEEN_NODES
-from ko_tui.backend.paths.hops import PATH_UNREAD, PHYSICAL_ROUTE
+from ko_tui.backend.paths.hops import PATH_UNREAD, PHYSICAL_ROUTE, Hop
 from ko_tui.errors import KoError
+from ko_tui.ovn.effects import Basis, Part
 from ko_tui.ovn.packet import split_port
 from ko_tui.texts.i18n import english, join, tr
 
@@ -110,10 +105,7 @@ def _followed(
     probe: bool,
 ) -> _Followed:
     if isinstance(result, KoError):
-        summary = summarize_connection(needed.request, result)
-        if not (summary.is_lost or needed.is_physical):
-            summary = replace(summary, reason=PATH_UNREAD)
-        return _Followed(needed, summary, needed.request.destination)
+        return _Followed(needed, summarize_connection(needed.request, result), needed.request.destination)
     if needed.request.backend and not result.works:  # the other servers decide whether it is an outage
         needed = needed._replace(request=replace(needed.request, backend=""))
         return _followed(
@@ -124,55 +116,47 @@ def _followed(
 
         with fresh_facts():
             result = with_probe(cluster, result, cancel or Cancel(), quiet)
-    summary = summarize_connection(needed.request, result)
-    remark = why_unconfirmed(needed, result) if result.works else ""
-    if result.works is None and result.diagnosis.of_packet.facts.get("is_not_saved"):
-        remark = tr("only the logical flows were read")
-    if remark or (result.works and (needed.request.backend or needed.is_assumed)):
-        summary = replace(summary, outcome=Outcome.ALLOWED)
-    limit = join("; ", filter(None, (*coverage_notes(needed, result, probe=probe), remark)))
-    return _Followed(needed, summary, split_port(result.plan.dialled)[0], limit)
+    if needed.is_assumed:
+        result = result.depending_on(Hop(Part.DNS, needed.nic.display_key, basis=Basis.ASSUMED))
+    limit = join("; ", coverage_notes(needed, result, probe=probe))
+    return _Followed(
+        needed, summarize_connection(needed.request, result), split_port(result.plan.dialled)[0], limit
+    )
 
 
 def _target_steps(check: TargetCheck, followed: Sequence[_Followed]) -> Iterator[Finding]:
     """Yield the losses on the way to a target, and the steps for its other connections."""
-    known = {failure.pod: failure for failure in check.failures}
+    known = dict(check.failures)
     failures = []
     others = []
     for each in followed:
-        if failure := _failure(check.target, each, known.pop(each.needed.nic.key, None)):
+        if failure := _failure(each.summary, known.pop(each.needed.nic.key, None)):
             failures.append(failure)
         else:
             others.append(each)
     if check.target == "dns" and others:  # its resolver has further servers
         failures = [replace(failure, is_partial=True) for failure in failures]
-    yield from map(_loss_step, (*failures, *known.values()))
+    yield from (_loss_step(check.target, failure) for failure in (*failures, *known.values()))
     yield from _other_steps(check.target, others)
     if check.traced and not (followed or check.failures):
         yield _logical_step(check)
 
 
-def _failure(
-    target: Target, each: _Followed, known: FailedPodConnection | None
-) -> FailedPodConnection | None:
-    """Return the loss of a connection. One that is ``known`` from the logical flows stands until it is delivered."""
-    summary = each.summary
-    if summary.outcome is Outcome.DELIVERED:
-        return None
-    if not summary.is_lost or (known and known.advice):
+def _failure(summary: ConnectionSummary, known: ConnectionSummary | None) -> ConnectionSummary | None:
+    """Return the loss of a followed connection. A ``known`` loss with a fix names the VpcDns, and so explains more."""
+    if known and known.fix and summary.outcome is not Outcome.DELIVERED:
         return known
-    failure = summary.as_failure(each.needed.nic.key, target)
-    return replace(failure, is_intended=False) if known and known.problem else failure
+    return replace(summary, problem=known.problem if known else None) if summary.is_lost else None
 
 
-def _loss_step(failure: FailedPodConnection) -> Finding:
+def _loss_step(target: Target, failure: ConnectionSummary) -> Finding:
     """Return the finding for a loss."""
-    if failure.is_intended and failure.target == "gateway":
-        title = tr("a policy blocks pings to its gateway {address}", address=failure.destination)
+    if failure.is_intended and target == "gateway":
+        title = tr("a policy blocks pings to its gateway {address}", address=failure.request.destination)
         return Finding(Severity.INFO, POD_KEYS["gateway"], title, failure.why, facts=failure.packet)
-    state = pod_state(failure)
+    state = pod_state(target, failure)
     if state is None:
-        return _reached(failure.target, Outcome.BLOCKED, Outcome.BLOCKED.headline(failure.why))
+        return _reached(target, Outcome.BLOCKED, Outcome.BLOCKED.headline(failure.why))
     return replace(
         state,
         next_step=_advice_for_loss(failure),
@@ -181,14 +165,14 @@ def _loss_step(failure: FailedPodConnection) -> Finding:
     )
 
 
-def _advice_for_loss(failure: FailedPodConnection) -> str:
+def _advice_for_loss(failure: ConnectionSummary) -> str:
     """Return how to fix a loss, and a command that Enter can open: the fix's own, or the trace."""
-    fix = failure.advice
-    if not failure.destination or "ko-tui " in english(fix):
+    fix = failure.fix
+    if not failure.request.destination or "ko-tui " in english(fix):
         return fix
     if fix and not english(fix).endswith("."):
         fix = tr("{text}.", text=fix)
-    return join(" ", filter(None, (fix, loss_advice(**failure.packet))))
+    return join(" ", filter(None, (fix, failure.trace_advice)))
 
 
 def _outside_steps(followed: Sequence[_Followed]) -> Iterator[Finding]:
@@ -222,29 +206,27 @@ def _other_steps(target: Target | Purpose, followed: Sequence[_Followed]) -> Ite
     alike: dict[tuple[Outcome, str], list[str]] = {}
     for each in followed:
         summary = each.summary
-        is_unread = summary.reason.startswith("kernel.") or summary.reason in UNREAD_REASONS
-        if summary.outcome is not Outcome.NOT_CHECKED:
+        if summary.works:
             alike.setdefault((summary.outcome, each.limit), []).append(each.address)
-        elif each.needed.is_physical and not is_unread and (target != "dns" or summary.reason == "no_mac"):
-            remark = tr("The gateway is on the physical network.") if target == "gateway" else summary.why
-            alike.setdefault((Outcome.ALLOWED, remark), []).append(each.address)
         else:
-            yield _unverified(
-                target,
-                summary.why,
-                is_unread=is_unread
-                or not (target == "outside" or each.needed.is_physical or summary.reason == PHYSICAL_ROUTE),
+            is_inside = not (
+                target == "outside"
+                or each.needed.is_physical
+                or summary.reason in (PHYSICAL_ROUTE, PATH_UNREAD)
             )
+            yield _unverified(target, summary.why, is_unread=summary.is_unread or is_inside)
     for (outcome, limit), addresses in alike.items():
         text = join("; ", filter(None, (", ".join(addresses), limit)))
         yield _reached(target, outcome, outcome.headline(text))
 
 
 def _logical_step(check: TargetCheck) -> Finding:
-    _, outcome, why, is_unread = min(check.paths.values(), key=lambda path: path.outcome is Outcome.ALLOWED)
-    if outcome is Outcome.ALLOWED:
-        return _reached(check.target, outcome, outcome.headline(why) if why else outcome.label)
-    return _unverified(check.target, why, is_unread=is_unread)
+    worst = min(check.results.values(), key=lambda summary: summary.outcome.rank)
+    if not worst.works:
+        return _unverified(check.target, worst.why, is_unread=worst.is_unread)
+    return _reached(
+        check.target, worst.outcome, worst.outcome.headline(worst.why) if worst.why else worst.outcome.label
+    )
 
 
 def _reached(target: Target | Purpose, outcome: Outcome, evidence: str) -> Finding:

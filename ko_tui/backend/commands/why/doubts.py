@@ -8,18 +8,8 @@ from ipaddress import ip_address
 from ko_tui.backend.commands.why.needs import NeededConnection
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.outcome import Outcome
-from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.network.nodes.pinger import pings_pass_tunnel
 from ko_tui.backend.paths.connection.model import Connection
-from ko_tui.ovn.effects import Basis, Part
 from ko_tui.texts.i18n import join, tr
-
-
-def why_unconfirmed(needed: NeededConnection, result: Connection) -> str:
-    """Return the part of the path that cannot be read, and that no real packet has passed; "" if there is none."""
-    return (
-        "" if result.outcome is Outcome.DELIVERED else _doubt_outside(needed, result)
-    ) or _doubt_between_nodes(result)
 
 
 def is_only_allowed(steps: Iterable[Finding]) -> bool:
@@ -46,8 +36,10 @@ def coverage_notes(needed: NeededConnection, result: Connection, *, probe: bool)
         yield tr("probed") if needed.may_probe else tr("not probed: no external address is known")
     elif result.leg.model.cluster.live and not result.explained.steps:
         yield tr("only the logical flows were read")
-    elif _has_untested_wire(result) and not _doubt_between_nodes(result):
-        yield tr("tunnels confirmed by the last ping")
+    if result.outcome is Outcome.ALLOWED and (doubt := _doubt_outside(needed, result)):
+        yield doubt
+    elif result.outcome is Outcome.ALLOWED and any(path.has_untested_wire for path in result.paths):
+        yield tr("wire not tested")
 
 
 def _doubt_outside(needed: NeededConnection, result: Connection) -> str:
@@ -64,17 +56,3 @@ def _doubt_outside(needed: NeededConnection, result: Connection) -> str:
             node=needed.nic.node,
         )
     return tr("The name server {address} is outside the cluster. OVN passes the query.", address=address)
-
-
-def _doubt_between_nodes(result: Connection) -> str:
-    if not _has_untested_wire(result):
-        return ""
-    tunnels = {tunnel for path in result.paths for tunnel in path.tunnels}
-    is_confirmed = tunnels and all(
-        read_or(False, pings_pass_tunnel, result.leg.model, *ends) for ends in tunnels
-    )
-    return "" if is_confirmed else tr("wire not tested")
-
-
-def _has_untested_wire(result: Connection) -> bool:
-    return any((step.part, step.basis) == (Part.WIRE, Basis.ASSUMED) for step in result.explained.steps)

@@ -10,15 +10,10 @@ from ko_tui.backend.access.cluster.pods import why_not_running
 from ko_tui.backend.access.kinds.containers import ContainerProbe
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.status.connection_summary import (
-    ConnectionSummary,
-    loss_advice,
-    summarize_connection,
-)
 from ko_tui.backend.model.finding import RANK, Finding, Severity, plain_facts
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.connection.round_trip import follow_connections
+from ko_tui.backend.paths.connection.summary import ConnectionSummary, summarize_connection
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.ovn.packet import Protocol
 from ko_tui.texts.i18n import N_, tr
@@ -79,21 +74,17 @@ def _port(probe: ContainerProbe, numbers: Mapping[str, int]) -> int | None:
 
 def _finding(model: Model, pod: Pod, probe: _KubeletProbe, summary: ConnectionSummary) -> Finding:
     """In a custom VPC, kube-ovn-cni relays the probes past OVN (Kube-OVN 1.16, pkg/daemon/tproxy_linux.go)."""
-    outcome = summary.outcome
+    works = summary.works
     why = summary.why
     if summary.is_lost and pod.ovn_annotation("logical_router") not in ("", model.flags.cluster_router):
-        outcome = Outcome.NOT_CHECKED
+        works = None
         why = tr("In a custom VPC, it needs the TPROXY rules that kube-ovn-cni adds with --enable-tproxy.")
     severity, result = {
-        Outcome.BLOCKED: (Severity.CRITICAL, N_("is blocked")),
-        Outcome.FAILS: (Severity.CRITICAL, N_("fails")),
-        Outcome.NOT_CHECKED: (Severity.UNKNOWN, N_("was not checked")),
-    }.get(outcome, (Severity.INFO, N_("passes the network")))
+        False: (Severity.CRITICAL, N_("is blocked") if summary.is_intended else N_("fails")),
+        None: (Severity.UNKNOWN, N_("was not checked")),
+        True: (Severity.INFO, N_("passes the network")),
+    }[works]
     facts = {"pod": pod.key, "probe": probe.field, "port": probe.port, "node": pod.node}
     title = tr("its {probe} from {node} to TCP {port} {result}", result=tr(result), **facts)
-    advice = (
-        loss_advice(summary.request.source, pod.key, "tcp", probe.port)
-        if severity is Severity.CRITICAL
-        else ""
-    )
+    advice = summary.trace_advice if severity is Severity.CRITICAL else ""
     return Finding(severity, NOT_READY, title, why, "", advice, pod.key, plain_facts(facts), summary.cause)

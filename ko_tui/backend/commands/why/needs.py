@@ -140,8 +140,8 @@ class PodNeeds:
                 yield next(owners, Endpoint("address", address, ips=(address,)))
             elif address == CLUSTER_DNS:
                 yield from filter(None, [cluster_dns(services)])
-            elif (path := traced.paths.get(pod.key)) and path.packet:  # an older snapshot lacks the dnsPolicy
-                yield from (end for end in services if end.key == path.packet.destination)
+            elif summary := traced.results.get(pod.key):  # an older snapshot lacks the dnsPolicy
+                yield from (end for end in services if end.key == summary.request.destination)
 
     def _connection(
         self, purpose: Purpose, nic: Endpoint, destination: str, protocol: Protocol, port: int = 0

@@ -149,7 +149,7 @@ def _connection_checks(
     findings += blocked_by(traced, "Vpc", vpc)
     for check in (check for check in traced.checks if not check.failures):
         text = tr("{counts}, in the first IP family of each pod", counts=describe_counts(check))
-        outcome = Outcome.NOT_CHECKED if check.unknown_pods else Outcome.ALLOWED
+        outcome = Outcome.NOT_CHECKED if check.unchecked else Outcome.ALLOWED
         findings.append(passed_step("pod.traced", tr(STEP_NAMES[check.target]), text, outcome=outcome.value))
     if why := why_unfinished(traced):
         findings.append(

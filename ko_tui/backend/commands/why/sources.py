@@ -4,32 +4,61 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from itertools import starmap
 
+from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.progress import step
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.ping_note import note_ping
 from ko_tui.backend.commands.query import Frontend, Result, all_ok
 from ko_tui.backend.commands.workloads import with_chosen_pods
 from ko_tui.backend.model.current import current_model
-from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import inventory_findings
 from ko_tui.backend.model.names.lookup import find_destination
 from ko_tui.backend.model.node_limit import NodeLimit
+from ko_tui.backend.network.services.endpoints import backend_nodes
+from ko_tui.backend.paths.connection.summary import ConnectionSummary
 from ko_tui.backend.paths.reach.later_packets import rules_for_later_packets, unread_meters
 from ko_tui.backend.paths.reach.policy_rows import failed_comparison
 from ko_tui.backend.paths.reach.reachability import reach
-from ko_tui.backend.paths.reach.result import Reach, ReachState
 from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest, check_request, parse_words
 from ko_tui.texts.i18n import N_, tr
+
+
+class SourceRow(Struct, frozen=True):
+    """The connection from one source."""
+
+    source: Endpoint
+    summary: ConnectionSummary
+
+    not_in_json = ("source", "summary")
+    also_in_json = {
+        "source.key": "source",
+        "source.node": "node",
+        "summary.outcome": "outcome",
+        "summary.reason": "reason",
+        "summary.why": "why",
+        "summary.works": "reached",
+        "summary.missed": "missed",
+        "summary.tried": "tried",
+    }
+
+    @property
+    def is_by_design(self) -> bool:
+        """Whether it is configured on purpose, or depends on an underlay's physical network, which is never read."""
+        is_physical = self.summary.works is None and bool(self.source.vlan) and not self.summary.is_unread
+        return is_physical or self.summary.is_intended
 
 
 class SourcesResult(Result, frozen=True):
     """``ok`` is whether all ``sources`` can connect. There is a finding for each reason why some cannot."""
 
-    sources: Sequence[Reach] = ()
+    sources: Sequence[SourceRow] = ()
 
 
 def check_sources(
@@ -60,8 +89,8 @@ def check_sources(
 
 def _trace_all(
     cluster: Cluster, request: TraceRequest, nodes: NodeLimit, cancel: Cancel, frontend: Frontend
-) -> tuple[list[Reach], bool]:
-    """Return the result of each source, and whether all sources were traced."""
+) -> tuple[list[SourceRow], bool]:
+    """Return the result of each source, and whether all were traced, and the nodes of all receivers queried."""
     request = with_chosen_pods(cluster, request, frontend)
     destination = find_destination(cluster, request.destination, request.namespace)
     if cluster.live:  # the note then reads the copies, and needs no queries of its own
@@ -76,22 +105,32 @@ def _trace_all(
         frontend.note(
             tr("stopped after {count:,} of {total:,} sources.", count=len(sources), total=counter.count)
         )
-    return sources, len(sources) >= counter.count
+    has_all_receivers = all(map(nodes.allows, backend_nodes(cluster, destination)))
+    return list(starmap(SourceRow, sources)), len(sources) >= counter.count and has_all_receivers
 
 
-def _answers(sources: Sequence[Reach], *, faults_only: bool) -> list[bool | None]:
+def _answers(sources: Sequence[SourceRow], *, faults_only: bool) -> list[bool | None]:
     """Return whether each source connects. Sources that do not apply decide only if there are no others."""
     judged = [
-        source.reached
+        source.summary.works
         for source in sources
-        if source.state is not ReachState.NOT_APPLICABLE and not (faults_only and source.is_by_design)
+        if not source.summary.is_separate and not (faults_only and source.is_by_design)
     ]
-    return judged or [source.reached for source in sources]
+    return judged or [source.summary.works for source in sources]
 
 
-def _findings(results: Sequence[Reach]) -> Iterator[Finding]:
-    """Yield each distinct finding once, with its first source as the object, and the number of its sources."""
-    counts = Counter((result.key, result.why) for result in results)
-    for result in results:
-        if result.finding is not None and (count := counts.pop((result.key, result.why), 0)):
-            yield replace(result.finding, object=result.source.key, facts={"sources": count})
+def _findings(rows: Sequence[SourceRow]) -> Iterator[Finding]:
+    """Yield each distinct reason once, with its first source as the object, and the number of its sources."""
+    counts = Counter((row.summary.reason, row.summary.why) for row in rows)
+    for row in rows:
+        summary = row.summary
+        if (summary.problem or not summary.works) and (count := counts.pop((summary.reason, summary.why), 0)):
+            yield Finding(
+                {False: Severity.CRITICAL, None: Severity.UNKNOWN, True: Severity.WARNING}[summary.works],
+                summary.reason,
+                summary.why,
+                next_step=summary.fix,
+                object=row.source.key,
+                facts={"sources": count},
+                cause=summary.cause,
+            )

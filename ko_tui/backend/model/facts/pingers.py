@@ -34,6 +34,14 @@ class PingTarget(NamedTuple):
     pod: str = ""
 
 
+class PingTest(NamedTuple):
+    """The last test of a target: its ``age`` in seconds, and the number of ``failures`` in a row."""
+
+    age: float
+    target: PingTarget
+    failures: int
+
+
 class PingerResults(NamedTuple):
     """The targets whose last test by the ``pod`` has ``passed`` or ``failed``. A single failure is only ``suspect``."""
 
@@ -60,21 +68,36 @@ def _results(model: Model, node: str) -> PingerResults:
     return read_pinger(model.cluster, node, model.node_max_age(node, MAX_AGE))
 
 
+@fact(PINGER)
+def last_tests(model: Model, node: str) -> Sequence[PingTest]:
+    """Return the tests behind :func:`pinger_results`. They change with each round. Raises UnreadError."""
+    return (
+        _read_tests(model.cluster, node, model.node_max_age(node, MAX_AGE))[1]
+        if pinger_results(model, node).pod
+        else ()
+    )
+
+
 def read_pinger(cluster: Cluster, node: str, max_age: float = THIS_QUESTION) -> PingerResults:
     """Return the results on a node; none if it has no pinger, or logs may not be read. Raises KoError."""
+    pod, tests = _read_tests(cluster, node, max_age)
+    failed = frozenset(test.target for test in tests if test.failures)
+    passed = frozenset(test.target for test in tests) - failed
+    if sum(test.failures for test in tests) < MIN_FAILURES:
+        return PingerResults(pod, passed, suspect=failed)
+    return PingerResults(pod, passed, failed)
+
+
+def _read_tests(cluster: Cluster, node: str, max_age: float) -> tuple[str, list[PingTest]]:
+    """Return the key of the pinger on a node, and its recent tests."""
     pingers = cluster.cache.get(_Pingers, lambda: _ready_pingers(cluster), max_age=THIS_QUESTION).value
     pod = pingers.by_node.get(node)
     if pod is None:
-        return PingerResults()
+        return "", []
     tests = cluster.cache.get((PINGER, node), lambda: _last_tests(cluster, pod), max_age=max_age).value
     if isinstance(tests, UnreadError):
         raise tests.with_traceback(None)
-    failures = dict(_current(cluster, tests, pod, pingers.by_name))
-    failed = frozenset(target for target, count in failures.items() if count)
-    passed = frozenset(failures.keys() - failed)
-    if sum(failures.values()) < MIN_FAILURES:
-        return PingerResults(pod.key, passed, suspect=failed)
-    return PingerResults(pod.key, passed, failed)
+    return pod.key, list(_current(cluster, tests, pod, pingers.by_name))
 
 
 def _ready_pingers(cluster: Cluster) -> _Pingers:
@@ -105,12 +128,16 @@ def _last_tests(cluster: Cluster, pod: Pod) -> Sequence[tuple[Probe, int]] | Unr
 
 def _current(
     cluster: Cluster, tests: Iterable[tuple[Probe, int]], own: Pod, pingers: Mapping[str, Pod]
-) -> Iterator[tuple[PingTarget, int]]:
-    """Yield the target and the failures of each recent test, except those of itself and of pingers that are gone."""
+) -> Iterator[PingTest]:
+    """Yield each recent test, except those of itself and of pingers that are gone."""
     for probe, failures in tests:
-        if seconds_since(cluster, probe.time) > CURRENT_SECONDS:
+        if (age := seconds_since(cluster, probe.time)) > CURRENT_SECONDS:
             continue
         if probe.kind != "pod":
-            yield PingTarget(probe.kind, probe.name if probe.kind == "node" else "", probe.address), failures
+            yield PingTest(
+                age,
+                PingTarget(probe.kind, probe.name if probe.kind == "node" else "", probe.address),
+                failures,
+            )
         elif (peer := pingers.get(probe.name)) and peer is not own and probe.address in (peer.ip, *peer.ips):
-            yield PingTarget("pod", peer.node, probe.address, peer.key), failures
+            yield PingTest(age, PingTarget("pod", peer.node, probe.address, peer.key), failures)

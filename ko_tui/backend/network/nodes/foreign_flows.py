@@ -7,12 +7,14 @@ from functools import partial
 from typing import Self
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.question import fresh_facts, question
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.facts.drop_counters import NO_COOKIE, drop_counters, is_foreign_drop, read_node
 from ko_tui.backend.model.facts.nodes import (
     CONNECTED,
     all_node_names,
+    bridge,
     controller_status,
     is_controller_paused,
     node_fact,
@@ -55,10 +57,17 @@ class ForeignDrop(Problem, frozen=True):
     )
     table: int | None
     flow: str
+    port: str = ""  # the logical port on this node to which it is limited
 
-    def may_drop(self, protocol: str) -> bool:
-        """Return False if it matches only another IP protocol. Addresses and ports may have been translated."""
-        return matched_transport(self.flow) in (None, protocol)
+    def names(self, nic: Endpoint) -> bool:
+        """Return whether the flow matches the interface or an address of a NIC."""
+        return bool(nic.lsp) and (
+            nic.lsp == self.port or not _values(self.flow).isdisjoint((nic.mac, *nic.ips))
+        )
+
+    def may_drop(self, nic: Endpoint, protocol: str) -> bool:
+        """Return False if it matches only another NIC or IP protocol. Other fields may have been translated."""
+        return self.port in ("", nic.lsp) and matched_transport(self.flow) in (None, protocol)
 
 
 class DropWithoutRow(ForeignDrop, frozen=True):
@@ -78,7 +87,7 @@ class DropWithoutRow(ForeignDrop, frozen=True):
 def check_foreign_drops(model: Model, subject: NodeDrops) -> Iterator[Problem]:
     """Check that each flow with dropped packets has a cookie, or is the default of its table."""
     for flow in filter(is_foreign_drop, _dropping_flows(model, subject.node)):
-        yield ForeignDrop(subject, flow.table, _flow_text(flow))
+        yield ForeignDrop(subject, flow.table, _flow_text(flow), _matched_port(model, subject.node, flow))
 
 
 @NodeDrops.check
@@ -91,7 +100,12 @@ def check_cookies(model: Model, subject: NodeDrops) -> Iterator[Problem]:
     missing = _cookies_without_row(model, node, tuple(sorted({flow.cookie for flow in flows})))
     for flow in flows:
         if flow.cookie in missing:
-            yield DropWithoutRow(subject, flow.table, f"cookie=0x{flow.cookie},{_flow_text(flow)}")
+            yield DropWithoutRow(
+                subject,
+                flow.table,
+                f"cookie=0x{flow.cookie},{_flow_text(flow)}",
+                _matched_port(model, node, flow),
+            )
 
 
 def _dropping_flows(model: Model, node: str) -> list[OpenFlow]:
@@ -121,3 +135,16 @@ def _unknown_cookies(cluster: Cluster, cookies: Iterable[str]) -> set[str]:
 
 def _flow_text(flow: OpenFlow) -> str:
     return ",".join(filter(None, (f"table={flow.table}", f"priority={flow.priority}", flow.match)))
+
+
+def _matched_port(model: Model, node: str, flow: OpenFlow) -> str:
+    for port in bridge(model, node).by_port.values():
+        if f"in_port={port.number}" in flow.match.split(",") or _values(flow.match).intersection(
+            port.addresses
+        ):
+            return port.lsp
+    return ""
+
+
+def _values(match: str) -> set[str]:
+    return {term.rpartition("=")[2] for term in match.split(",")}

@@ -10,17 +10,19 @@ from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.policies import NetworkPolicy
 from ko_tui.backend.access.kinds.services import Service
-from ko_tui.backend.model.facts.pingers import PingerResults, PingTarget, pinger_results
+from ko_tui.backend.model.facts.pingers import PingerResults, PingTarget, PingTest, last_tests, pinger_results
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import ObservedLoss, Problem
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import N_, tr
 
 API_SERVICE = "default/kubernetes"
 DNS_SERVICE = f"{SYSTEM_NAMESPACE}/kube-dns"
+PASSED_SECONDS = 60.0  # for which a reply shows that a tunnel works
 _READ_LOG = N_("Read its log: kubectl logs -n {namespace} {pod_name} --tail=40")
 
 
@@ -28,11 +30,13 @@ class PingerProblem(ObservedLoss, frozen=True):
     """The pinger ``pod`` gets no reply from ``address``. ``involved`` names the subjects on that path."""
 
     verdict = Effect.MAY_STOP
+    evidence = N_("last test {age} s ago")
     effect = N_("Real packets were lost on this path in the pinger's last round.")
     advice = N_("Find where they are lost: ko-tui trace {pod} {address} icmp")
     pod: str
     address: str
     involved: tuple[str, ...]
+    age: int  # of the last test, in seconds
 
     @property
     def connection(self) -> tuple[str, ...]:
@@ -143,31 +147,51 @@ def _nodes_on(path: PacketPath) -> set[str]:
 def check_pinger(model: Model, node: NodeSubject) -> Iterator[Problem]:
     """Check that the pinger of a node reaches the other pingers, the nodes, DNS and the API server."""
     results = pinger_results(model, node.name)
-    if not results.failed:
+    if not (results.failed or results.suspect):
+        return
+    tests = sorted(last_tests(model, node.name), key=lambda test: test.target)
+    failed = [
+        test for test in tests if test.target in results.failed or _is_unrefuted_loss(model, node.name, test)
+    ]
+    if not failed:
         return
     if policy := _selecting_policy(model, results.pod):
         yield Filtered(node, policy)
         return
-    failed = sorted(results.failed)
     if _is_isolated(results):
-        peers = [target for target in failed if target.kind == "pod"]
-        yield Isolated(node, results.pod, peers[0].address, tuple(peer.node for peer in peers))
-        failed = [target for target in failed if target.kind != "pod"]
-    yield from filter(None, (_problem_of(model, node, results.pod, target) for target in failed))
+        peers = [test for test in failed if test.target.kind == "pod"]
+        nodes = tuple(peer.target.node for peer in peers)
+        yield Isolated(node, results.pod, peers[0].target.address, nodes, round(min(peers).age))
+        failed = [test for test in failed if test not in peers]
+    yield from filter(None, (_problem_of(model, node, results.pod, test) for test in failed))
 
 
-def pings_pass_tunnel(model: Model, near: str, far: str) -> bool:
-    """Return whether the last pings between the pingers of two nodes got replies through their tunnel.
+def _is_unrefuted_loss(model: Model, node: str, test: PingTest) -> bool:
+    """Return whether a ping to another pinger was lost, and none has passed since in the other direction.
 
-    Raises UnreadError.
+    That counts at once: a round then waits 30 s for each node that it cannot reach.
     """
-    has_passed = False
-    for node, peer in ((near, far), (far, near)):
-        results = pinger_results(model, node)
-        if peer in _peer_nodes(results.failed | results.suspect):
-            return False
-        has_passed |= peer in _peer_nodes(results.passed) and _is_on_overlay(model, results.pod)
-    return has_passed
+    if not test.failures or test.target.kind != "pod":
+        return False
+    return all(other.failures or other.age >= test.age for other in _pings(model, test.target.node, node))
+
+
+def tunnel_ping(model: Model, near: str, far: str, family: int) -> PingTest | None:
+    """Return the last ping through the tunnel between two nodes, in an IP family if possible; None if none counts."""
+    tests = [test for ends in ((near, far), (far, near)) for test in _pings(model, *ends)]
+    last = min(
+        tests, key=lambda test: ((":" in test.target.address) != (family == 6), test.age), default=None
+    )
+    if last is None or not read_or(False, _is_on_overlay, model, last.target.pod):
+        return None
+    if last.failures:
+        return None if read_or("", _selecting_policy, model, last.target.pod) else last
+    return last if last.age <= PASSED_SECONDS else None
+
+
+def _pings(model: Model, node: str, peer: str) -> list[PingTest]:
+    tests = read_or((), last_tests, model, node)  # the check of the node reports an error
+    return [test for test in tests if (test.target.kind, test.target.node) == ("pod", peer)]
 
 
 def _is_on_overlay(model: Model, key: str) -> bool:
@@ -196,18 +220,20 @@ def _selecting_policy(model: Model, key: str) -> str:
     return min(selecting, default="")
 
 
-def _problem_of(model: Model, node: NodeSubject, pod: str, target: PingTarget) -> Problem | None:
+def _problem_of(model: Model, node: NodeSubject, pod: str, test: PingTest) -> Problem | None:
+    target = test.target
+    age = round(test.age)
     own_port = f"node/{node.name}"
     if target.kind == "pod":
-        return PodUnreached(node, pod, target.address, (target.node, target.pod), target.node)
+        return PodUnreached(node, pod, target.address, (target.node, target.pod), age, target.node)
     if target.kind == "api":
-        return ApiUnreached(node, pod, _cluster_ip(model, API_SERVICE), (own_port, API_SERVICE))
+        return ApiUnreached(node, pod, _cluster_ip(model, API_SERVICE), (own_port, API_SERVICE), age)
     if target.kind == "dns":
-        return DnsFails(node, pod, _cluster_ip(model, DNS_SERVICE), (*_dns_servers(model), DNS_SERVICE))
+        return DnsFails(node, pod, _cluster_ip(model, DNS_SERVICE), (*_dns_servers(model), DNS_SERVICE), age)
     if model.object(Node, target.node) is None:
         return None
     involved = target.node, f"node/{target.node}", own_port
-    return NodeUnreached(node, pod, target.address, involved, target.node)
+    return NodeUnreached(node, pod, target.address, involved, age, target.node)
 
 
 def _cluster_ip(model: Model, key: str) -> str:

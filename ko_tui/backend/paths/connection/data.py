@@ -55,7 +55,6 @@ class Path(Struct, frozen=True, dict=True):
         None  # for a path that passes, in place of those of its last hop
     )
     skips_ovn: bool = False  # the request ends in a kernel, or takes another network
-    tunnels: frozenset[tuple[str, str]] = frozenset()  # the sending and the receiving node of each
     simulations: tuple[Sequence[Step], ...] = ()  # the tables that its packets visit, also those of ARP
 
     @classmethod
@@ -86,6 +85,11 @@ class Path(Struct, frozen=True, dict=True):
         """Whether it was followed to the server's socket, and back to that of the client."""
         sockets = {hop.basis for hop in self.hops if hop.part is Part.SOCKET}
         return sockets == {Basis.READ} and any(hop.part is Part.SOCKET and hop.passes for hop in self.reply)
+
+    @property
+    def has_untested_wire(self) -> bool:
+        """Whether it passes the network between two nodes, and no recent ping has."""
+        return any(hop.part is Part.WIRE and hop.basis is Basis.ASSUMED for hop in self.hops)
 
     @property
     def responds(self) -> bool | None:

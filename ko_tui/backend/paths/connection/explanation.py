@@ -114,7 +114,9 @@ def _summary(connection: ConnectionData) -> Finding:
     name = plan.service.key if plan.service.kind == "service" else plan.request.destination
     values = {"end": name, "count": len(paths), "respond": states[True]}
     title = tr("{respond} of {count} endpoints of {end} are reachable.", **values)
-    if states[None]:
+    if states[True] == len(paths) and any(path.has_untested_wire for path in paths):
+        title = tr("No fault up to the {count} endpoints of {end}. Wire not tested.", **values)
+    elif states[None]:
         title = tr(
             "{respond} of {count} endpoints of {end} are reachable, and {unknown} not checked.",
             unknown=states[None],

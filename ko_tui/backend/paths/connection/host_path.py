@@ -40,7 +40,6 @@ def path_of_walk(walk: Walk, logical: Path, predicted: Leg) -> Path:
             or end.statement.key != PATH_UNREAD
             or any(hop.part is Part.WIRE for hop in record.request)
         ),
-        tunnels=frozenset(record.tunnels),
     )
     if path.is_read and not obstacle(path.hops):
         return _delivered(walk, replace(path, reply_leg=logical.reply_leg if logical.end.passes else None))
@@ -53,6 +52,8 @@ def path_of_walk(walk: Walk, logical: Path, predicted: Leg) -> Path:
 
 def _delivered(walk: Walk, path: Path) -> Path:
     title = tr("{name} gets the request, and the reply returns.", name=walk.server)
+    if path.has_untested_wire:
+        title = tr("No fault up to {name} and back. Wire not tested.", name=walk.server)
     difference = path.legs[0].difference
     steps = (NextStep(difference.key, difference.next_step),) if difference else ()
     request = with_texts(

@@ -183,7 +183,11 @@ def _from_walks(
 
 def loss_between_nodes(key: str, result: Connection) -> Finding | None:
     """Return a note on the only unread part of a path on which a pinger has the problem ``key``. Raises UnreadError."""
-    others = (hop for hop in result.path.hops if not hop.passes and hop.statement.key not in _TUNNEL_PROBLEMS)
+    others = (
+        hop
+        for hop in result.path.hops
+        if not hop.passes and hop.statement.key not in (*_TUNNEL_PROBLEMS, Part.WIRE)
+    )
     if key not in _TUNNEL_PROBLEMS or not result.path.is_read or any(others):
         return None
     examined = result.leg

@@ -5,15 +5,14 @@ from __future__ import annotations
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.connection.data import ConnectionData, Path
 from ko_tui.backend.paths.hops import Hop, obstacle
+from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Basis, Effect, Part
-
-_WORST_FIRST = (Outcome.FAILS, Outcome.BLOCKED, Outcome.NOT_CHECKED, Outcome.ALLOWED, Outcome.DELIVERED)
 
 
 def outcome(connection: ConnectionData) -> Outcome:
     """Return what happens to a connection. It is delivered only if it was tried, or read from socket to socket."""
     hop = deciding_hop(connection)
-    is_read = all(path.is_read for path in connection.paths) and all(
+    is_read = all(map(_is_whole, connection.paths)) and all(
         each.basis is not Basis.ASSUMED for each in connection.shared
     )
     return _outcome_at(hop, is_whole=is_read or hop.basis is Basis.OBSERVED)
@@ -44,12 +43,21 @@ def loses_all(connection: ConnectionData) -> bool:
 
 def worst_path(connection: ConnectionData) -> Path:
     """Return the path with the worst outcome; the shown one if no other is worse."""
-    return min((connection.path, *connection.paths), key=lambda path: _WORST_FIRST.index(path_outcome(path)))
+    return min((connection.path, *connection.paths), key=lambda path: path_outcome(path).rank)
 
 
 def path_outcome(path: Path) -> Outcome:
     """Return what was read about the connections to one endpoint."""
-    return _outcome_at(path.end, is_whole=path.is_read)
+    return _outcome_at(path.end, is_whole=_is_whole(path))
+
+
+def unsent_outcome(error: KoError) -> Outcome:
+    """Return the outcome of a connection for which no packet could be planned, so that it has no hops."""
+    return Outcome.FAILS if error.exit_code == 1 else Outcome.NOT_CHECKED
+
+
+def _is_whole(path: Path) -> bool:
+    return path.is_read and not path.has_untested_wire
 
 
 def _outcome_at(hop: Hop, *, is_whole: bool) -> Outcome:

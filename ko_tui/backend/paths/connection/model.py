@@ -27,9 +27,7 @@ class Connection(ConnectionData, frozen=True, dict=True):
     @property
     def works(self) -> bool | None:
         """The outcome as yes or no; None if it is not checked."""
-        if self.outcome is Outcome.NOT_CHECKED:
-            return None
-        return self.outcome in (Outcome.DELIVERED, Outcome.ALLOWED)
+        return self.outcome.works
 
     @cached_property
     def diagnosis(self) -> Diagnosis:

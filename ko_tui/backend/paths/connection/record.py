@@ -7,6 +7,7 @@ from contextlib import contextmanager
 
 from msgspec.structs import replace
 
+from ko_tui.backend.model.facts.pingers import PingTest
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import UnreadError
@@ -37,7 +38,7 @@ class PathRecord:
         self.expected = expected  # the endpoints that the Service has
         self.request: list[Hop] = []
         self.reply: list[Hop] = []
-        self.tunnels: set[tuple[str, str]] = set()  # the sending and the receiving node of each
+        self.tunnels: set[frozenset[str]] = set()  # the two nodes of each
         self.endpoint = endpoint
         self.endpoints: Sequence[str] = ()
         self.detour = ""  # a sentence on an unusual translation, which may explain a later loss
@@ -72,9 +73,20 @@ class PathRecord:
         """Add a part that cannot be read, and is taken to pass the packet."""
         self.current.append(Hop(part, place, text, basis=Basis.ASSUMED))
 
-    def add_wire(self) -> None:
-        """Add that the packet passes the physical network between two nodes."""
-        self.assume(Part.WIRE, "", tr("not tested between the nodes; --probe tests it"))
+    def add_wire(self, ping: PingTest | None = None) -> None:
+        """Add the physical network between two nodes, with the last ``ping`` that has tested it."""
+        if ping is None:
+            self.assume(Part.WIRE, "", tr("not tested between the nodes; --probe tests it"))
+        elif ping.failures:
+            self.add(
+                Part.WIRE,
+                "",
+                tr("a ping between the nodes was lost {age:.0f} s ago", age=ping.age),
+                Effect.MAY_STOP,
+            )
+        else:
+            text = tr("a ping between the nodes passed {age:.0f} s ago", age=ping.age)
+            self.current.append(Hop(Part.WIRE, "", text, basis=Basis.OBSERVED))
 
     def choose(self, endpoints: Sequence[str]) -> str:
         """Return the ``ADDRESS:PORT`` that this connection is balanced to."""

@@ -16,6 +16,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import node_with_address, owner_of_address
 from ko_tui.backend.model.unread import UnreadError, read_if_available
 from ko_tui.backend.paths.connection.data import Path
+from ko_tui.backend.paths.diagnosis.internal_addresses import UNTRANSLATED
 from ko_tui.backend.paths.hops import Hop, physical_route
 from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.errors import KoError
@@ -57,8 +58,15 @@ def reentry_hop(path: Path) -> Hop | None:
         return Hop(Part.WIRE, address, UnreadError.of(error, "").what, Effect.NOT_READ)
 
 
+def is_diverted(leg: Leg) -> bool:
+    """Return whether a route sends a request out of the cluster, although its destination is inside."""
+    return leg.end.statement.key in ("rerouted_out", UNTRANSLATED) and not leg.traced.is_reply
+
+
 def _enters_again(leg: Leg, address: str) -> bool:
     model = leg.model
+    if is_diverted(leg):
+        return True
     if not leg.traced.goes_to_physical_network:
         return bool(known_bindings(model).localnet_of(leg.plan.destination.lsp)) or _is_eip(model, address)
     if node_with_address(model.cluster, address):

@@ -18,6 +18,7 @@ from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.recording import checked_replay
 from ko_tui.backend.paths.connection.reentry import walk_reentry
 from ko_tui.backend.paths.connection.tracing import trace_reply, trace_whole_path
+from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.local import stage_texts
 from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
@@ -30,6 +31,7 @@ from ko_tui.backend.paths.trace.sender_port import (
     NoLocalEndpointError,
 )
 from ko_tui.errors import KoError
+from ko_tui.ovn.effects import Basis, Part
 
 VERDICT_ERRORS = (
     NoDestinationMacError,
@@ -72,7 +74,8 @@ def follow_connections(
 ) -> list[Connection | KoError]:
     """Return the whole connection or the error of each request. Raises only when cancelled.
 
-    The ``unowned`` addresses belong to no pod or Service, which saves the search for one.
+    The ``unowned`` addresses belong to no pod or Service, which saves the search for one. If a request names a
+    backend, the others of its Service are only assumed to respond.
     """
     make = partial(_plan, cluster, unowned)
     follow = partial(_follow, cluster, cancel)
@@ -101,7 +104,8 @@ def _follow(cluster: Cluster, cancel: Cancel | None, plan: TracePlan | KoError) 
     if isinstance(plan, KoError):
         return plan
     try:
-        return complete_connection(cluster, trace_whole_path(cluster, plan, cancel=cancel), cancel=cancel)
+        result = complete_connection(cluster, trace_whole_path(cluster, plan, cancel=cancel), cancel=cancel)
     except KoError as error:
         check_cancelled()
         return error
+    return result.depending_on(Hop(Part.SERVICE, "", basis=Basis.ASSUMED)) if plan.request.backend else result

@@ -17,6 +17,7 @@ from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import is_of_problem, unread_finding
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import UnreadError, read_or
+from ko_tui.backend.network.nodes.pinger import tunnel_ping
 from ko_tui.backend.paths.connection.devices import Direction, pass_device
 from ko_tui.backend.paths.connection.faults import AFTER_SYN
 from ko_tui.backend.paths.connection.legs import ack_plan, delivered_packet
@@ -121,7 +122,6 @@ def _check_walk(walk: Walk, traces: Sequence[tuple[Leg, DatapathTrace | KoError]
     else:
         whole.request[walk.legs.exit : walk.legs.exit] = hops
         whole.reply[-1:-1] = record.reply
-    whole.tunnels |= record.tunnels
     if _ends_on_first_node(walk, record):
         walk.entry = walk.legs.exit + len(hops)
 
@@ -203,8 +203,10 @@ def _check_leg(leg: Leg, trace: DatapathTrace | KoError, record: PathRecord) -> 
     for before, after in pairwise(trace.passes):
         if before.sent and before.sent.tunnel:
             pass_tunnel(leg.model, before.sent.tunnel, before.node, after.node, record)
-            record.tunnels.add((before.node, after.node))
-        if before.node != after.node:
+            if (ends := frozenset((before.node, after.node))) not in record.tunnels:  # a ping tests both ways
+                record.tunnels.add(ends)
+                record.add_wire(tunnel_ping(leg.model, before.node, after.node, leg.plan.packet.family))
+        elif before.node != after.node:
             record.add_wire()
     _check_end(leg, trace)
     for port in _receivers(leg)[:1]:

@@ -27,7 +27,12 @@ def shown_trace(connection: ConnectionData, diagnosis: Diagnosis) -> ExplainedTr
     if path.skips_ovn or path.end.part is Part.BYPASS:
         flows = replace(flows, hops=flows.hops[:1], nodes=flows.nodes[:1], skips_stages=True)
     unusual = (hop for hop in path.reply if not (hop.is_routine or hop.effect is Effect.REWRITES))
-    wires = (hop for other in connection.paths for hop in other.hops if hop.part is Part.WIRE and hop.passes)
+    wires = (
+        hop
+        for other in connection.paths
+        for hop in other.hops
+        if hop.part is Part.WIRE and hop.basis is Basis.ASSUMED
+    )
     before = _rows(connection, (*connection.shared, *path.request[: path.entry]))
     after = _rows(connection, (*path.request[path.entry :], *unusual, *wires, *connection.attempts))
     client = connection.plan.client

@@ -16,10 +16,9 @@ from ko_tui.backend.paths.connection.hosts import Host, Hosts
 from ko_tui.backend.paths.connection.kernel import Routed
 from ko_tui.backend.paths.connection.legs import Legs, delivered_packet
 from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, noting, reading
-from ko_tui.backend.paths.connection.reentry import is_for_cluster
+from ko_tui.backend.paths.connection.reentry import is_diverted, is_for_cluster
 from ko_tui.backend.paths.connection.sockets import accept
 from ko_tui.backend.paths.connection.tunnels import check_neighbour
-from ko_tui.backend.paths.diagnosis.internal_addresses import UNTRANSLATED
 from ko_tui.backend.paths.hops import Hop, physical_route
 from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.errors import KoError
@@ -168,7 +167,7 @@ class Walk:
     def _check_diversion(self, leg: Leg) -> None:
         """Name the route that sends a request out of the cluster, since its path cannot be read from there."""
         finding = leg.end.statement
-        if finding.key in ("rerouted_out", UNTRANSLATED) and not leg.traced.is_reply:
+        if is_diverted(leg):
             self.record.request.append(Hop.unread(Part.WIRE, "", replace(finding, severity=Severity.UNKNOWN)))
 
     def _by_network(self, host: Host, routed: Routed) -> tuple[Host, Routed]:

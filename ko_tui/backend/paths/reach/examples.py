@@ -18,7 +18,7 @@ from ko_tui.backend.paths.diagnosis.cause import rules_selecting
 from ko_tui.backend.paths.reach.likeness import Kinds
 from ko_tui.backend.paths.reach.named_senders import NamedSenders
 from ko_tui.backend.paths.reach.policy_rows import failed_comparison
-from ko_tui.backend.paths.reach.result import Reach
+from ko_tui.backend.paths.reach.renaming import cause_is_named_like, summary_text
 from ko_tui.backend.paths.reach.results import Example, Part
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.reach.tracer import DestinationTracer
@@ -108,7 +108,7 @@ class Examples:
 
     def _trace(self, way: Way, endings: Endings, source: Endpoint) -> _Shared:
         example, check = way.tracer.trace(source, way.backend)
-        is_plain = example.reach.finding is None and example.reach.tried == 1
+        is_plain = not example.summary.reason and example.summary.tried == 1
         sources = self._alike(source, endings, example, check)
         receivers = self._alike(way.receiver, endings, example, check) or -1
         if check.gateways:
@@ -116,7 +116,7 @@ class Examples:
                 other for other in self._roster.members(sources) if _nat_agrees(way, check, source, other)
             )
             receivers = self._roster.bit(way.receiver) or -1
-        quoted = self._quoted(endings, example.reach)
+        quoted = self._quoted(endings, example.summary.why)
         sources &= self._same_side(source, [*quoted, *self._other_receivers(way, endings, check)])
         receivers &= self._same_side(way.receiver, quoted)
         sources &= self._routed_alike(source, way.receiver, endings)
@@ -129,10 +129,10 @@ class Examples:
                 receivers &= self._selected_alike(way.tracer.cluster, cause, way.receiver)
         return _Shared(sources, receivers, None if is_plain else example)
 
-    def _quoted(self, endings: Endings, reach: Reach) -> list[int]:
+    def _quoted(self, endings: Endings, why: str) -> list[int]:
         """Return the bit of each sender in a rule that a reason quotes. There, its name must not be replaced."""
         rules = (end.flow.match if end.flow and end.flow.is_rule else end.route.match for end in endings)
-        names = {name for rule in rules for name in _ADDRESS_OR_PORT.findall(rule) if name in reach.why}
+        names = {name for rule in rules for name in _ADDRESS_OR_PORT.findall(rule) if name in why}
         senders = self._roster.senders if any(name.startswith('"') for name in names) else ()
         ports = (self._roster.bit(sender) for sender in senders if f'"{sender.lsp}"' in names)
         return [*map(self._roster.with_address, names), *ports]
@@ -179,29 +179,28 @@ class Examples:
         """Return the senders that can take the place of one end of a traced connection; 0 if it is not one."""
         roster = self._roster
         bit = roster.bit(end)
-        if not bit or _is_unique(endings, check) or example.reach.cause_is_named_like(end):
+        if not bit or _is_unique(endings, check) or cause_is_named_like(example.summary, end):
             return bit
         if end.kind == "node":  # its own routes decide whether its packets enter OVN
             return bit
         is_dropped = all(ending.acl and not ending.is_reply for ending in endings)
         kinds = self._kinds.when_dropped if is_dropped else self._kinds.when_passed
-        return next(kind for kind in kinds if kind & bit) & self._in_same_place(
-            end, endings, example.reach, check
-        )
+        return next(kind for kind in kinds if kind & bit) & self._in_same_place(end, endings, example, check)
 
-    def _in_same_place(self, end: Endpoint, endings: Endings, reach: Reach, check: QuickTracer) -> int:
+    def _in_same_place(self, end: Endpoint, endings: Endings, example: Example, check: QuickTracer) -> int:
         """Return the senders that share an end's node, switch and security groups, as far as those matter."""
         roster = self._roster
-        if not check.legs and end is not reach.source:  # the source has found no next hop
-            return self._same_side(end, [roster.on_switch[reach.source.switch]])
+        summary = example.summary
+        if not check.legs and end is not example.source:  # the source has found no next hop
+            return self._same_side(end, [roster.on_switch[example.source.switch]])
         alike = -1
-        if not check.legs or any(end.node in text for text in reach.texts):
+        if not check.legs or end.node in summary_text(summary):
             alike = roster.on_node[end.node]
         if any(ending.acl and SECURITY_GROUP_PREFIX in ending.acl.match for ending in endings):
             alike &= roster.groups(_SECURITY_GROUPS)[end.security_groups]
-        if (endings == _WORKS and reach.reached) or all(ending.acl for ending in endings):
+        if (endings == _WORKS and not summary.reason) or all(ending.acl for ending in endings):
             return alike & self._same_side(
-                end, [roster.on_switch.get(reach.cause.name, 0)] if reach.cause else []
+                end, [roster.on_switch.get(summary.cause.name, 0)] if summary.cause else []
             )
         return alike & roster.on_switch[end.switch]
 

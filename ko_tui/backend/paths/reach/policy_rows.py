@@ -24,7 +24,7 @@ from ko_tui.backend.network.policies.acls import EGRESS, INGRESS
 from ko_tui.backend.network.policies.written_rows.differences import PolicyDifference
 from ko_tui.backend.network.row_checks import filter_subjects
 from ko_tui.backend.network.services.endpoints import backend_pods
-from ko_tui.backend.paths.reach.result import Reach
+from ko_tui.backend.paths.connection.summary import ConnectionSummary
 from ko_tui.backend.paths.reach.results import Results
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.trace.request import TraceRequest
@@ -86,9 +86,11 @@ def with_policy_differences(
     receivers = [roster.endpoints[key] for key in pods if key in roster.endpoints] or [results.destination]
     finding_of = cache(PolicyDifference.connection_finding)
     marked = []
-    for result in results.only(_concerned(differences, roster, receivers)):
-        if difference := next(_differences_of(differences, result, receivers, request.family or 0), None):
-            marked.append(_marked(result, finding_of(difference)))
+    for source, result in results.only(_concerned(differences, roster, receivers)):
+        if difference := next(
+            _differences_of(differences, source, result, receivers, request.family or 0), None
+        ):
+            marked.append((source, _marked(result, difference, finding_of(difference))))
     return results.with_results(marked)
 
 
@@ -107,13 +109,17 @@ def _concerned(differences: PolicyDifferences, roster: Roster, receivers: Sequen
 
 
 def _differences_of(
-    differences: PolicyDifferences, result: Reach, receivers: Sequence[Endpoint], family: int
+    differences: PolicyDifferences,
+    source: Endpoint,
+    result: ConnectionSummary,
+    receivers: Sequence[Endpoint],
+    family: int,
 ) -> Iterator[PolicyDifference]:
-    is_dropped = result.key == "acl"
-    if not is_dropped and not (result.reached and result.finding is None):
+    is_dropped = result.reason == "acl"
+    if result.reason and not is_dropped:
         return
     for receiver in receivers:
-        sender = result.source.nic_to(receiver.ips)
+        sender = source.nic_to(receiver.ips)
         version = family or (4 if sender.ip(4) and receiver.ip(4) else 6)
         for nic, direction, peer in ((sender, EGRESS, receiver), (receiver, INGRESS, sender)):
             for difference in _differences_at(
@@ -128,12 +134,14 @@ def _differences_at(differences: PolicyDifferences, passage: AclPassage) -> Iter
         yield from (item for item in differences.get(end, ()) if item.may_change(passage))
 
 
-def _marked(result: Reach, drift: Finding) -> Reach:
+def _marked(result: ConnectionSummary, difference: PolicyDifference, drift: Finding) -> ConnectionSummary:
     """Return a result with a difference. One in the policy's peers or members replaces the rule as the reason."""
-    if result.finding is None:
-        return replace(result, finding=drift)
-    title = drift.title if drift.facts["table"] != "ACL" else join(" ", (result.why, drift.title))
-    finding = replace(
-        result.finding, title=title, next_step=drift.next_step, cause=result.cause or drift.cause
+    why = join(" ", (result.why, drift.title)) if result.why and difference.table == "ACL" else drift.title
+    return replace(
+        result,
+        problem=difference,
+        reason=result.reason or drift.key,
+        why=why,
+        fix=drift.next_step,
+        cause=result.cause or drift.cause,
     )
-    return replace(result, finding=finding, reasons=tuple(title for _ in result.reasons), intended=None)

@@ -56,9 +56,13 @@ class SharedTraces:
         with SIMULATOR_LOCK:
             for stand_in, example in working:
                 if stand_in.stands_for(sender):
-                    return replace(example, reach=replace(example.reach, source=source))
+                    return replace(example, source=source)
         example, check = self._tracer.trace(source)
-        if example.reach.reached and _is_decided_by_flows(source, check) and len(working) < MAX_STAND_INS:
+        if (
+            not example.summary.reason
+            and _is_decided_by_flows(source, check)
+            and len(working) < MAX_STAND_INS
+        ):
             with SIMULATOR_LOCK:
                 working.append((StandIn(simulator.southbound, simulator.index, sender, check.runs), example))
         return example

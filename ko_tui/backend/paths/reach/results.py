@@ -10,12 +10,13 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.paths.reach.result import Reach, for_sources, renamed, service_reach
+from ko_tui.backend.paths.connection.summary import ConnectionSummary, summarize_endpoints
+from ko_tui.backend.paths.reach.renaming import for_sources, renamed
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.texts.i18n import english
 from ko_tui.util.bit_masks import lowest_bit, overlay
 
-_WORST_FIRST = {False: 0, None: 1, True: 2}
+SourceSummary = tuple[Endpoint, ConnectionSummary]
 
 
 class Example(Struct, frozen=True, eq=False):
@@ -24,14 +25,15 @@ class Example(Struct, frozen=True, eq=False):
     ``backend`` is the pod or address behind a Service if the result is for that alone.
     """
 
-    reach: Reach
+    summary: ConnectionSummary
+    source: Endpoint
     destination: Endpoint
     backend: Endpoint | None = None
 
-    def between(self, source: Endpoint, destination: Endpoint, receiver: Endpoint) -> Reach:
+    def between(self, source: Endpoint, destination: Endpoint, receiver: Endpoint) -> ConnectionSummary:
         """Return the result for other ends."""
         backends = [(self.backend, receiver)] if self.backend else []
-        return renamed(self.reach, source, (self.destination, destination), *backends)
+        return renamed(self.summary, (self.destination, destination), *backends, (self.source, source))
 
 
 Part = tuple[int, Example]
@@ -47,21 +49,14 @@ class Leg(NamedTuple):
 
 
 class Results(Struct, frozen=True):
-    """``pools`` has the legs for each mask of sources. Iteration yields a result for each source, the worst first.
-
-    Only the sources in the mask ``checked`` are known to have working nodes: see ``Reach.only_ovn``.
-    """
+    """``pools`` has the legs for each mask of sources. Iteration yields each source, the worst first."""
 
     roster: Roster
     destination: Endpoint
     pools: Sequence[tuple[int, Sequence[Leg]]] = ()
-    checked: int = -1
 
-    def __iter__(self) -> Iterator[Reach]:
-        results = (
-            each for mask, reach in self._blocks() for each in for_sources(reach, self.roster.members(mask))
-        )
-        return iter(sorted(results, key=_order))
+    def __iter__(self) -> Iterator[SourceSummary]:
+        return iter(sorted(self._unsorted(), key=_order))
 
     def only(self, sources: int) -> Results:
         """Return the results of some sources."""
@@ -69,7 +64,7 @@ class Results(Struct, frozen=True):
 
     def with_examples(self, examples: Iterable[Example]) -> Results:
         """Return the results with those of some single sources added or replaced."""
-        parts = [(self.roster.bit(example.reach.source), example) for example in examples]
+        parts = [(self.roster.bit(example.source), example) for example in examples]
         if not parts:
             return self
         sources = sum(mask for mask, _ in parts)
@@ -77,18 +72,18 @@ class Results(Struct, frozen=True):
             self, pools=[*self.only(~sources).pools, (sources, [Leg(self.destination, "", parts)])]
         )
 
-    def with_results(self, results: Iterable[Reach]) -> Results:
-        return self.with_examples(Example(reach, self.destination) for reach in results)
+    def with_results(self, results: Iterable[SourceSummary]) -> Results:
+        return self.with_examples(Example(summary, source, self.destination) for source, summary in results)
 
     def with_copies(self, originals: Mapping[int, int]) -> Results:
         """Return the results with further sources. The bit of each is mapped to that of one with the same result."""
         return self.with_results(
-            replace(reach, source=self.roster.senders[lowest_bit(copy)])
+            (self.roster.senders[lowest_bit(copy)], summary)
             for copy, original in originals.items()
-            for reach in self.only(original)
+            for _, summary in self.only(original)
         )
 
-    def _blocks(self) -> Iterator[tuple[int, Reach]]:
+    def _unsorted(self) -> Iterator[SourceSummary]:
         for sources, legs in self.pools:
             parts = [
                 (mask & sources, (position, example))
@@ -98,23 +93,22 @@ class Results(Struct, frozen=True):
             connecting = sources & ~reduce(int.__or__, (mask for mask, _ in parts), 0)
             for mask, examples in overlay(parts) + ([(connecting, ())] if connecting else []):
                 source = self.roster.senders[lowest_bit(mask)]
-                reach = self._reach(source, legs, dict(sorted(examples, key=lambda pair: pair[0])))
-                unchecked = mask & ~self.checked if reach.reached else 0
-                if mask != unchecked:
-                    yield mask ^ unchecked, reach
-                if unchecked:
-                    yield unchecked, replace(reach, only_ovn=True)
+                summary = self._summary(source, legs, dict(sorted(examples, key=lambda pair: pair[0])))
+                yield from for_sources(summary, source, self.roster.members(mask))
 
-    def _reach(self, source: Endpoint, legs: Sequence[Leg], examples: Mapping[int, Example]) -> Reach:
+    def _summary(
+        self, source: Endpoint, legs: Sequence[Leg], examples: Mapping[int, Example]
+    ) -> ConnectionSummary:
         by_backend = {}
         for position, example in examples.items():
             leg = legs[position]
-            reach = example.between(source, self.destination, leg.receiver)
+            summary = example.between(source, self.destination, leg.receiver)
             if example.backend is None:
-                return reach
-            by_backend[leg.backend] = reach
-        return service_reach(source, by_backend, len(legs))
+                return summary
+            by_backend[leg.backend] = summary
+        return summarize_endpoints(by_backend, len(legs))
 
 
-def _order(result: Reach) -> tuple[int, bool, str, str]:
-    return _WORST_FIRST[result.reached], result.partly, english(result.why), result.source.key
+def _order(result: SourceSummary) -> tuple[int, bool, str, str]:
+    source, summary = result
+    return summary.outcome.rank, summary.is_partial, english(summary.why), source.key

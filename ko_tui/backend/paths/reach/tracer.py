@@ -22,15 +22,20 @@ from ko_tui.backend.model.crashes import (
     run_check,
 )
 from ko_tui.backend.model.current import current_model
-from ko_tui.backend.model.findings import is_of_problem, is_up_to_guest
 from ko_tui.backend.model.names.lookup import NotTraceableError
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.logical_walk import walk_neighbours, walk_request, walk_to_endpoint
+from ko_tui.backend.paths.connection.reentry import walk_reentry
 from ko_tui.backend.paths.connection.reply import walk_reply
-from ko_tui.backend.paths.diagnosis.model import Diagnosis
+from ko_tui.backend.paths.connection.summary import (
+    ConnectionSummary,
+    summarize_endpoints,
+    summarize_error,
+    summarize_path,
+)
 from ko_tui.backend.paths.reach.intent import separate_vpcs
-from ko_tui.backend.paths.reach.result import Reach, ReachState, service_reach
 from ko_tui.backend.paths.reach.results import Example
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.trace.address_resolution import may_filter_arp
@@ -41,7 +46,6 @@ from ko_tui.backend.paths.trace.quick import QuickTracer
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.sender_port import NoSenderPortError
 from ko_tui.errors import UsageError
-from ko_tui.ovn.effects import Part
 from ko_tui.ovn.packet import Protocol
 from ko_tui.texts.i18n import tr
 
@@ -58,7 +62,7 @@ class DestinationTracer:
     """Traces a request from any source of a roster.
 
     Without ``names_rules``, a result names the policy that stops the packets, but need not name its rule, and is never
-    marked as intended.
+    marked as separate.
     """
 
     def __init__(
@@ -79,9 +83,9 @@ class DestinationTracer:
         self._new_check = partial(QuickTracer, cluster, cancel, names_rules=names_rules)
         # The destination MAC address, or the result without one, by switch and gateway. A stored error would keep
         # the frames of all callers alive, with diagrams whose memory the garbage collector does not count.
-        self._macs: dict[tuple[str, str], str | Reach] = {}
+        self._macs: dict[tuple[str, str], str | ConnectionSummary] = {}
         # Why the MAC address could not be looked up, by node and switch. Another node may still find it.
-        self._lookup_failures: dict[tuple[str, str], str] = {}
+        self._lookup_failures: dict[tuple[str, str], ConnectionSummary] = {}
 
     @cached_property
     def traces_arp(self) -> bool:
@@ -92,101 +96,85 @@ class DestinationTracer:
         check_cancelled()
         check = self._new_check()
         with collecting_crashes() as crashes:
-            example = run_check(
-                self._trace_source, source.nic_to(self.target.destination.ips), backend, check
-            )
+            example = run_check(self._trace_source, source, backend, check)
         if isinstance(example, Crash) or crashes:
-            return Example(Reach.undecided(source, CRASHED, crashes[0].title), self.target.destination), check
-        return replace(example, reach=replace(example.reach, source=source)), check
+            example = self._example(source, ConnectionSummary(Outcome.NOT_CHECKED, CRASHED, crashes[0].title))
+        return example, check
 
     def _trace_source(self, source: Endpoint, backend: str, check: QuickTracer) -> Example:
         try:
             return self._trace_nic(source, backend, check)
         except NoSenderPortError as error:
-            reach = Reach.blocked(source, error.reason, tr("It has no logical port in OVN."))
-        except NotTraceableError as error:  # the pod is new, or is being deleted
-            reach = Reach.undecided(source, error.reason, tr("Its port is not in the southbound database."))
-        except TraceFailedError as error:
-            reach = Reach.undecided(source, "", error.what)
-        return Example(reach, self.target.destination)
+            summary = replace(summarize_error(error), why=tr("It has no logical port in OVN."))
+        except (NotTraceableError, TraceFailedError) as error:
+            summary = summarize_error(error)
+        return self._example(source, summary)
 
-    def _completed(self, reach: Reach) -> Reach:
-        """Return the result of a source that does not connect, with the state that is intended."""
-        return replace(reach, intended=self._intended_state(reach)) if self._names_rules else reach
+    def _example(self, source: Endpoint, summary: ConnectionSummary, backend: str = "") -> Example:
+        if self._names_rules and self._is_separate(source, summary):
+            summary = replace(summary, is_separate=True)
+        return Example(
+            summary, source, self.target.destination, self._roster.receiver(backend) if backend else None
+        )
 
-    def _intended_state(self, reach: Reach) -> ReachState | None:
-        if reach.reached is False and reach.is_by_policy:
-            return ReachState.PARTLY_BLOCKED if reach.partly else ReachState.BLOCKED
-        is_separate = reach.key in ("other_vpc", "not_balanced") and reach.source.vpc in self._separate_vpcs
-        return ReachState.NOT_APPLICABLE if is_separate or reach.key == "nic_sends" else None
+    def _is_separate(self, source: Endpoint, summary: ConnectionSummary) -> bool:
+        if summary.reason in ("other_vpc", "not_balanced"):
+            return source.nic_to(self.target.destination.ips).vpc in self._separate_vpcs
+        return summary.reason == "nic_sends" and summary.outcome is not Outcome.BLOCKED
 
     @cached_property
     def _separate_vpcs(self) -> set[str]:
         return separate_vpcs(self.cluster, self.target.destination, self._roster.endpoints)
 
     def _trace_nic(self, source: Endpoint, backend: str, check: QuickTracer) -> Example:
-        plan = self._plan_or_result(source)
-        if isinstance(plan, Reach):
-            return Example(self._completed(plan), self.target.destination)
+        plan = self._plan_or_result(source.nic_to(self.target.destination.ips))
+        if isinstance(plan, ConnectionSummary):
+            return self._example(source, plan)
         first = walk_request(replace(plan, lb_dst=backend or plan.lb_dst), check.trace)
         leg = first.legs[0]
         if not leg.service_endpoints or self.request.backend or leg.diagnosis.kernel_route:
-            return Example(self._reach(source, first, check), self.target.destination)
+            return self._example(source, self._with_reply(first, check))
         results = {}
         backends = [backend] if backend else sorted({*leg.service_endpoints})
         for each in backends:
             check_cancelled()
             path = first if leg.went_to(each) else walk_to_endpoint(plan, each, check.trace, first)
-            results[each] = self._reach(source, path, check)
+            results[each] = self._with_reply(path, check)
         if backend:
-            return Example(results[backend], self.target.destination, self._roster.receiver(backend))
-        return Example(service_reach(source, results, len(results)), self.target.destination)
+            return self._example(source, results[backend], backend)
+        return self._example(source, summarize_endpoints(results, len(results)))
 
-    def _plan_or_result(self, source: Endpoint) -> TracePlan | Reach:
+    def _plan_or_result(self, source: Endpoint) -> TracePlan | ConnectionSummary:
         """Return the plan for a source's packet, or else why there is none."""
         location = (source.node, source.switch)
         if location in self._lookup_failures and (source.switch, source.gateway) not in self._macs:
-            return Reach.undecided(source, "", self._lookup_failures[location])
+            return self._lookup_failures[location]
         try:
             return self._plan(source)
         except (ComponentNotFoundError, PodUnreachableError, ExecTimeoutError) as error:
-            self._lookup_failures[location] = error.what
-            return Reach.undecided(source, "", error.what)
+            self._lookup_failures[location] = summarize_error(error)
+            return self._lookup_failures[location]
         except (NoDestinationMacError, NotTraceableError, UsageError) as error:
-            result = (Reach.undecided if error.may_arrive else Reach.blocked)(
-                source, error.reason, error.what
-            )
+            result = summarize_error(error)
             names_source = isinstance(error, WrongGatewayError)
             if isinstance(error, NoDestinationMacError) and not names_source:
                 self._macs[source.switch, source.gateway] = result
             return result
 
-    def _plan(self, source: Endpoint) -> TracePlan | Reach:
+    def _plan(self, source: Endpoint) -> TracePlan | ConnectionSummary:
         key = (source.switch, source.gateway)
         mac = self.request.dst_mac or self._macs.get(key, "")
-        if isinstance(mac, Reach):
-            return replace(mac, source=source)
+        if isinstance(mac, ConnectionSummary):
+            return mac
         request = replace(self.request, source=source.key, dst_mac=mac)
         plan = plan_between(self.cluster, request, source, self.target.destination)
         if plan.proxied is None:  # otherwise each source may get another endpoint
             self._macs[key] = plan.packet.eth_dst
         return plan
 
-    def _reach(self, source: Endpoint, path: Path, check: QuickTracer) -> Reach:
-        """Return the result for the path of a request, with its reply unless that passes a gateway pod."""
+    def _with_reply(self, path: Path, check: QuickTracer) -> ConnectionSummary:
+        """Return the summary for the path of a request, with its reply unless that passes a gateway pod."""
         if path.legs[0].observed.gateway is None:
             path = walk_reply(path, check.trace, self._roster.endpoints)
             path = walk_neighbours(path) if self.traces_arp else path
-        guess = path.legs[0].diagnosis.kernel_route if path.responds else None
-        if path.responds and not guess:
-            return Reach(source, True)
-        finding = guess or Diagnosis(path.end).deciding
-        if path.responds is None and is_of_problem(finding) and not is_up_to_guest(finding):
-            return Reach.in_doubt(source, finding)
-        why = finding.title
-        if finding.key == "leaves":  # the same words for all sources, so that they can be listed together
-            why = tr("Leaves OVN: whether {address} responds is unknown.", address=finding.facts["address"])
-        make = Reach.blocked if path.responds is False else Reach.undecided
-        return self._completed(
-            make(source, finding.key, why, finding.cause if path.end.part is Part.TABLE else None)
-        )
+        return summarize_path(walk_reentry(path))

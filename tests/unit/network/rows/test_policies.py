@@ -18,8 +18,6 @@ from ko_tui.backend.network.policies.rows import LOGGED_ACTIONS_ANNOTATION
 from ko_tui.backend.network.policies.written_rows.differences import _advice
 from ko_tui.backend.paths.connection.tracing import trace_one_path
 from ko_tui.backend.paths.diagnosis.wording import worded
-from ko_tui.backend.paths.reach.reachability import reach
-from ko_tui.backend.paths.reach.result import ReachState
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.request import check_request, parse_words
 from ko_tui.ovn.effects import Effect
@@ -30,6 +28,7 @@ from ko_tui.render.trace.verdict import verdict_line
 from tests.support.changed_rows import ChangedCluster
 from tests.support.differences import check_all_rows, row_differences, row_findings
 from tests.support.saved import uncached
+from tests.support.sources import reach_all
 
 WEB = "web.from.pay.shop"
 PEERS = f"{WEB}.ingress.allow.IPv4.0"
@@ -288,12 +287,12 @@ def test_traces_name_a_stale_peer_and_a_missing_one(cluster: ChangedCluster) -> 
     (cause,) = trace_one_path(session, make_plan(session, to_dns)).diagnosis.causes
     assert cause.key == "drift.policy_too_closed"
 
-    results = {result.source.key: result for result in reach(session, requests["shop/multi"])}
-    assert (results["default/client"].reached, results["default/client"].key) == (
+    results = reach_all(session, requests["shop/multi"])
+    assert (results["default/client"].works, results["default/client"].reason) == (
         True,
         "drift.policy_too_open",
     )
-    assert results["pay-ments/api"].state is ReachState.FAILS
+    assert results["pay-ments/api"].is_lost and not results["pay-ments/api"].is_intended
     assert [key for key, result in results.items() if PEERS in result.why] == [
         "pay-ments/api",
         "default/client",
