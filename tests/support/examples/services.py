@@ -6,7 +6,7 @@ from typing import Any
 
 from ko_tui.backend.access.source import ENDPOINT_SLICES
 from ko_tui.backend.network.services.backends import slices_of
-from ko_tui.backend.network.services.endpoints import NoEndpoints
+from ko_tui.backend.network.services.endpoints import NoEndpoints, UnknownTargetPort
 from ko_tui.backend.network.services.health_check_sources import GatewayInHealthCheck
 from ko_tui.backend.network.services.health_checks import Offline
 from ko_tui.backend.network.services.load_balancer_pods import NoExternalAddress
@@ -26,6 +26,11 @@ def remove_endpoints(cluster: ChangedCluster) -> None:
 def change_selector(cluster: ChangedCluster) -> None:
     remove_endpoints(cluster)
     cluster.edit_object("Service", WEB, lambda service: service["spec"].update(selector={"app": "other"}))
+
+
+def add_unknown_target_port(cluster: ChangedCluster) -> None:
+    port = {"name": "second", "port": 81, "protocol": "TCP", "targetPort": "admin"}
+    cluster.edit_object("Service", WEB, lambda service: service["spec"]["ports"].append(port))
 
 
 def request_load_balancer(cluster: ChangedCluster) -> None:
@@ -63,6 +68,7 @@ def fail_health_check(cluster: ChangedCluster, *, vip: str = "10.96.0.100:80", *
 EXAMPLES = [
     Example(Offline, WEB, fail_health_check, "default/server svc/default/web tcp 80"),
     Example(NoEndpoints, "default/empty", lambda _: None, "default/client svc/default/empty tcp 80"),
+    Example(UnknownTargetPort, WEB, add_unknown_target_port, "default/client svc/default/web tcp 81"),
     Example(SelectorChanged, WEB, change_selector),
     Example(NoExternalAddress, WEB, request_load_balancer),
     Example(GatewayInHealthCheck, "ovn-default", check_from_gateway),

@@ -20,7 +20,6 @@ from ko_tui.backend.network.gateways.subnet_gateways import (
 )
 from ko_tui.backend.network.invalid_matches import InvalidMatch
 from ko_tui.backend.network.services.selected_pods import (
-    NoNamedPort,
     NoPodOfFamily,
     NoReadyAddress,
     why_empty,
@@ -68,7 +67,6 @@ def test_validity_of_a_match(match: str, is_invalid: bool) -> None:
 @pytest.mark.parametrize(
     ("spec", "expected"),
     [
-        ({"ports": [{"port": 53, "targetPort": "other"}]}, NoNamedPort),
         ({"clusterIP": "fd00::a", "clusterIPs": ["fd00::a"]}, NoPodOfFamily),
         ({"selector": None}, NoReadyAddress),
     ],

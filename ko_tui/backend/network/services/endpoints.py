@@ -11,12 +11,13 @@ from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.kinds.services import Service, ServicePort
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import ENDPOINT_SLICES
 from ko_tui.backend.model.facts.controller import controller_flags
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.names.lookup import pods_of
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.shared_facts import question_fact
 from ko_tui.backend.network.services.backends import (
     SERVICE_NAME_LABEL,
@@ -44,6 +45,50 @@ class NoEndpoints(Problem, frozen=True):
 
 class NoEndpointForConnection(NoEndpoints, frozen=True):
     title = N_("svc/{name} has no ready endpoint for this connection")
+
+
+class UnreadyPort(NoEndpoints, frozen=True):
+    title = N_("Port {port} of Service {name} has no ready endpoints")
+
+    port: str
+
+
+class UnknownTargetPort(Problem, frozen=True):
+    key = "service.port"
+    title = N_("Port {port} of Service {name} has no endpoints: no pod has a port named {target}")
+    many = N_("{count} Services have a port without endpoints")
+    brief = N_("port without endpoints")
+    effect = N_("Connections to this port fail.")
+    advice = N_("Correct targetPort, or give the pods a container port with that name and protocol.")
+
+    port: str
+    target: str
+
+
+class UnlistedPort(UnknownTargetPort, frozen=True):
+    title = N_("Port {port} of Service {name} has no endpoints: its EndpointSlices lack this port")
+    advice = N_("Use the same port name in the Service and in its EndpointSlices.")
+
+
+def port_problem(
+    subject: Subject, service: Service, port: ServicePort, backends: Sequence[Backend]
+) -> Problem | None:
+    """Return why a port has no ready endpoint although its Service has some, or None.
+
+    The clients of a headless Service connect to its pods directly, so its ports have no problems.
+    """
+    ready = [backend for backend in backends if backend.ready]
+    if not ready or not (service.cluster_ips or service.rule_vips) or _have_port(ready, port):
+        return None
+    title = f"{port.protocol} {port.port}"
+    if _have_port(backends, port):
+        return UnreadyPort(subject, title)
+    variant = UnknownTargetPort if service.selector and isinstance(port.target_port, str) else UnlistedPort
+    return variant(subject, title, str(port.target_port))
+
+
+def _have_port(backends: Sequence[Backend], port: ServicePort) -> bool:
+    return any(port.name in backend.ports for backend in backends)
 
 
 class ReadyEndpoint(NamedTuple):

@@ -29,7 +29,7 @@ from ko_tui.backend.model.shared_facts import history_fact
 from ko_tui.backend.network.difference import last_change
 from ko_tui.backend.network.ports.subject import needs_port
 from ko_tui.backend.network.services.backends import TRIGGERED_AT, backends_in, slices_of
-from ko_tui.backend.network.services.endpoints import NoEndpoints
+from ko_tui.backend.network.services.endpoints import NoEndpoints, port_problem
 from ko_tui.ovn.ovsdb.history import History
 from ko_tui.ovn.packet import host_of
 from ko_tui.texts.i18n import N_
@@ -60,13 +60,14 @@ class SelectorChanged(LostEndpoints, frozen=True):
 
 @ObjectAudit.check_kinds(Service)
 def check_endpoints(model: Model, subject: ObjectSubject, service: Service) -> Iterator[Problem]:
-    """Check that a Service with EndpointSlices has a ready endpoint in one of them."""
+    """Check that each port of a Service with EndpointSlices has a ready endpoint in one of them."""
     if service.namespace == model.namespace and service.name.startswith(_OWN_PREFIXES):
         return
     slices = _slices(model, service)
-    if not slices or any(backend.ready for backend in backends_in(slices)):
-        return
-    if loss := _loss(model, subject):
+    backends = list(backends_in(slices))
+    if not slices or any(backend.ready for backend in backends):
+        yield from filter(None, (port_problem(subject, service, port, backends) for port in service.ports))
+    elif loss := _loss(model, subject):
         yield loss
     elif service_endpoint(service.raw).ips:
         yield NoEndpoints(subject)

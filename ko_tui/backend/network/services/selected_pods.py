@@ -12,7 +12,6 @@ from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.services.backends import backends_in, slices_of
 from ko_tui.backend.network.services.endpoints import NoEndpoints
-from ko_tui.backend.network.writers.service_backends import target_port
 from ko_tui.ovn.addresses import ip_field
 from ko_tui.texts.i18n import N_
 
@@ -51,14 +50,6 @@ class NoReadyAddress(NoReadyPods, frozen=True):
     )
 
 
-class NoNamedPort(NoReadyPods, frozen=True):
-    title = N_("No ready pod of {name} has a container port with the name and protocol of its targetPort")
-    advice = N_(
-        "Correct targetPort, or name the port in the pods. "
-        "See their ports: kubectl describe pods -n {namespace} -l {selector}"
-    )
-
-
 class NoPodOfFamily(NoReadyPods, frozen=True):
     title = N_("No ready pod of {name} has an address of its IP family")
     advice = N_("Compare its ipFamilies with the pods: kubectl get pods -o wide -n {namespace} -l {selector}")
@@ -86,8 +77,6 @@ def _by_pods(service: Service, pods: Sequence[Pod]) -> type[NoReadyPods]:
     ready = [pod for pod in pods if pod.is_ready]
     if not ready:
         return NoReadyPods if pods else NoSelectedPods
-    if service.ports and not any(target_port(pod, port) for pod in ready for port in service.ports):
-        return NoNamedPort
     families = {ip_field(address) for pod in ready for address in pod.ips}
     if families and service.cluster_ips and families.isdisjoint(map(ip_field, service.cluster_ips)):
         return NoPodOfFamily

@@ -38,7 +38,7 @@ def no_ready_endpoint(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a Service for which its proxy has no endpoint."""
     if trace.proxied is None or trace.proxied.endpoints:
         return None
-    return no_endpoint_finding(trace.proxied.service)
+    return no_endpoint_finding(trace.proxied.service, trace, model)
 
 
 def proxy_node(trace: TracedPacket) -> str | None:

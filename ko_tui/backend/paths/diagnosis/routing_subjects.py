@@ -18,7 +18,7 @@ from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import Routing
 from ko_tui.backend.model.unread import read_if_available
-from ko_tui.backend.network.services.endpoints import NoEndpoints
+from ko_tui.backend.network.services.endpoints import NoEndpoints, UnknownTargetPort
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
 from ko_tui.backend.paths.diagnosis.service_rules import has_other_endpoints
 from ko_tui.backend.paths.diagnosis.subject_rules import packet_path
@@ -27,7 +27,9 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.row_names import gateway_group
 from ko_tui.texts.i18n import join, tr
 
-_EXPLAINED = frozenset({"acl", NoEndpoints.key, "ended", "not_served", "other_vpc", "to_itself"})
+_EXPLAINED = frozenset(
+    {"acl", NoEndpoints.key, UnknownTargetPort.key, "ended", "not_served", "other_vpc", "to_itself"}
+)
 """The reasons for a loss that no row of a switch or router can be behind."""
 _CAUSES_FIRST = {"Vpc": -3, "Subnet": -2, "Node": -1}
 

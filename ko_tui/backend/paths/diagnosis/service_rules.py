@@ -20,7 +20,9 @@ from ko_tui.backend.model.rows import northbound_rows
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.services.endpoints import (
     NoEndpointForConnection,
+    known_backends,
     lacks_ready_endpoint,
+    port_problem,
     ready_endpoints,
     stale_endpoints,
 )
@@ -166,7 +168,7 @@ def without_endpoints(trace: TracedPacket, model: Model) -> Finding | None:
     port = served_port(trace) if is_untranslated and not trace.proxied else None
     if port is None or not lacks_ready_endpoint(model.cluster, service, port.name, trace.packet.family):
         return None
-    return no_endpoint_finding(service)
+    return no_endpoint_finding(service, trace, model)
 
 
 def has_other_endpoints(trace: TracedPacket, model: Model) -> bool:
@@ -179,10 +181,15 @@ def has_other_endpoints(trace: TracedPacket, model: Model) -> bool:
     return {host_of(endpoint.address) for endpoint in ready} != set(map(host_of, backends))
 
 
-def no_endpoint_finding(service: Endpoint) -> Finding:
-    """Return the verdict on a connection to a Service without a ready endpoint."""
-    problem = NoEndpointForConnection(ObjectSubject.named(Service, service.title))
-    return path_finding(problem, problem.verdict, "")
+def no_endpoint_finding(service: Endpoint, trace: TracedPacket, model: Model) -> Finding:
+    """Return the verdict on a connection to a port of a Service without a ready endpoint."""
+    subject = ObjectSubject.named(Service, service.title)
+    problem = None
+    if item := read_or(None, model.object, Service, service.title):
+        wanted = (trace.packet.protocol.upper(), trace.packet.dst_port)
+        port = next((port for port in item.ports if (port.protocol, port.port) == wanted), None)
+        problem = port_problem(subject, item, port, known_backends(model.cluster, service)) if port else None
+    return path_finding(problem or NoEndpointForConnection(subject), Verdict.DROPPED, "")
 
 
 def no_load_balancer(trace: TracedPacket, model: Model) -> Finding | None:

@@ -61,7 +61,7 @@ def _without_backend(trace: TracedPacket, model: Model, unmapped: list[str]) -> 
         return None
     ready = ready_endpoints(model.cluster, service, port.name, trace.packet.family)
     if not ready:
-        return _cause("no_ready_endpoint", no_endpoint_finding(service).title)
+        return _cause("no_ready_endpoint", no_endpoint_finding(service, trace, model).title)
     backends = abbreviate([endpoint.address for endpoint in ready], _MAX_NAMED)
     title = tr(
         "{end} has ready endpoints that the logical flows lack: {backends}.",
