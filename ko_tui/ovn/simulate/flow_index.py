@@ -231,10 +231,6 @@ class FlowTable:
         """Return the flow that the packet hits, or None."""
         return next(iter(self.matching(state)), None)
 
-    def rivals(self, state: State, chosen: CompiledFlow) -> list[CompiledFlow]:
-        """Return the flows of the same priority that match too and do something else, by UUID."""
-        return [flow for flow in self.matching(state) if flow is not chosen]
-
     def remove(self, gone: Container[str]) -> None:
         """Remove flows by UUID. The index must still have their old rows."""
         matches = {uuid: self._body(uuid).match for uuid in self._uuids if uuid in gone}

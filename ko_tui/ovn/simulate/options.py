@@ -34,6 +34,8 @@ class SimulationOptions(Struct, frozen=True):
     """If set, simulate the real network with these connections instead of ovn-trace. ``ct`` is then ignored."""
     next_hop_replies: bool = False
     """Use ``ASSUMED_MAC`` for a next hop without a MAC binding."""
+    tie_winner: str = ""
+    """The UUID of a flow that wins against others of its priority."""
 
 
 class Choices(Struct):
@@ -48,6 +50,7 @@ class Choices(Struct):
     alternatives: list[int] = field(default_factory=list)  # how many there were at each random choice
     corrections: list[str] = field(default_factory=list)  # where the network differs from ovn-trace
     assumed_macs: tuple[int, ...] = ()  # of a next hop without a MAC binding
+    tie_winner: str = ""
 
     def correct(self, key: str) -> None:
         """Record that the network behaves differently from ovn-trace here."""
@@ -69,7 +72,9 @@ class Choices(Struct):
 def initial_choices(options: SimulationOptions) -> Choices:
     """Validate the options and return the choices for one trace. Raises UsageError."""
     states = [ct_state(text) for text in options.ct]
-    choices = Choices(states, select_id=options.select_id, picks=list(options.picks))
+    choices = Choices(
+        states, select_id=options.select_id, picks=list(options.picks), tie_winner=options.tie_winner
+    )
     if options.next_hop_replies:
         choices.assumed_macs = (int(ASSUMED_MAC.replace(":", ""), 16),)
     if options.lb_dst:

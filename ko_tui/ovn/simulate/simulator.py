@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 
 from msgspec import Struct, field
 from msgspec.structs import replace
@@ -17,7 +17,7 @@ from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.packet import TCP_SYN
 from ko_tui.ovn.simulate.clauses import fields_of, next_hop_of
 from ko_tui.ovn.simulate.conntrack import Tracker
-from ko_tui.ovn.simulate.flow_index import FlowIndex, Step
+from ko_tui.ovn.simulate.flow_index import CompiledFlow, FlowIndex, Step
 from ko_tui.ovn.simulate.matching import UNMATCHED, Scope
 from ko_tui.ovn.simulate.microflow import MicroflowError, find_datapath, initial_state, parse_microflow
 from ko_tui.ovn.simulate.network import NetworkWalker
@@ -50,6 +50,7 @@ class Simulation(Struct):
     corrections: tuple[str, ...] = ()
     tracker: Tracker | None = None
     missing_sets: tuple[str, ...] = ()
+    ties: Sequence[tuple[Datapath, Sequence[CompiledFlow]]] = ()  # flows that match with equal priority
     uses_bindings: bool = False
     index: FlowIndex | None = None  # the flows at that time
     _trace: Trace | None = None
@@ -198,9 +199,18 @@ class Simulator:
             corrections=tuple(choices.corrections),
             tracker=walker.tracker,
             missing_sets=tuple(walker.missing_sets),
+            ties=walker.ties,
             uses_bindings=walker.uses_bindings,
             index=self.index,
         )
+
+    def ends_differ(self, simulation: Simulation, tied: Sequence[CompiledFlow]) -> bool:
+        """Return whether the end of a packet depends on which of some flows of equal priority wins."""
+        assert simulation.request is not None
+        datapath, packet, options = simulation.request
+        ends = (_ends(self.send(datapath, packet, replace(options, tie_winner=flow.uuid))) for flow in tied)
+        first = next(ends)
+        return any(other != first for other in ends)
 
     def _scope(self, port_number: Callable[[str], int | None]) -> Scope:
         """Return the names that a microflow may use: port groups are those of no datapath."""
@@ -212,6 +222,13 @@ class Simulator:
             port_number,
             southbound.resident,
         )
+
+
+def _ends(simulation: Simulation) -> list[tuple[Verdict, str, object]]:
+    """Return the verdict, port and headers of each copy of a packet that is not dropped."""
+    headers = {id(stage.stage): stage.packet for stage in simulation.stages()}
+    ends = (end for end in simulation.tree().outcomes if end.verdict is not Verdict.DROPPED)
+    return [(end.verdict, end.port, headers.get(id(end.stage))) for end in ends]
 
 
 def _known_differences(simulation: Simulation) -> tuple[str, ...]:

@@ -104,6 +104,7 @@ class Walker:
         self.southbound = index.southbound
         self.choices = choices
         self.steps: list[Step] = []
+        self.ties: list[tuple[Datapath, Sequence[CompiledFlow]]] = []
         self.missing_sets: dict[str, None] = {}
         self.effects = Effects(index.southbound, choices)
         self.printer = FlowPrinter(index)
@@ -174,7 +175,7 @@ class Walker:
         while True:
             stage = self.index.stage(datapath, pipeline, table)
             if not stage.is_trivial:
-                flow = self.choose(stage.matching(state))
+                flow = self._winner(datapath, stage.matching(state))
                 for match, may_match in stage.missing_sets.items():
                     if may_match(state):
                         self.missing_sets[match] = None
@@ -187,6 +188,14 @@ class Walker:
             flow = flow.filled.get(max(state["chassis"], NO_NODE), flow) if flow.filled else flow
             visited = replace(self.printer.stage(flow), lines=[])
         return Step(datapath, pipeline, table, dict(state), flow, visited)
+
+    def _winner(self, datapath: Datapath, flows: Sequence[CompiledFlow]) -> CompiledFlow | None:
+        """Return the flow to use of those that match, and record a tie."""
+        chosen = self.choose(flows)
+        if len(flows) < 2:
+            return chosen
+        self.ties.append((datapath, flows))
+        return next((flow for flow in flows if flow.uuid == self.choices.tie_winner), chosen)
 
     def _run_nested(
         self,

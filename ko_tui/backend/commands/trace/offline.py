@@ -18,6 +18,7 @@ from ko_tui.backend.commands.trace.reporting import explained_fields
 from ko_tui.backend.commands.trace.reports import FlowsReport, SimulatorOutput
 from ko_tui.backend.commands.trace.why_not import explain_drops
 from ko_tui.backend.model.flows.owners import NorthboundRows
+from ko_tui.backend.paths.diagnosis.model import undefined_path
 from ko_tui.backend.paths.diagnosis.wording import note_text
 from ko_tui.backend.paths.trace.local import simulation_notes
 from ko_tui.backend.paths.trace.request import TraceRequest, with_settings
@@ -91,6 +92,9 @@ def _report(simulator: Simulator, simulation: Simulation) -> FlowsReport:
     flows = explain_trace(simulation.trace())
     notes = simulation_notes(simulator, simulation)
     explained = replace(flows, notes=[*map(note_text, notes), *flows.notes])
+    if tie := undefined_path(notes):
+        explained = replace(explained, effect=Effect.MAY_STOP, headline=tie.title, next_steps=[tie.next_step])
+        return FlowsReport(ok=None, findings=[tie, *notes], **explained_fields(explained))
     return FlowsReport(ok=flows.effect is Effect.PASSES, findings=notes, **explained_fields(explained))
 
 

@@ -16,7 +16,7 @@ from ko_tui.backend.model.packet_findings import warning_note
 from ko_tui.backend.paths.diagnosis.acl_passages import policy_difference
 from ko_tui.backend.paths.diagnosis.cause import find_cause
 from ko_tui.backend.paths.diagnosis.field_to_change import field_to_change
-from ko_tui.backend.paths.diagnosis.model import Diagnosis
+from ko_tui.backend.paths.diagnosis.model import Diagnosis, undefined_path
 from ko_tui.backend.paths.diagnosis.next_steps import next_step, steps_by_flows
 from ko_tui.backend.paths.diagnosis.routing_subjects import routing_difference
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
@@ -88,10 +88,9 @@ def unintended_way(trace: TracedPacket, diagnosis: Diagnosis, difference: Findin
     if fault and hop.effect is not Effect.PASSES:
         title = tr("{fault} Without it: {result}", fault=fault.title, result=diagnosis.headline)
         return Hop.of(Part.ROUTER, fault.object, replace(fault, title=title, verdict=Effect.MAY_STOP))
-    if trace.has_undefined_path and (hop.passes or not is_of_problem(diagnosis.deciding)):
-        fault = difference or warning_note(
-            "undefined_path", tr("Rules of equal priority have different results.")
-        )
+    tie = undefined_path(trace.observed.notes)
+    if tie and (hop.passes or not is_of_problem(diagnosis.deciding)):
+        fault = difference or tie
         return Hop.of(Part.ROUTER, fault.object, replace(fault, verdict=Effect.MAY_STOP))
     may_differ = any("difference" in note.facts or note.key == "unread" for note in diagnosis.findings)
     if hop.effect is Effect.LEAVES and (

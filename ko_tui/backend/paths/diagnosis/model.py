@@ -115,3 +115,17 @@ def _flow_note(text: str) -> Finding:
         return info_note("random_endpoint" if isinstance(text, EndpointRemark) else "flows", str(text))
     key = text.context.removeprefix("note.") if isinstance(text, Phrase) else ""
     return warning_note(key or "flows", text)
+
+
+def undefined_path(notes: Sequence[Finding]) -> Finding | None:
+    """Return the verdict on a packet whose notes have a tie between flows with different results, or None."""
+    if not any(note.facts.get("changes_path") for note in notes):
+        return None
+    return verdict_finding(
+        "undefined_path",
+        Effect.MAY_STOP,
+        tr("Rules of equal priority have different results."),
+        tr(
+            "Give them different priorities. If the northbound rows do not conflict, make ovn-northd recompute."
+        ),
+    )

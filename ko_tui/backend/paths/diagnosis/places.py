@@ -46,7 +46,7 @@ from ko_tui.backend.paths.diagnosis import (
 )
 from ko_tui.backend.paths.diagnosis.cause import CauseDetail, find_cause
 from ko_tui.backend.paths.diagnosis.lossy_hops import action_hops
-from ko_tui.backend.paths.diagnosis.model import unconfirmed_drop
+from ko_tui.backend.paths.diagnosis.model import unconfirmed_drop, undefined_path
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, obstacle
 from ko_tui.errors import KoError
@@ -313,6 +313,8 @@ class _Visit:
 
     def doubt_about(self, loss: Hop) -> Finding | None:
         """Return why the nodes may not lose a packet that the databases do."""
+        if not is_of_problem(loss.statement) and (tie := undefined_path(self._trace.observed.notes)):
+            return tie
         if not _follows_from_databases(self._trace, loss.statement):
             return None
         return next(self.results([subject_rules.outdated_node, _drop_after_commit]), None)

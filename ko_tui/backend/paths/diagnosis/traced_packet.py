@@ -13,6 +13,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.gateways.pods import GatewayPass
 from ko_tui.backend.network.services.proxy import ProxiedService
+from ko_tui.backend.paths.diagnosis.model import undefined_path
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.priorities import policy_purpose
@@ -120,7 +121,7 @@ class TracedPacket(Struct, frozen=True, dict=True):
     @property
     def has_undefined_path(self) -> bool:
         """Whether it matches flows of equal priority with different results."""
-        return any(note.facts.get("changes_path") for note in self.observed.notes)
+        return undefined_path(self.observed.notes) is not None
 
     @property
     def stays_on_switch(self) -> bool:

@@ -27,7 +27,7 @@ from ko_tui.backend.paths.diagnosis.bindings import (
     stop_at_unbound_ports,
     stop_where_misrouted,
 )
-from ko_tui.backend.paths.diagnosis.model import TIE
+from ko_tui.backend.paths.diagnosis.model import TIE, undefined_path
 from ko_tui.backend.paths.diagnosis.traced_packet import SETS_NEXT_HOP
 from ko_tui.backend.paths.trace.model import Leg, TraceFailedError, TracePlan
 from ko_tui.backend.paths.trace.sender_port import sender_port_error
@@ -48,10 +48,7 @@ from ko_tui.ovn.simulate.simulator import Simulation, Simulator, simulate_in_net
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import tr
-from ko_tui.util.regex import regex
 
-_OUTPORT = regex(r'outport = "([^"]+)"')
-_REFUSES = regex(r"\bdrop;|\breject\b|reg8\[1[78]\] = 1")  # the bits are the verdicts of ACLs (ovn-northd(8))
 _WITH_TEXTS = ContextVar("with_texts", default=True)
 
 
@@ -137,6 +134,7 @@ def simulate_verdict(
     )
     with SIMULATOR_LOCK:
         simulation = simulator.send(port.datapath, state_of(packet) | {"inport": port.tunnel_key}, options)
+        ties = [note for note in equal_priority_notes(simulator, simulation) if undefined_path([note])]
     trace = simulation.tree()
     model = current_model(cluster)
     _apply_bindings(plan, trace, model)
@@ -145,6 +143,7 @@ def simulate_verdict(
         plan,
         flows,
         model,
+        ties,
         engine="local",
         connections=simulation.tracker,
         steps=(simulation.steps,),
@@ -232,35 +231,24 @@ def simulation_notes(simulator: Simulator, simulation: Simulation) -> list[Findi
     for match in simulation.missing_sets:
         text = tr("A rule has no effect, because its address set does not exist: {match}", match=match)
         notes.append(warning_note("missing_address_set", text, match=match))
-    return [*notes, *dict.fromkeys(equal_priority_notes(simulator, simulation))]
+    return [*notes, *equal_priority_notes(simulator, simulation)]
 
 
 def equal_priority_notes(simulator: Simulator, simulation: Simulation) -> Iterator[Finding]:
     """Yield a note for each table where several flows match. Open vSwitch does not define which one it takes."""
-    for step in simulation.steps:
-        if step.flow is None:
-            continue
-        rivals = simulator.index.stage(step.datapath, step.pipeline, step.table).rivals(step.state, step.flow)
-        if rivals:
-            text = tr(
-                "{stage} of {datapath}: several flows of priority {priority} match, and each node may "
-                "choose a different one: {choices}.",
-                stage=step.flow.name,
-                datapath=step.datapath.friendly,
-                priority=step.flow.priority,
-                choices=text_for("join.list").join(map(_describe_choice, (step.flow, *rivals))),
-            )
-            differs = any(_result(rival) != _result(step.flow) for rival in rivals)
-            yield warning_note(TIE, text, stage=step.flow.name, changes_path=differs)
-
-
-def _result(flow: CompiledFlow) -> tuple[list[str], bool]:
-    """Return the next hop or the switch port that a flow sets, and whether it refuses the packet."""
-    hops = (
-        SETS_NEXT_HOP.findall(flow.actions_text) if flow.name in ("lr_in_ip_routing", "lr_in_policy") else []
-    )
-    ports = _OUTPORT.findall(flow.actions_text) if flow.name == "ls_in_l2_lkup" else []
-    return hops + ports, bool(_REFUSES.search(flow.actions_text))
+    distinct = {(datapath.friendly, flows[0].uuid): flows for datapath, flows in simulation.ties}
+    for (datapath, _), flows in distinct.items():
+        text = tr(
+            "{stage} of {datapath}: several flows of priority {priority} match, and each node may "
+            "choose a different one: {choices}.",
+            stage=flows[0].name,
+            datapath=datapath,
+            priority=flows[0].priority,
+            choices=text_for("join.list").join(map(_describe_choice, flows)),
+        )
+        differs = simulator.ends_differ(simulation, flows)
+        if differs or not any(flow.trivial for flow in flows):
+            yield warning_note(TIE, text, stage=flows[0].name, changes_path=differs)
 
 
 def _describe_choice(flow: CompiledFlow) -> str:
