@@ -66,6 +66,11 @@ def drops_lines(
         (join("  ", filter(None, (finding.title, finding.next_step))) for finding in report.unread), ""
     )
     lines += _table_lines(shown, width) + _hidden_note(len(rows) - len(shown))
+    if shown and not new_only:
+        lines += [
+            BLANK,
+            *text_lines(tr("A flow counts since it was installed: see AGE in -o wide."), tone="dim"),
+        ]
     if report.has_only_flows:
         lines += [BLANK, [(tr("Only OpenFlow counters were read, not those of the kernel."), "dim")]]
     elif report.nodes_read:
@@ -227,6 +232,8 @@ def _counter_lines(drops: RuleDrops, rows: Iterable[RuleDrops]) -> list[Line]:
     counted = plural(drops.packets, "{count:,} packet", "{count:,} packets")
     if drops.bytes:
         counted = tr("{packets}, {bytes:,} bytes", packets=counted, bytes=drops.bytes)
+    if age := age_text(drops):
+        counted = tr("{counted} in the last {age}", counted=counted, age=age)
     rate = tr("  {rate} now", rate=rate_text(drops.per_second)) if drops.new else ""
     lines: list[Line] = [[(f" {counted}{rate}", "")]]
     if drops.idle is not None:

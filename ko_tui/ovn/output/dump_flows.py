@@ -40,6 +40,15 @@ class OpenFlow(Struct, frozen=True):
         """What identifies a flow on a switch: table, priority and match."""
         return self.table, self.priority, self.match
 
+    def was_reset(self, earlier: OpenFlow, seconds: float) -> bool:
+        """Return whether its counter has restarted since a reading ``seconds`` ago, as when a flow is replaced."""
+        is_younger = self.duration is not None and self.duration < max(earlier.duration or 0.0, seconds)
+        return is_younger or (self.packets or 0) < (earlier.packets or 0)
+
+    def packets_since(self, earlier: OpenFlow, seconds: float) -> int:
+        """Return its packets since a reading ``seconds`` ago; after a reset, those since the reset."""
+        return (self.packets or 0) - (0 if self.was_reset(earlier, seconds) else earlier.packets or 0)
+
 
 def logical_keys(match: str) -> dict[str, int]:
     """Return the tunnel keys that a match names: ``metadata`` the datapath's, ``reg14`` and ``reg15`` the ports'."""
@@ -97,12 +106,12 @@ def total_traffic(flows: Sequence[Rate]) -> Traffic | None:
 
 def rates(before: Sequence[OpenFlow], now: Sequence[OpenFlow], seconds: float) -> list[Rate]:
     """Return the rates between two dumps that were taken ``seconds`` apart, the highest first."""
-    old = {flow.key: flow.packets for flow in before}
+    old = {flow.key: flow for flow in before if flow.packets is not None}
     result = []
     for flow in now:
         last = old.get(flow.key)
         rate = None
         if last is not None and flow.packets is not None and seconds > 0:
-            rate = max(0, flow.packets - last) / seconds
+            rate = flow.packets_since(last, seconds) / seconds
         result.append(Rate(flow, rate))
     return sorted(result, key=lambda rate: (-(rate.per_second or 0.0), -(rate.flow.packets or 0)))

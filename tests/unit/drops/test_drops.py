@@ -222,9 +222,9 @@ def test_a_counter_of_open_vswitch_is_no_flow() -> None:
 def test_a_flow_that_was_replaced_counts_from_zero() -> None:
     reading = parse_filtered(run(FLOWS + TABLES.format(11, 500)), ALL_FLOWS, None)
     (flow, *_) = reading.flows.values()
-    assert new_packets(replace(flow, packets=9), reading) == 2
-    assert new_packets(replace(flow, packets=4), reading) == 4
-    assert new_packets(flow, NodeCounters(0.0, {})) == 7
+    assert new_packets(replace(flow, packets=9), reading, 1) == 2
+    assert new_packets(replace(flow, packets=4), reading, 1) == 4
+    assert new_packets(flow, NodeCounters(0.0, {}), 1) == 7
 
 
 @pytest.mark.slow

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from typing import ClassVar
 
 from msgspec import Struct, field
@@ -56,19 +56,16 @@ class RuleDrops(Struct, frozen=True):
     logical_match: str = ""
     has_grown: bool = False  # whether it was ``growing`` in any report so far
     all_owners: str | None = None  # their kind and names, if several objects give the flow
+    group: Hashable = None  # what its OpenFlow flows have in common
+    flows: Sequence[OpenFlow] = ()
 
-    not_in_json: ClassVar = ("owner", "seconds", "flow", "has_grown", "all_owners")
+    not_in_json: ClassVar = ("owner", "seconds", "flow", "has_grown", "all_owners", "group", "flows")
     also_in_json: ClassVar = ("object", "counted_seconds", "routine", "uuid", "openflow")
 
     @property
-    def key(self) -> tuple[str, str, str, str]:
+    def key(self) -> Hashable:
         """A value that identifies it from one report to the next."""
-        return (
-            self.node,
-            self.where,
-            self.flow.cookie,
-            self.flow.match if self.flow.cookie == NO_COOKIE else self.all_owners or "",
-        )
+        return self.node, self.where, self.group
 
     @property
     def routine(self) -> bool:
@@ -140,6 +137,7 @@ class DropReport(Struct, frozen=True):
     tried_at: Mapping[str, float] = field(default_factory=dict)  # node -> its last turn, by clock.now()
     faults: Sequence[Finding] = ()  # that lose packets without a counter
     size_checks: Sequence[RuleDrops] = ()  # they also count delivered packets
+    reset: Sequence[RuleDrops] = ()  # earlier rows with a flow that has since been removed or replaced
 
     @property
     def nodes_read(self) -> int:
@@ -153,7 +151,7 @@ class DropReport(Struct, frozen=True):
 
     @property
     def unread(self) -> list[Finding]:
-        """A finding for each node that could not be read, one for those left out, and one for missing rules."""
+        """A finding for each node that could not be read, and for each other reason why drops may be missing."""
         findings = [
             Finding(
                 Severity.UNKNOWN,
@@ -169,6 +167,9 @@ class DropReport(Struct, frozen=True):
             title = tr("Nodes not read this time ({left:,}): {names}", names=names, **facts)
             advice = tr("To read others: ko-tui drops --node NAME, or --all-nodes")
             findings.append(Finding(Severity.UNKNOWN, "drops.left_out", title, next_step=advice, facts=facts))
+        if rules := sorted({row.owner_label or row.where for row in self.reset}):
+            title = tr("Drops may be missing: counters were reset for {rules}", rules=join_first(rules, ", "))
+            findings.append(Finding(Severity.UNKNOWN, "drops.reset", title, facts={"rules": rules}))
         if self.rules_error:
             title = tr("Rules and objects are not shown: {why}", why=self.rules_error)
             findings.append(Finding(Severity.UNKNOWN, "drops.rules_unread", title))
@@ -231,6 +232,7 @@ def read_drop_counters(
         taken_at,
         sorted(_with_earlier_rows(drops, before, left_out), key=hottest_first),
         size_checks=size_checks,
+        reset=list(_reset_rows(before, counters)),
         nodes=len(nodes),
         failed=failed,
         seconds=taken_at - previous.taken_at if previous else None,
@@ -243,6 +245,40 @@ def read_drop_counters(
             *_device_faults(cluster, counters),
             *(fault for fault in before.faults if fault.object in left_out),
         ],
+    )
+
+
+def _reset_rows(before: DropReport, counters: Mapping[str, NodeCounters]) -> Iterator[RuleDrops]:
+    """Yield the rows of a report that have lost the counter of an OpenFlow flow since then."""
+    for row in before.rows:
+        latest = counters.get(row.node)
+        if latest is None or row.routine or row.flow.duration is None:
+            continue
+        seconds = latest.read_at - before.node_counters[row.node].read_at
+        if any(
+            old.key not in latest.flows or latest.flows[old.key].was_reset(old, seconds) for old in row.flows
+        ):
+            yield row
+
+
+def add_reports(total: DropReport, latest: DropReport) -> DropReport:
+    """Return the report for two consecutive periods. It keeps the new packets of flows that are gone."""
+    if total.seconds is None or not latest.seconds:
+        return latest
+    seconds = total.seconds + latest.seconds
+    new = Counter[Hashable]()
+    for row in (*total.rows, *latest.rows):
+        new[row.key] += row.new or 0
+    last_rows = {row.key: row for row in (*total.rows, *latest.rows)}
+    rows = (
+        replace(row, new=new[key], per_second=new[key] / seconds, packets=max(row.packets, new[key]))
+        for key, row in last_rows.items()
+    )
+    return replace(
+        latest,
+        rows=sorted(rows, key=hottest_first),
+        seconds=seconds,
+        reset=[*total.reset, *latest.reset],
     )
 
 
@@ -279,14 +315,14 @@ def _next_nodes(nodes: Sequence[str], previous: DropReport, most: int) -> list[s
     return list(dict.fromkeys((*first, *waiting)))[:most]
 
 
-def new_packets(flow: OpenFlow, previous: NodeCounters) -> int:
-    """Return the packets of a flow since the previous reading. A flow that was replaced counts from 0 again."""
-    earlier_flow = previous.flows.get(flow.key)
-    earlier = (earlier_flow.packets or 0) if earlier_flow else 0
-    packets = flow.packets or 0
-    if packets < earlier and flow.match == "conntrack_refused":  # the difference of two counters can fall
-        return 0
-    return packets - earlier if packets >= earlier else packets
+def new_packets(flow: OpenFlow, previous: NodeCounters, seconds: float) -> int:
+    """Return the packets of a flow since the reading ``seconds`` ago. A flow that was replaced counts from 0."""
+    earlier = previous.flows.get(flow.key)
+    if earlier is None:
+        return flow.packets or 0
+    if flow.match == "conntrack_refused" and flow.was_reset(earlier, seconds):
+        return 0  # the difference of two counters can fall
+    return flow.packets_since(earlier, seconds)
 
 
 def _read_nodes(
@@ -337,7 +373,7 @@ def node_drops(
     node: str, counters: NodeCounters, previous: NodeCounters | None, rules: RuleResolver
 ) -> Iterator[RuleDrops]:
     """Yield a row for each rule of a node, with its growth since the ``previous`` reading."""
-    for flows in _group_by_rule(counters, rules):
+    for group, flows in _group_by_rule(counters, rules).items():
         hottest = max(flows, key=lambda flow: flow.packets or 0)
         is_tunnel_port = counters.broken_device and hottest.match == kernel_counters.CLOSED_UDP_PORT
         rule = rules.rule_of(
@@ -360,22 +396,24 @@ def node_drops(
             flow=hottest,
             logical_match=rule.match,
             all_owners=rule.all_owners,
+            group=group,
+            flows=flows,
         )
         yield replace(row, has_grown=row.growing)
 
 
-def _group_by_rule(counters: NodeCounters, rules: RuleResolver) -> list[list[OpenFlow]]:
+def _group_by_rule(counters: NodeCounters, rules: RuleResolver) -> dict[Hashable, list[OpenFlow]]:
     """Return the flows of each rule in each datapath: one logical flow may be many OpenFlow flows."""
-    groups = defaultdict(list)
+    groups: dict[Hashable, list[OpenFlow]] = defaultdict(list)
     for flow in counters.flows.values():
         if rules.only_enforces(flow):
             continue
-        rule = flow.match if flow.cookie == NO_COOKIE or rules.is_per_port(flow) else flow.cookie
+        rule = flow.match if flow.cookie == NO_COOKIE or rules.is_per_port(flow) else rules.origins(flow)
         table = (
             None if flow.actions == PORT_SECURITY_ACTIONS else flow.table
         )  # port security uses several tables
-        groups[rule, rules.sharing(flow), logical_keys(flow.match).get("metadata"), table].append(flow)
-    return list(groups.values())
+        groups[rule, logical_keys(flow.match).get("metadata"), table].append(flow)
+    return groups
 
 
 def _growth(
@@ -384,8 +422,8 @@ def _growth(
     """Return the new packets of these flows, and their rate per second."""
     if previous is None:
         return None, None
-    new = sum(new_packets(flow, previous) for flow in flows)
     seconds = read_at - previous.read_at
+    new = sum(new_packets(flow, previous, seconds) for flow in flows)
     return new, new / seconds if seconds > 0 else None
 
 

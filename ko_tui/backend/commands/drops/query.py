@@ -10,7 +10,13 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.source import NODES, Cancel
-from ko_tui.backend.commands.drops.counters import MAX_NODES, DropReport, RuleDrops, read_drop_counters
+from ko_tui.backend.commands.drops.counters import (
+    MAX_NODES,
+    DropReport,
+    RuleDrops,
+    add_reports,
+    read_drop_counters,
+)
 from ko_tui.backend.commands.query import Frontend, Live, Need, Query, Result, option
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.names.name_suggestions import require_node
@@ -107,9 +113,7 @@ class Drops(Query[DropsResult], frozen=True):
         with frontend.interruptible(tr("stopping")):
             report = self._read(cluster, self.previous, cancel)
             if self.duration:
-                cancel.wait(report.taken_at + parse_duration(self.duration, "--for") - now())
-                # Also after Ctrl-C, which only ends the wait.
-                report = read_drop_counters(cluster, report, only=self.node, same_nodes=True)
+                report = self._count(cluster, report, cancel)
             elif self.watch:
                 report = self._refresh(cluster, report, cancel, frontend)
         return DropsResult.of(report)
@@ -117,6 +121,20 @@ class Drops(Query[DropsResult], frozen=True):
     def _read(self, cluster: Cluster, previous: DropReport | None, cancel: Cancel) -> DropReport:
         most = None if self.all_nodes else self.max_nodes
         return read_drop_counters(cluster, previous, only=self.node, most=most, cancel=cancel)
+
+    def _count(self, cluster: Cluster, first: DropReport, cancel: Cancel) -> DropReport:
+        """Return the drops of the duration. It reads at each interval, since a counter ends with its flow."""
+        end = first.taken_at + parse_duration(self.duration, "--for")
+        total = latest = first
+        is_last = False
+        while not is_last:
+            left = end - now()
+            pause = max(self.interval, cluster.busy_for)
+            is_last = cancel.wait(min(left, pause)) or left <= pause  # Ctrl-C only ends the wait
+            with cluster.question():
+                latest = read_drop_counters(cluster, latest, only=self.node, same_nodes=True)
+            total = add_reports(total, latest)
+        return total
 
     def _refresh(
         self, cluster: Cluster, report: DropReport, cancel: Cancel, frontend: Frontend

@@ -137,6 +137,16 @@ class RuleResolver:
         """Return the cookies of the other logical flows that give this flow."""
         return tuple(self._shared.of_openflow(flow)) if self._shared else ()
 
+    def origins(self, flow: OpenFlow) -> frozenset[str]:
+        """Return the IDs of the rules that give a flow. An ACL is one rule, although it has several logical flows."""
+        rows = (
+            (cookie, self._rows.logical_flows.get(cookie)) for cookie in (flow.cookie, *self.sharing(flow))
+        )
+        return frozenset(
+            (stage_hint(row) or cookie) if row and "_acl" in stage_name(row) else cookie
+            for cookie, row in rows
+        )
+
     def _all_owners(self, flow: OpenFlow) -> str | None:
         """Return ``NetworkPolicy prod/a, prod/b`` if several objects of one kind give this flow."""
         rows = map(self._owners.get, (flow.cookie, *self.sharing(flow)))
