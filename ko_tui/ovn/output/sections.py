@@ -112,6 +112,8 @@ def _split_by_form(section: Section) -> Iterator[Section]:
     end = 0
     for match in FORMS.finditer(text):
         next_kind = match.lastgroup or ""
+        if kind == "trace" and next_kind == "log" and _MARK.search(text, match.end()):
+            continue  # ovn-trace has logged it before the rest of its output
         if kind in _LISTS and NOISE.sub("", text[end : match.start()]).strip():
             yield Section(kind, text[start:end], section.command)
             start = end

@@ -66,3 +66,11 @@ def test_the_lookups_of_a_switch_trace_have_the_registers_of_ovn() -> None:
         text = " ".join(map(plain, lines))
         assert "Service IP (reg4) to 10.96.0.1" in text
         assert not any(raw in text for raw in ("set_field", "NXM_", "/0x"))
+
+
+def test_errors_that_ovn_trace_logs_belong_to_its_trace() -> None:
+    """The recording is of OVN 23.03, with a template load balancer."""
+    log = "2027-01-03T18:00:00Z|00001|reconnect|WARN|tcp:192.0.2.1:6642: connection dropped\n"
+    trace, below = explain_text(recorded("template") + log).sections
+    assert (trace.kind, below.kind) == ("trace", "state")
+    assert any("^vip" in note for note in trace.content.notes)

@@ -88,7 +88,7 @@ def test_a_given_endpoint_makes_no_service(packet: str, reached: str, note: str)
     ("packet", "why"),
     [
         ("172.18.0.3 tcp 30080", "No Service has NodePort 30080 for TCP"),
-        ("203.0.113.99 icmp", "203.0.113.99 is not an external address"),
+        ("203.0.113.99 icmp", "from outside to 203.0.113.99."),
         ("default/client icmp", "only if the physical network routes 10.16.0.0/16"),
     ],
 )

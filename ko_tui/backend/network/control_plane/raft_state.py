@@ -110,5 +110,6 @@ def lost_servers(leader: RaftStatus, members: Sequence[RaftMember]) -> list[Raft
 
 def _is_in_contact(leader: RaftStatus, server: RaftServer) -> bool:
     """Return whether the leader has had a message from a server within its election timeout."""
-    silence_ms = server.last_message_ms or 0
-    return leader.connected(server.nick) and silence_ms <= max(leader.election_timer_ms, 1000)
+    if server.last_message_ms is None:  # the list of connections can show a peer as 0000, so it comes second
+        return leader.connected(server.nick)
+    return server.last_message_ms <= max(leader.election_timer_ms, 1000)

@@ -18,6 +18,7 @@ from ko_tui.backend.access.cluster.endpoints import (
 )
 from ko_tui.backend.access.kinds.nat_gateways import IptablesEIP
 from ko_tui.backend.access.kinds.nodes import Node
+from ko_tui.backend.access.kinds.ovn_nat import OvnEip
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.services import RouterLBRule, Service, ServicePort
 from ko_tui.backend.access.objects import KubeObject
@@ -33,8 +34,13 @@ from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.controller import controller_flags
 from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.model.names.lookup import NotTraceableError, owner_of_address
-from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.network.gateways.pods import find_dnat_object, missing_address, read_nat_rules
+from ko_tui.backend.model.unread import UnreadError, read_or
+from ko_tui.backend.network.gateways.pods import (
+    find_dnat_object,
+    missing_address,
+    read_nat_rules,
+    running_gateway_pods,
+)
 from ko_tui.backend.network.services.backends import Backend, backends_in, proxy_backends
 from ko_tui.backend.network.services.endpoints import service_slices
 from ko_tui.backend.network.services.load_balancer_pods import is_served_by_pod, load_balancer_pod
@@ -97,17 +103,17 @@ class _EntranceSearch:
         self.targets = set(in_family(destination.ips, self.family))
         self.bindings = port_bindings(cluster)
         self.forbidden: ForbiddenError | None = None  # why the addresses of NAT gateways are not known
+        self.cut_off: NotTraceableError | None = None  # for a router with a NAT rule, but no external port
 
     def find(self) -> Entrance:
         entrances = chain(self._by_underlay(), self._by_routers(), self._by_nat_gateways(), self._by_nodes())
         entrance = next(entrances, None)
         if entrance is None:
-            raise self.forbidden or self._no_entrance()
+            raise self.cut_off or self.forbidden or self._no_entrance()
         return entrance
 
     def _no_entrance(self) -> NotTraceableError:
         port = self.request.dst_port
-        key = self.destination.key
         if not self.targets and self.destination.kind == "address":
             return NotTraceableError(
                 tr("One address is IPv4, and the other IPv6."), tr("Use two of the same family.")
@@ -140,18 +146,36 @@ class _EntranceSearch:
                     command=self.cluster.options.command_line("why", address),
                 ),
             )
-        if error := self._needs_route():
-            return error
-        if self.destination.kind == "address":
-            return NotTraceableError(
-                tr("{key} is not an external address of this cluster.", key=key),
-                tr(
-                    "Specify an EIP, the address of a LoadBalancer, a pod, or a Service as svc/NAMESPACE/NAME."
-                ),
-            )
+        return self._needs_route() or NotTraceableError(
+            tr(
+                "No underlay port, router, running NAT gateway or Service with ready endpoints accepts this "
+                "connection from outside to {destination}.",
+                destination=self._title(),
+            ),
+            tr(
+                "Use an EIP with a NAT rule, or a port of a LoadBalancer or NodePort Service. "
+                "To see the destination: {command}",
+                command=self.cluster.options.command_line("whois", self.destination.key),
+            ),
+        )
+
+    def _title(self) -> str:
+        """Return the destination, with the EIP that has its address."""
+        model = current_model(self.cluster)
+        eips = (*read_or((), model.objects, OvnEip), *read_or((), model.objects, IptablesEIP))
+        owners = (f" ({eip.kind} {eip.name})" for eip in eips if self.targets.intersection(eip.addresses))
+        return self.destination.key + next(owners, "")
+
+    def _no_external_port(self, router: str) -> NotTraceableError:
         return NotTraceableError(
-            tr("{key} cannot be reached from outside: it has no external address.", key=key),
-            tr("Give it an EIP, or a Service of type LoadBalancer or NodePort."),
+            tr(
+                "Router {router} has a NAT rule for {destination}, but no port to an external network.",
+                router=router,
+                destination=self._title(),
+            ),
+            tr(
+                "Find the cause: {command}", command=self.cluster.options.command_line("why", f"vpc/{router}")
+            ),
         )
 
     def _needs_route(self) -> NotTraceableError | None:
@@ -196,9 +220,11 @@ class _EntranceSearch:
         for router in self._rows("Logical_Router", "name", "ports", "nat", "load_balancer").values():
             ports = referenced_rows(router_ports, router["ports"])
             external = [port for port in ports if self.bindings.localnet_of(str(port["name"]))]
-            if not external:
-                continue
             translated = self._translated(router, referenced_rows(nat_rules, router["nat"]))
+            if not external:
+                if any(translated):
+                    self.cut_off = self._no_external_port(router["name"])
+                continue
             for address, why, mac in chain(translated, self._balanced(router)):
                 port = self._port_for(address, external)
                 client = self._client_at(self.bindings.localnet_of(str(port["name"])))
@@ -258,8 +284,7 @@ class _EntranceSearch:
             address = eip.status.ip or eip.spec.v4_ip
             if address not in self.targets:
                 continue
-            selector = f"ovn.kubernetes.io/vpc-nat-gw=true,app=vpc-nat-gw-{eip.spec.gateway}"
-            if pods := self.cluster.source.list(PODS, label_selector=selector).items:
+            if pods := running_gateway_pods(current_model(self.cluster), eip.spec.gateway):
                 yield self._through_gateway(pods[0], address)
 
     def _iptables_eips(self) -> Sequence[KubeObject]:

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import pytest
+from msgspec.structs import replace
 
 from ko_tui.backend.model.facts.members import RaftMember
 from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.network.control_plane.raft_state import lost_servers
 from ko_tui.backend.network.control_plane.workloads import ComponentHealth
-from ko_tui.ovn.output.cluster_status import parse_status
+from ko_tui.ovn.output.cluster_status import RaftStatus, parse_status
 from tests.support.startup_records import RECORDS
 from tests.unit.network.control_plane.given import Given, findings_for
 
@@ -52,3 +54,11 @@ def test_servers_that_are_joining_are_no_quorum() -> None:
 )
 def test_members_are_compared_with_node_ips(hosts: tuple[int, ...], differing: list[str]) -> None:
     assert [finding.facts["hosts"] for finding in findings(THREE, *hosts)] == differing
+
+
+def test_a_peer_that_was_just_heard_needs_no_named_connection() -> None:
+    status = parse_status(RECORDS["raft-three-leader"])
+    servers = tuple(replace(server, last_message_ms=166) for server in status.servers)
+    leader = replace(status, servers=servers, connections=(("->", "0000", True),))
+    unreached = RaftMember("b", "n", True, RaftStatus("silent"), unreached="Check its node.")
+    assert not lost_servers(leader, [RaftMember("a", "n", True, leader), unreached])
