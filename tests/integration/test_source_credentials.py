@@ -172,6 +172,14 @@ def test_a_plugin_that_hangs_is_ended_with_its_children(tmp_path: Path) -> None:
         assert select.select([process], [], [], 60)[0], "the child has ended"
 
 
+@pytest.mark.parametrize(("content", "sent"), [("file\n", "file"), ("", "static"), (None, "static")])
+def test_a_token_file_wins_over_a_token(tmp_path: Path, content: str | None, sent: str) -> None:
+    if content is not None:
+        (tmp_path / "token").write_text(content)
+    config = context_of(tmp_path, {"tokenFile": "token", "token": "static"})
+    assert KubeconfigCredentials(config=config).identity().authorization == f"Bearer {sent}"
+
+
 def test_a_token_file_is_read_again_after_a_minute_and_when_refused(tmp_path: Path) -> None:
     path = tmp_path / "token"
     path.write_text("one\n")

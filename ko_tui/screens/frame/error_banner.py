@@ -30,6 +30,11 @@ class ErrorBanner:
         self._attempts = 0
         self._caller_retries = False
 
+    @property
+    def current(self) -> KoError | None:
+        """The error, unless a later request has disproved it."""
+        return None if self.error is self._disproved else self.error
+
     def show(self, error: KoError, *, retry_in: int = 0) -> None:
         """Show an error. ``retry_in`` is the number of seconds after which the caller retries by itself."""
         self.error = error
@@ -47,6 +52,8 @@ class ErrorBanner:
     def disprove(self, error: KoError) -> None:
         """Hide an error because a request has succeeded. The content counts as old until it is loaded."""
         self._disproved = error
+        if self._details_shown and self.current is None:
+            self._screen.show_load_error(())
         self._screen.update_title()
 
     def clear(self) -> None:
@@ -61,11 +68,7 @@ class ErrorBanner:
 
     def draw(self) -> None:
         """Draw the error; without one, a warning while the API server is slow, or else the caveats."""
-        line = (
-            self._error_line(self.error)
-            if self.error and self.error is not self._disproved
-            else self._slow_api_line()
-        )
+        line = self._error_line(self.current) if self.current else self._slow_api_line()
         self._screen.query_one(Banner).show_message(line or self._caveat_line())
 
     def _caveat_line(self) -> Line:

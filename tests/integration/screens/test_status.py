@@ -12,7 +12,7 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.access import priority
-from ko_tui.backend.access.source import ApiUnavailableError
+from ko_tui.backend.access.source import ApiUnavailableError, UnauthorizedError
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.model import ChassisHealth, Health
 from ko_tui.backend.commands.status.overview import Overview
@@ -401,3 +401,27 @@ async def test_the_cursor_stays_on_the_worst_problem_until_it_is_moved(running: 
             await driven.sees(finding.title)
             assert board.selected.check.key == selected
             await driven.press("down")
+
+
+async def test_a_rejected_login_goes_before_the_first_result(
+    running: Running, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    accepted, finished = threading.Event(), threading.Event()
+    real_fetch = StatusScreen.fetch
+
+    def fetch(*arguments: Any, fresh: bool) -> Overview:
+        if not accepted.is_set():
+            raise UnauthorizedError("Unauthorized.")
+        finished.wait()
+        return real_fetch(*arguments, fresh=fresh)
+
+    monkeypatch.setattr(StatusScreen, "fetch", fetch)
+    async with running((100, 30), open_session=Looked().open) as driven:
+        await driven.press("1")
+        await driven.sees(UnauthorizedError.title)
+        accepted.set()
+        try:
+            driven.app.screen.load()
+            await driven.until(lambda: UnauthorizedError.title not in driven.text())
+        finally:
+            finished.set()

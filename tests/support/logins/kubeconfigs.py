@@ -241,7 +241,6 @@ ACCEPTED_BY_KO_TUI = {
 }
 READ_DIFFERENTLY = {
     "server with a password": Case(),
-    "tokenFile and token": Case(),
     "plugin with args and env": Case(plugin("args: [a, 'b c'], env: [{name: REGION, value: eu}]", "Never")),
     **{name: ACCEPTED[name] for name in ("password", "plugin with cluster info", "plugin with an extension")},
 }

@@ -157,11 +157,9 @@ def pods_of_gateway(cluster: Cluster, item: TypedObject) -> list[KubeObject]:
         return [pod for pod in pods if gateway_name(pod) == item.name]
     if item.kind != _KIND_BY_LABEL[_EGRESS_LABEL]:
         return []
-    return list(
-        cluster.source.list(
-            PODS, namespace=item.namespace, label_selector=f"{_EGRESS_LABEL}={item.name}"
-        ).items
-    )
+    pods = cluster.source.list(PODS, namespace=item.namespace, label_selector=_EGRESS_LABEL).items
+    # A long name is not valid in a selector.
+    return [pod for pod in pods if pod.labels[_EGRESS_LABEL] == item.name]
 
 
 def gateway_of(model: Model, pod: Pod) -> VpcNatGateway | None:
