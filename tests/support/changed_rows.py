@@ -50,10 +50,11 @@ class ChangedCluster:
     A ``record`` is a name or a UUID. ovn-northd does not run: see :meth:`set_south`.
     """
 
-    def __init__(self, path: str = REAL_FILE) -> None:
+    def __init__(self, path: str = REAL_FILE, *, keeps_connections: bool = False) -> None:
         self.session: Cluster = open_session(SessionOptions(snapshot=path))
         self._source = uncached(self.session)
-        self._source.recorded = {}  # what the nodes did with these connections does not follow the changes
+        if not keeps_connections:  # what the nodes did with these does not follow the changes
+            self._source.recorded = {}
         self._objects: dict[tuple[Resource, str], KubeObject | None] = {}
         self._original = self.database
         self.patches = pytest.MonkeyPatch()  # for limits that are too high to reach

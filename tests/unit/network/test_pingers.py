@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.access.cluster.pods import CNI, ComponentNotFoundError
+from ko_tui.backend.access.snapshot.source import demo_path
 from ko_tui.backend.commands.status.connections import PodConnections, TargetCheck
 from ko_tui.backend.commands.status.consequences import with_problems
 from ko_tui.backend.commands.status.pingers import PingCount, nodes_losing_pings
@@ -66,9 +67,8 @@ def test_only_a_later_reply_refutes_one_lost_ping(
     ("lost", "age", "outcome"),
     [(0, 5, "delivered"), (0, PASSED_SECONDS + 5, "allowed"), (3, 5, "not_checked")],
 )
-def test_the_last_ping_decides_about_the_wire(
-    cluster: ChangedCluster, lost: int, age: int, outcome: str
-) -> None:
+def test_the_last_ping_decides_about_the_wire(lost: int, age: int, outcome: str) -> None:
+    cluster = ChangedCluster(str(demo_path()), keeps_connections=True)
     log(cluster, ping_to(cluster, "kube-ovn-worker", lost), rounds=1, age=age)
     result = TraceQuery(("default/client", "prod/api-6b9f7", "tcp", "80")).run(cluster.session)
     (wire,) = (hop for hop in result.paths[0].request if hop.part is Part.WIRE)

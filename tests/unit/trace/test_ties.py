@@ -11,8 +11,10 @@ from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.connection.judge import outcome
 from ko_tui.backend.paths.connection.tracing import trace_request
+from ko_tui.backend.paths.reach import reachability
 from ko_tui.backend.paths.trace.request import parse_line
 from tests.support.changed_rows import ChangedCluster
+from tests.support.sources import reach_all
 
 REQUEST = parse_line("node/kube-ovn-worker default/client tcp 80")
 RIVALS = [
@@ -50,3 +52,25 @@ def test_the_outcome_is_open(stage: str, actions: str, is_swapped: bool) -> None
 def test_a_tie_without_effect_keeps_the_outcome() -> None:
     session = with_rival("lr_in_ip_routing_ecmp", "reg9[20] = 1; next;", is_swapped=False).session
     assert outcome(trace_request(session, REQUEST)) is Outcome.ALLOWED
+
+
+@pytest.mark.sweep
+@pytest.mark.parametrize("is_swapped", [False, True])
+@pytest.mark.parametrize("actions", ["drop;", "ip4.dst = 10.16.0.13; next;"])
+def test_pods_that_are_alike_do_not_share_a_tie(
+    actions: str, is_swapped: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cluster = ChangedCluster(str(demo_path()))
+    request = parse_line("default/web-1 default/client tcp 80")
+    steps = trace_request(cluster.session, request).leg.steps[-1]
+    uuid = next(step.flow.uuid for step in steps if step.flow and step.flow.name == "ls_in_l2_lkup")
+    row = json.loads(cluster.session.database("sb").table("Logical_Flow").raw(uuid))
+    for each in sorted(("next;", actions), reverse=is_swapped):
+        cluster.insert_south(
+            "Logical_Flow", **row | {"priority": 9, "match": "ip4.src == 10.16.0.11", "actions": each}
+        )
+    monkeypatch.setattr(reachability, "MIN_SOURCES_TO_GROUP", 0)
+    results = reach_all(cluster.session, request)
+    assert [source for source, summary in results.items() if summary.reason == "undefined_path"] == [
+        "default/server"
+    ]

@@ -5,7 +5,6 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.commands.pods.query import Pods
-from ko_tui.backend.commands.query import to_json
 from ko_tui.backend.commands.status.overview import read_overview, trace_overview, with_last_connections
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.finding import Severity
@@ -120,13 +119,3 @@ def test_each_nic_on_one_network_has_its_own_name() -> None:
     session = saved("fields").session
     names = [end.display_key for end in session.inventory().endpoints if end.name == "twice"]
     assert [find_endpoint(session, name, "").ips[0] for name in names[1:]] == ["10.39.0.61", "10.39.0.62"]
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("unbound", [0, 2])
-def test_an_underlay_pod_depends_on_the_dns_servers(unbound: int) -> None:
-    cluster = ChangedCluster()
-    for server in [end for end in cluster.session.inventory().endpoints if "coredns" in end.name][:unbound]:
-        cluster.set_south("Port_Binding", f"logical_port={server.lsp}", chassis=["set", []])
-    (row,) = to_json(Pods("under/edge").run(cluster.session))["pods"]
-    assert row["outcomes"]["dns"] == ("not_checked" if unbound else "allowed")

@@ -218,8 +218,8 @@ class _Targets:
             return TargetCheck(target)
         request = TraceRequest(EVERY_SOURCE, destination.key, protocol, dst_port=port, engine="local")
         with step(N_("tracing the connections of {count:,} pods"), len(pods)) as counter:
-            results = list(
-                self._tracer.results(request, self._tracer.roster.mask(pods), destination, counter.update)
+            results = self._tracer.results(
+                request, self._tracer.roster.mask(pods), destination, counter.update
             )
         if counter.done < counter.count:
             raise RequestCancelledError(tr("Stopped before the result was complete."))

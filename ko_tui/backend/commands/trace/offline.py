@@ -93,7 +93,9 @@ def _report(simulator: Simulator, simulation: Simulation) -> FlowsReport:
     notes = simulation_notes(simulator, simulation)
     explained = replace(flows, notes=[*map(note_text, notes), *flows.notes])
     if tie := undefined_path(notes):
-        explained = replace(explained, effect=Effect.MAY_STOP, headline=tie.title, next_steps=[tie.next_step])
+        explained = replace(
+            explained, diagnosed=Effect.MAY_STOP, headline=tie.title, next_steps=[tie.next_step]
+        )
         return FlowsReport(ok=None, findings=[tie, *notes], **explained_fields(explained))
     return FlowsReport(ok=flows.effect is Effect.PASSES, findings=notes, **explained_fields(explained))
 

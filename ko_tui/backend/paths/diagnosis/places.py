@@ -49,6 +49,7 @@ from ko_tui.backend.paths.diagnosis.lossy_hops import action_hops
 from ko_tui.backend.paths.diagnosis.model import unconfirmed_drop, undefined_path
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, obstacle
+from ko_tui.backend.paths.trace.targets import API_SERVICE
 from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Basis, Effect, Part
 from ko_tui.ovn.explain.model import ExplainedStage
@@ -234,9 +235,14 @@ def _last_effect(trace: TracedPacket, rule: Finding | None) -> Effect:
     """A table blocks a packet on purpose if its flow is from a policy that still has it."""
     if rule is None or rule.cause is None or rule.key == "acl_removed":
         return trace.flows.effect
-    if trace.flows.waits and trace.destination.kind != "address":
+    if trace.flows.waits and _is_for_ovn(trace):
         return Effect.STOPS  # its next hop is from a route for other destinations
     return Effect.BLOCKS if is_blocked_by_policy(trace.reason, rule.cause) else trace.flows.effect
+
+
+def _is_for_ovn(trace: TracedPacket) -> bool:
+    """Return False if a physical network may lead to the receiver, as it does to an API server."""
+    return trace.destination.kind != "address" and trace.destination.key != API_SERVICE
 
 
 def _effect_of(stage: ExplainedStage) -> Effect:

@@ -189,7 +189,7 @@ def no_endpoint_finding(service: Endpoint, trace: TracedPacket, model: Model) ->
         wanted = (trace.packet.protocol.upper(), trace.packet.dst_port)
         port = next((port for port in item.ports if (port.protocol, port.port) == wanted), None)
         problem = port_problem(subject, item, port, known_backends(model.cluster, service)) if port else None
-    return path_finding(problem or NoEndpointForConnection(subject), Verdict.DROPPED, "")
+    return path_finding(problem or NoEndpointForConnection(subject), Effect.STOPS, "")
 
 
 def no_load_balancer(trace: TracedPacket, model: Model) -> Finding | None:

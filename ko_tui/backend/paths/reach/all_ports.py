@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from functools import cached_property
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
@@ -18,7 +19,7 @@ from ko_tui.ovn.sets.evaluation import Evaluation
 from ko_tui.ovn.sets.space import PacketSet, Variable
 from ko_tui.ovn.sets.stacks import PROTOCOLS
 from ko_tui.texts.i18n import N_
-from ko_tui.util.bit_masks import set_bits
+from ko_tui.util.bit_masks import masks_by_key, set_bits
 
 
 class AllPorts:
@@ -61,10 +62,10 @@ class AllPorts:
             address for each in ranges for address in self.sets.hosts.destinations[each.start : each.stop]
         ]
 
-    @property
+    @cached_property
     def vpcs(self) -> Iterable[int]:
         """The mask of each VPC. An address has one owner in each."""
-        return self.roster.groups(_vpc).values()
+        return masks_by_key(sender.vpc for sender in self.roster.senders).values()
 
     def example(self, connections: PacketSet) -> Connection | None:
         """Return one connection of a set; if possible one between two running pods."""
@@ -118,7 +119,3 @@ def port_ranges(sets: ConnectionSets, connections: PacketSet, family: int) -> tu
             ends = () if protocol is Protocol.ICMP else (ports[0], ports[-1])
             ranges.append(PortRange(family, protocol, *ends))
     return tuple(dict.fromkeys(ranges))
-
-
-def _vpc(endpoint: Endpoint) -> str:
-    return endpoint.vpc

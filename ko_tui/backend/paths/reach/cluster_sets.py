@@ -82,12 +82,9 @@ def _destinations(roster: Roster, family: int) -> Sequence[str]:
     services = [endpoint for endpoint in roster.endpoints.values() if endpoint.kind == "service"]
     services.sort(key=lambda service: (first_of.get(service.namespace, 0), service.key))
     addresses = [address for endpoint in (*roster.senders, *services) for address in endpoint.ips]
-    addresses += (address for gateway in roster.groups(_gateway) for address in split_addresses(gateway))
+    gateways = dict.fromkeys(sender.gateway for sender in roster.senders)
+    addresses += (address for gateway in gateways for address in split_addresses(gateway))
     return _of_family(list(dict.fromkeys(addresses)), family)
-
-
-def _gateway(endpoint: Endpoint) -> str:
-    return endpoint.gateway
 
 
 def _of_family(addresses: Sequence[str], family: int) -> tuple[str, ...]:

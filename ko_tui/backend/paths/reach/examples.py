@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Iterator
-from operator import attrgetter
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -31,7 +30,6 @@ from ko_tui.util.regex import regex
 
 Endings = tuple[Ending, ...]
 """Those of one connection: one for each next hop that makes a difference."""
-_SECURITY_GROUPS = attrgetter("security_groups")
 _ADDRESS_OR_PORT = regex(r'"[^"]+"|[0-9a-f.:]{7,}')
 _MAY_RETURN = (Fate.ANSWERED, Fate.DROPPED)  # OVN itself sends a reply or a reset to the source
 _WORKS = (Ending(Fate.DELIVERED),)
@@ -65,7 +63,6 @@ class Examples:
         self._roster = roster
         self._kinds = kinds
         self._named = named
-        self._masks: dict[int, int] = {}  # one object for each: a grid keeps thousands of equal ones
         self._by_rules: dict[Hashable, dict[Hashable, int]] = {}
         self._shared = defaultdict[Hashable, defaultdict[Hashable, list[_Shared]]](lambda: defaultdict(list))
 
@@ -85,7 +82,7 @@ class Examples:
                 if receivers & receiver and (common := sources & alike):
                     parts.append((common, example))
                     sources ^= common
-        return [(self._masks.setdefault(mask, mask), example) for mask, example in parts if example]
+        return [(mask, example) for mask, example in parts if example]
 
     def _by_node(
         self, way: Way, classes: Iterable[tuple[Endings, int]]
@@ -197,7 +194,7 @@ class Examples:
         if not check.legs or end.node in summary_text(summary):
             alike = roster.on_node[end.node]
         if any(ending.acl and SECURITY_GROUP_PREFIX in ending.acl.match for ending in endings):
-            alike &= roster.groups(_SECURITY_GROUPS)[end.security_groups]
+            alike &= roster.with_groups[end.security_groups]
         if (endings == _WORKS and not summary.reason) or all(ending.acl for ending in endings):
             return alike & self._same_side(
                 end, [roster.on_switch.get(summary.cause.name, 0)] if summary.cause else []

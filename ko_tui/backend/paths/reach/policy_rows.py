@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache
 
 from msgspec import Struct
@@ -23,11 +23,8 @@ from ko_tui.backend.model.shared_facts import question_fact
 from ko_tui.backend.network.policies.acls import EGRESS, INGRESS
 from ko_tui.backend.network.policies.written_rows.differences import PolicyDifference
 from ko_tui.backend.network.row_checks import filter_subjects
-from ko_tui.backend.network.services.endpoints import backend_pods
 from ko_tui.backend.paths.connection.summary import ConnectionSummary
-from ko_tui.backend.paths.reach.results import Results
-from ko_tui.backend.paths.reach.roster import Roster
-from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.backend.paths.reach.results import SourceSummary
 from ko_tui.texts.i18n import join, tr
 
 PolicyDifferences = Mapping[str, Sequence[PolicyDifference]]
@@ -73,39 +70,25 @@ def failed_comparison(cluster: Cluster) -> list[Finding]:
 
 
 def with_policy_differences(
-    cluster: Cluster, differences: PolicyDifferences, results: Results, request: TraceRequest
-) -> Results:
-    """Return the results with a warning for those that connect, and a further reason for those that an ACL blocks.
+    differences: PolicyDifferences,
+    results: Iterable[SourceSummary],
+    receivers: Sequence[Endpoint],
+    family: int,
+) -> Iterator[SourceSummary]:
+    """Yield the results with a warning for those that connect, and a further reason for those that an ACL blocks.
 
-    The verdicts stay those of the flows.
+    The outcomes stay those of the flows.
     """
-    if not differences:
-        return results
-    roster = results.roster
-    pods = dict.fromkeys(backend_pods(cluster, results.destination).values())
-    receivers = [roster.endpoints[key] for key in pods if key in roster.endpoints] or [results.destination]
     finding_of = cache(PolicyDifference.connection_finding)
-    marked = []
-    for source, result in results.only(_concerned(differences, roster, receivers)):
-        if difference := next(
-            _differences_of(differences, source, result, receivers, request.family or 0), None
-        ):
-            marked.append((source, _marked(result, difference, finding_of(difference))))
-    return results.with_results(marked)
+    concerns_all = _ANY_PEER in differences or any(_is_named(differences, end) for end in receivers)
+    for source, result in results:
+        ends = receivers if concerns_all or source.attached or _is_named(differences, source) else ()
+        difference = next(_differences_of(differences, source, result, ends, family), None)
+        yield source, _marked(result, difference, finding_of(difference)) if difference else result
 
 
-def _concerned(differences: PolicyDifferences, roster: Roster, receivers: Sequence[Endpoint]) -> int:
-    """Return the mask of the sources whose connections to some receivers may meet a difference."""
-    if any(
-        end in differences for receiver in receivers for end in (_ANY_PEER, receiver.pod_key, *receiver.ips)
-    ):
-        return roster.all
-    mask = roster.with_nics
-    for end in differences:
-        mask |= (
-            roster.same_host(roster.endpoints[end]) if end in roster.endpoints else roster.with_address(end)
-        )
-    return mask
+def _is_named(differences: PolicyDifferences, end: Endpoint) -> bool:
+    return any(name in differences for name in (end.pod_key, *end.ips))
 
 
 def _differences_of(

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Sequence
 
-from msgspec.structs import replace
-
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.simulator import SIMULATOR_LOCK, load_simulator
+from ko_tui.backend.paths.connection.summary import ConnectionSummary
 from ko_tui.backend.paths.reach.likeness import kinds_of
 from ko_tui.backend.paths.reach.results import Example
 from ko_tui.backend.paths.reach.tracer import DestinationTracer
@@ -45,18 +44,18 @@ class SharedTraces:
         }
         self._working: dict[Hashable, list[tuple[StandIn, Example]]] = {}
 
-    def trace(self, source: Endpoint) -> Example:
+    def trace(self, source: Endpoint) -> ConnectionSummary:
         """Return whether a source reaches the destination. Raises ClusterError."""
         simulator = load_simulator(self._tracer.cluster).value if source.key in self._kinds else None
         port = simulator and simulator.southbound.ports.get(source.lsp)
         if not (simulator and port and port.chassis):
-            return self._tracer.trace(source)[0]
+            return self._tracer.trace(source)[0].summary
         sender = SendingPort(port, simulator.southbound.chassis_of(port.name), (source.mac, *source.ips))
         working = self._working.setdefault((self._kinds[source.key], port.datapath, port.type), [])
         with SIMULATOR_LOCK:
             for stand_in, example in working:
                 if stand_in.stands_for(sender):
-                    return replace(example, source=source)
+                    return example.summary
         example, check = self._tracer.trace(source)
         if (
             not example.summary.reason
@@ -65,7 +64,7 @@ class SharedTraces:
         ):
             with SIMULATOR_LOCK:
                 working.append((StandIn(simulator.southbound, simulator.index, sender, check.runs), example))
-        return example
+        return example.summary
 
 
 def _is_decided_by_flows(source: Endpoint, check: QuickTracer) -> bool:

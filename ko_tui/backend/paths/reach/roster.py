@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping
-from typing import Any, TypeVar
+from collections.abc import Collection, Iterable, Iterator
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint, by_address, has_own_port
 from ko_tui.ovn.packet import split_port
 from ko_tui.util.bit_masks import mask_of, masks_by_key, set_bits
-
-K = TypeVar("K", bound=Hashable)
 
 
 class Roster:
@@ -21,9 +18,9 @@ class Roster:
         self.numbers = {endpoint.key: number for number, endpoint in enumerate(self.senders)}
         self.all = (1 << len(self.senders)) - 1
         self._owners = by_address(self.endpoints.values())
-        self._groups: dict[object, dict[Any, int]] = {}
         self.on_node = masks_by_key(sender.node for sender in self.senders)
         self.on_switch = masks_by_key(sender.switch for sender in self.senders)
+        self.with_groups = masks_by_key(sender.security_groups for sender in self.senders)
         self.nodes = self.mask(sender for sender in self.senders if sender.kind == "node")
         self.with_nics = self.mask(sender for sender in self.senders if sender.attached)
         self.with_family = {
@@ -32,7 +29,6 @@ class Roster:
         self._of_pod = masks_by_key(
             each.uid if each.attached or each.kind == "attachment" else "" for each in self.senders
         )
-        self._rerouted: dict[object, dict[int, int]] = {}
 
     def bit(self, endpoint: Endpoint) -> int:
         """Return the mask of one endpoint; 0 if it is not a sender."""
@@ -45,26 +41,12 @@ class Roster:
     def members(self, mask: int) -> Iterator[Endpoint]:
         return map(self.senders.__getitem__, set_bits(mask))
 
-    def groups(self, key: Callable[[Endpoint], K]) -> dict[K, int]:
-        """Return the senders by the result of a function. Each function is applied once."""
-        if key not in self._groups:
-            self._groups[key] = masks_by_key(map(key, self.senders))
-        return self._groups[key]
-
     def same_host(self, destination: Endpoint) -> int:
         """Return the senders that have an address of a destination, or are NICs of the same pod."""
         mask = self._of_pod.get(destination.uid, 0) if destination.uid else 0
         for address in destination.ips:
             mask |= self.with_address(address)
         return mask
-
-    def rerouted(self, destination: Endpoint) -> Mapping[int, int]:
-        """Return the bit of each pod that sends to a destination by another NIC, with that of the NIC or 0."""
-        place = destination.cidr or (destination.kind if destination.kind == "service" else destination.ips)
-        if place not in self._rerouted:
-            nics = ((pod, pod.nic_to(destination.ips)) for pod in self.members(self.with_nics))
-            self._rerouted[place] = {self.bit(pod): self.bit(nic) for pod, nic in nics if nic is not pod}
-        return self._rerouted[place]
 
     def with_address(self, address: str) -> int:
         """Return the senders that have an address."""

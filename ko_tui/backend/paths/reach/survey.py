@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from functools import cache, partial
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.kinds.services import RULE_PREFIXES
 from ko_tui.backend.access.progress import step
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import service_ports
-from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.network.services.endpoints import ready_endpoints, stale_endpoints
+from ko_tui.backend.network.services.endpoints import ready_endpoints
 from ko_tui.backend.network.services.proxy import proxy_class, service_proxy
 from ko_tui.backend.paths.reach.cluster_sets import connection_sets
 from ko_tui.backend.paths.reach.examples import Endings, Examples, Way
@@ -33,7 +31,6 @@ from ko_tui.util.bit_masks import lowest_bit, masks_by_key, refine
 _Values = Mapping[Variable, int]
 _UNKNOWN = (Ending(Fate.UNKNOWN),)
 _FEW_HAIRPINS = 10
-_MAX_SINGLE = 3  # destinations that were not expected, after which all are evaluated together
 
 
 class Survey:
@@ -59,7 +56,6 @@ class Survey:
         self._named = NamedSenders(self._sets)
         self._examples: dict[Budget | None, Examples] = {}
         self._evaluations: dict[Extent, Evaluation] = {}
-        self._unexpected = 0
         self._hairpins = 0
         with self._space.bounded():
             self._wanted = self._connections(expected)
@@ -74,17 +70,16 @@ class Survey:
             yield sources, [self._through_proxy(examples, tracer, values, sources)]
             return
         balanced = self._balanced(values) if destination.kind in ("service", "address") else {}
-        traits = self._traits(tracer.target, [backend for backends in balanced for backend in backends])
         for backends, clients in balanced.items():
             if clients := clients & sources:
                 sources ^= clients
-                ways = (self._way(tracer, backend, traits) for backend in backends)
+                ways = (self._way(tracer, backend) for backend in backends)
                 legs = [
                     self._leg(examples, way, {**values, Variable.BACKEND: n}, clients)
                     for n, way in enumerate(ways)
                 ]
                 yield clients, list({leg.backend: leg for leg in legs}.values())
-        way = Way(tracer, destination, "", traits)
+        way = Way(tracer, destination, "", tracer.target)
         yield sources, [self._leg(examples, way, {**values, Variable.BACKEND: 0}, sources)]
 
     def _values(self, address: str, protocol: Protocol, port: int) -> _Values:
@@ -92,21 +87,9 @@ class Survey:
         values = self._sets.values(address, protocol, port)
         with self._space.bounded():
             if not self._space.given(self._wanted, values):
-                self._unexpected += 1
-                self._wanted |= (
-                    self._space.point(values) if self._unexpected != _MAX_SINGLE else self._inside(values)
-                )
+                self._wanted |= self._space.point(values)
                 self._evaluations.clear()
         return values
-
-    def _inside(self, values: _Values) -> PacketSet:
-        """Return the connections to one destination, to all senders, and to the ports of all Services."""
-        services = (end for end in self._roster.endpoints.values() if end.kind == "service")
-        served = (
-            TargetPort(end, port.protocol, port.number) for end in services for port in service_ports(end)
-        )
-        senders = (address for sender in self._sets.hosts.senders for address in sender.addresses)
-        return self._space.point(values) | self._sets.to(*senders) | self._connections(served)
 
     def _connections(self, targets: Iterable[TargetPort]) -> PacketSet:
         on = cache(self._sets.on)
@@ -133,19 +116,21 @@ class Survey:
         return {pools[0]: mask for pools, mask in senders.items() if len(pools) == 1}
 
     def _classes(self, values: _Values, sources: int) -> list[tuple[Endings, int]]:
-        with self._space.bounded():
-            senders = self._evaluation(Extent.REPLIES).endings.senders(values)
-        others = (self._roster.all | self._sending) & ~sources
-        classes = [(endings, mask & sources if mask & others else mask) for endings, mask in senders.items()]
-        return [*classes, (_UNKNOWN, sources & ~self._sending)]
+        """Return the sources by their endings. Those that meet a tie between flows are simulated one by one."""
+        space = self._space
+        with space.bounded():
+            evaluation = self._evaluation(Extent.REPLIES)
+            senders = evaluation.endings.senders(values)
+            tied = space.mask(space.project(space.given(evaluation.contested, values), Variable.SENDER))
+        known = sources & self._sending & ~tied
+        return [*((endings, mask & known) for endings, mask in senders.items()), (_UNKNOWN, sources ^ known)]
 
     def _leg(self, examples: Examples, way: Way, values: _Values, sources: int) -> Leg:
         own = sources & self._own_bits(way)
         parts = examples.parts(way, self._classes(values, sources ^ own)) if sources != own else []
         if own:
             endings = self._hairpin(values, own)
-            traits = way.traits if endings == (Ending(Fate.DELIVERED),) else (way.traits, way.tracer.target)
-            parts += examples.parts(way._replace(traits=("hairpin", traits)), [(endings, own)])
+            parts += examples.parts(way._replace(traits=("hairpin", way.traits)), [(endings, own)])
         return Leg(way.receiver, way.backend, parts)
 
     def _hairpin(self, values: _Values, sender: int) -> Endings:
@@ -162,29 +147,11 @@ class Survey:
         """Return the senders that have the address of a backend."""
         return self._roster.with_address(split_port(way.backend)[0]) if way.backend else 0
 
-    def _way(self, tracer: DestinationTracer, backend: str, traits: Hashable) -> Way:
+    def _way(self, tracer: DestinationTracer, backend: str) -> Way:
         receiver = self._roster.receiver(backend)
         address, port = split_port(backend)
         place = "" if self._roster.bit(receiver) and receiver.ip(self._family) == address else address
-        return Way(tracer, receiver, backend, (traits, port, place))
-
-    def _traits(self, target: TargetPort, backends: Sequence[str]) -> Hashable:
-        """Return a value that is equal for destinations whose diagnoses differ only in their names."""
-        destination, protocol, port = target
-        if self._roster.bit(destination):
-            return protocol, port
-        if destination.kind != "service" or not backends or destination.name.startswith(RULE_PREFIXES):
-            return target
-        is_served = any(
-            (each.protocol, each.number) == (protocol, port) for each in service_ports(destination)
-        )
-        stale = read_or(
-            backends, stale_endpoints, self._cluster, destination.namespace, destination.name, backends
-        )
-        if stale or not is_served:
-            return target
-        vpcs = frozenset(self._roster.receiver(backend).vpc for backend in backends)
-        return protocol, port, vpcs
+        return Way(tracer, receiver, backend, (tracer.target, port, place))
 
     def _through_proxy(
         self, examples: Examples, tracer: DestinationTracer, values: _Values, sources: int

@@ -113,9 +113,7 @@ class DestinationTracer:
     def _example(self, source: Endpoint, summary: ConnectionSummary, backend: str = "") -> Example:
         if self._names_rules and self._is_separate(source, summary):
             summary = replace(summary, is_separate=True)
-        return Example(
-            summary, source, self.target.destination, self._roster.receiver(backend) if backend else None
-        )
+        return Example(summary, source, self._roster.receiver(backend) if backend else None)
 
     def _is_separate(self, source: Endpoint, summary: ConnectionSummary) -> bool:
         if summary.reason in ("other_vpc", "not_balanced"):
