@@ -119,8 +119,7 @@ def walk_hosts(cluster: Cluster, logical: Connection) -> Connection:
     endpoints = () if logical.plan.request.backend else first.record.endpoints
     others = [endpoint for endpoint in endpoints if endpoint != first.record.endpoint]
     walks = [first, *(Walk(predicted, endpoint).run() for endpoint in others[: MAX_ENDPOINTS - 1])]
-    check_switches(cluster, walks)
-    result = _from_walks(logical, predicted, walks, others[MAX_ENDPOINTS - 1 :])
+    result = _from_walks(logical, predicted, check_switches(cluster, walks), others[MAX_ENDPOINTS - 1 :])
     end = result.path.end
     if note := read_or(None, loss_between_nodes, end.statement.key, result):
         advised = result.path.explaining_end(next_steps=(NextStep(note.key, note.next_step),))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from itertools import takewhile
 
 from msgspec.structs import replace
@@ -37,7 +38,7 @@ class Legs:
     """The traces in OVN of one connection. ``predicted`` is the trace that was made without reading any kernel."""
 
     def __init__(self, predicted: Leg, record: PathRecord) -> None:
-        self._predicted = predicted
+        self.predicted = predicted
         self._cluster = predicted.model.cluster
         self._record = record
         self._connections = Tracker()
@@ -112,7 +113,7 @@ class Legs:
             )
 
     def _trace_request(self, plan: TracePlan) -> Leg:
-        leg = self._predicted
+        leg = self.predicted
         if plan.packet != leg.plan.packet or leg.connections is None:
             leg = trace_leg(self._cluster, plan)
         if not leg.traced.is_load_balanced or not leg.service_endpoints:
@@ -142,7 +143,7 @@ class Legs:
             sent.port,
             ct=NEW_CONNECTION,
         )
-        request = replace(self._predicted.plan.request, engine="local", backend="")
+        request = replace(self.predicted.plan.request, engine="local", backend="")
         if sent.is_reply:
             icmp_type = ECHO_TYPES[sent.family][1] if protocol is Protocol.ICMP else None
             packet = replace(packet, ct=REPLY_STATE, tcp_flags=TCP_SYN_ACK, icmp_type=icmp_type)
@@ -154,7 +155,7 @@ class Legs:
         address = packet.destination
         known = next((end for end in self._known if address in end.ips), None)
         owner = known or find_destination(self._cluster, address, sender.namespace)
-        is_left_to_proxy = owner.kind == "service" and self._predicted.plan.proxied is not None
+        is_left_to_proxy = owner.kind == "service" and self.predicted.plan.proxied is not None
         if is_left_to_proxy or (known is None and owner.vpc not in ("", sender.vpc)):
             return Endpoint("address", address, ips=(address,))
         return owner
@@ -189,7 +190,7 @@ class Legs:
         )
 
     def _usual_mac(self, plan: TracePlan) -> str:
-        predicted = self._predicted.plan.packet
+        predicted = self.predicted.plan.packet
         if (predicted.inport, predicted.ip_dst) == (plan.packet.inport, plan.packet.ip_dst):
             return predicted.eth_dst
         if plan.source.kind == "address" and self.last_request:
@@ -199,7 +200,7 @@ class Legs:
                 self._cluster, plan.request, plan.source, plan.destination, plan.packet.ip_dst
             ).mac
         except ProbeNotAllowedError:
-            if self._record.is_reply and self._predicted.plan.client.kind == "address":
+            if self._record.is_reply and self.predicted.plan.client.kind == "address":
                 raise PathEnds from None  # it leaves for the router that the request came from
             raise
 
@@ -211,13 +212,17 @@ def ack_plan(syn: TracePlan) -> TracePlan:
 
 def delivered_packet(leg: Leg) -> KernelPacket:
     """Return the packet of a trace after all translations."""
+    return packet_with(leg, leg.traced.last_packet)
+
+
+def packet_with(leg: Leg, fields: Mapping[str, str]) -> KernelPacket:
+    """Return the packet of a trace as it is sent, with other values of some logical fields."""
     packet = leg.plan.packet
-    trace = leg.traced
     return KernelPacket(
-        trace.last_address("src") or packet.ip_src,
-        trace.last_address() or packet.ip_dst,
+        fields.get(f"ip{packet.family}.src") or packet.ip_src,
+        fields.get(f"ip{packet.family}.dst") or packet.ip_dst,
         str(packet.protocol),
-        int(trace.last_packet.get(f"{packet.protocol}.dst", packet.dst_port)),
-        source_port=int(trace.last_packet.get(f"{packet.protocol}.src", packet.src_port)),
-        is_reply=trace.is_reply,
+        int(fields.get(f"{packet.protocol}.dst", packet.dst_port)),
+        source_port=int(fields.get(f"{packet.protocol}.src", packet.src_port)),
+        is_reply=leg.traced.is_reply,
     )

@@ -20,12 +20,12 @@ from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.nodes.pinger import tunnel_ping
 from ko_tui.backend.paths.connection.devices import Direction, pass_device
 from ko_tui.backend.paths.connection.faults import AFTER_SYN
-from ko_tui.backend.paths.connection.legs import ack_plan, delivered_packet
+from ko_tui.backend.paths.connection.legs import ack_plan, delivered_packet, packet_with
 from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, noting, reading
 from ko_tui.backend.paths.connection.tunnels import pass_tunnel, read_tunnel_bridge
-from ko_tui.backend.paths.connection.walk import Walk
+from ko_tui.backend.paths.connection.walk import Diversion, Walk
 from ko_tui.backend.paths.diagnosis.model import unconfirmed_drop
-from ko_tui.backend.paths.hops import PATH_UNREAD, Hop
+from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, obstacle
 from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.backend.paths.trace.ofproto import may_take_equal_flow, trace_datapath
 from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS, DatapathTrace
@@ -33,7 +33,6 @@ from ko_tui.backend.paths.trace.ofproto_passes import describe_culprit, end_of, 
 from ko_tui.backend.paths.trace.outdated import why_outdated
 from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Effect, Part
-from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.output.ofproto_trace import parse
 from ko_tui.ovn.output.trace_model import MISROUTED
 from ko_tui.ovn.packet import IP_PROTOCOLS, Protocol, openflow_name
@@ -43,11 +42,12 @@ from ko_tui.util.regex import regex
 SECONDS = 5  # for one ofproto/trace
 _SOURCE = regex(r"\b(nw_src|ipv6_src)=[^,]+")
 _SOURCE_PORT = regex(r"\b((?:tp|tcp|udp|sctp)_src)=[^,]+")
+_TRANSLATES = regex(r"\bnat\((src|dst)=")
 _DEPENDS_ON_FLAGS = regex(r"(?m)^Megaflow: .*tcp_flags")
 
 
-def check_switches(cluster: Cluster, walks: Sequence[Walk]) -> None:
-    """Add to the record of each walk what the nodes do with its packets. The traces on a node share their execs."""
+def check_switches(cluster: Cluster, walks: Sequence[Walk]) -> Sequence[Walk]:
+    """Return the walks with what the nodes do with their packets. The traces on a node share their execs."""
     if may_differ_from_nodes(cluster):  # a current flow would look as if it had been added by hand
         for walk in walks:
             walk.record.request.append(
@@ -57,7 +57,7 @@ def check_switches(cluster: Cluster, walks: Sequence[Walk]) -> None:
                     verdict_finding(PATH_UNREAD, Effect.NOT_READ, tr("The path was only partly read.")),
                 )
             )
-        return
+        return walks
     legs = [leg for walk in walks for leg in _traceable(walk)]
     traces = [cache(partial(trace_datapath, cluster, leg, seconds=SECONDS, retries=0)) for leg in legs]
     bridges = [partial(read_tunnel_bridge, leg.model, leg.plan.source.node) for leg in legs]
@@ -65,9 +65,10 @@ def check_switches(cluster: Cluster, walks: Sequence[Walk]) -> None:
     reads: list[Callable[[], DatapathTrace | None]] = [*traces, *bridges]
     reads.append(lambda: restored.extend(_check_translated_reply(legs, traces)))
     remaining = (outcome for outcome in cluster.runner.gather(reads) if outcome is not None)
+    checked = [_check_walk(walk, [(leg, next(remaining)) for leg in _traceable(walk)]) for walk in walks]
     for walk in walks:
-        _check_walk(walk, [(leg, next(remaining)) for leg in _traceable(walk)])
         walk.record.reply += restored
+    return checked
 
 
 def unconfirmed_by_openflow(cluster: Cluster, lost: Leg) -> Finding | None:
@@ -98,25 +99,74 @@ def _receivers(leg: Leg) -> Sequence[str]:
     return leg.traced.outputs or [leg.plan.packet.inport]
 
 
-def _check_walk(walk: Walk, traces: Sequence[tuple[Leg, DatapathTrace | KoError]]) -> None:
+def _check_walk(walk: Walk, traces: Sequence[tuple[Leg, DatapathTrace | KoError]]) -> Walk:
     record = PathRecord()
     nodes: dict[str, None] = {}
     for leg, outcome in traces:
         record.is_reply = leg.traced.is_reply
         with record.until_end(), reading(Part.OPENFLOW, f"node/{leg.plan.source.node}"):
-            nodes |= dict.fromkeys(_check_leg(leg, outcome, record).nodes)
+            trace = _pass_nodes(leg, outcome, record)
+            if ends := _other_end(leg, trace):
+                return _follow_node(walk, leg, trace, ends, record)
+            _check_arrival(leg, trace)
+            nodes |= dict.fromkeys(trace.nodes)
         if record.finding:
             break
     if traces and not record.has_ended_early:
         with record.until_end():
             _check_reply_from_outside(walk, record)
+    _add_hops(walk, record, len(nodes))
+    return walk
+
+
+def _follow_node(walk: Walk, leg: Leg, trace: DatapathTrace, ends: str, record: PathRecord) -> Walk:
+    """Return the walk along the way that a node really takes. Raises PathEnds unless the connection then works."""
+    last = trace.passes[-1]
+    place = f"node/{last.node}"
+    finding = _difference(leg, trace, ends)
+    if last.sent and not walk.diversion and _can_follow(leg, trace):
+        sent = last.sent.fields
+        packet = packet_with(
+            leg, {name: sent.get(openflow_name(name), str(value)) for name, value in leg.plan.packet.fields()}
+        )
+        hop = Hop(
+            Part.OPENFLOW, place, tr("differs from the logical flows: {ends}", ends=ends), Effect.REWRITES
+        )
+        diversion = Diversion(
+            leg, last.outputs[0].lsp, packet, sent.get("dl_dst", ""), [*record.current, hop]
+        )
+        [real] = check_switches(
+            leg.model.cluster, [Walk(walk.legs.predicted, walk.record.endpoint, diversion).run()]
+        )
+        if real.record.is_whole:
+            return real
+        end = obstacle(real.record.hops)
+        # Logical flows prove no loss here: the node has others, and its conntrack entry was not simulated.
+        if end and end.is_loss and end.text:
+            title = join(" ", (finding.title, end.statement.title))
+            finding = replace(finding, title=title, severity=end.statement.severity, verdict=end.effect)
+    raise PathEnds(Hop.of(Part.OPENFLOW, place, finding, ends))
+
+
+def _can_follow(leg: Leg, trace: DatapathTrace) -> bool:
+    """Return whether an IP packet reaches one port with known headers. ofproto/trace neither does nor undoes a NAT."""
+    last = trace.passes[-1]
+    if last.end != "delivered" or len(last.outputs) != 1 or leg.plan.packet.protocol not in IP_PROTOCOLS:
+        return False
+    if leg.traced.is_reply:
+        return delivered_packet(leg) == packet_with(leg, {})
+    return not _TRANSLATES.search(trace.text) and not any(each.assumed for each in trace.passes)
+
+
+def _add_hops(walk: Walk, record: PathRecord, nodes: int) -> None:
     hops = [hop for hop in record.request if not hop.is_routine]
-    if nodes and not record.has_ended_early:
+    if nodes and not walk.diversion and not record.has_ended_early:
         hops.insert(
-            0, Hop(Part.OPENFLOW, "", plural(len(nodes), "agrees on {count} node", "agrees on {count} nodes"))
+            0, Hop(Part.OPENFLOW, "", plural(nodes, "agrees on {count} node", "agrees on {count} nodes"))
         )
     whole = walk.record
-    if any(hop.stops for hop in hops):  # the packet does not reach the later hops
+    # A packet that is dropped or sent elsewhere does not reach the later hops.
+    if any(hop.stops or (hop.part, hop.effect) == (Part.OPENFLOW, Effect.MAY_STOP) for hop in hops):
         whole.request[walk.legs.exit :] = hops
         whole.reply.clear()
     else:
@@ -194,7 +244,7 @@ def _ends_on_first_node(walk: Walk, record: PathRecord) -> bool:
     return record.finding.facts.get("node") == request.plan.source.node
 
 
-def _check_leg(leg: Leg, trace: DatapathTrace | KoError, record: PathRecord) -> DatapathTrace:
+def _pass_nodes(leg: Leg, trace: DatapathTrace | KoError, record: PathRecord) -> DatapathTrace:
     if isinstance(trace, KoError):
         raise trace
     if trace.passes[-1].no_neighbour:
@@ -208,12 +258,14 @@ def _check_leg(leg: Leg, trace: DatapathTrace | KoError, record: PathRecord) -> 
                 record.add_wire(tunnel_ping(leg.model, before.node, after.node, leg.plan.packet.family))
         elif before.node != after.node:
             record.add_wire()
-    _check_end(leg, trace)
+    return trace
+
+
+def _check_arrival(leg: Leg, trace: DatapathTrace) -> None:
     for port in _receivers(leg)[:1]:
         _pass_veth(leg, trace.passes[-1].node, port, "egress")
     if not leg.traced.is_reply and _DEPENDS_ON_FLAGS.search(trace.text):
         _check_ack(replace(leg, plan=ack_plan(leg.plan)))
-    return trace
 
 
 def _check_ack(leg: Leg) -> None:
@@ -232,30 +284,26 @@ def _pass_veth(leg: Leg, node: str, port: str, direction: Direction) -> None:
             f"node/{node}",
             interface.name,
             direction,
-            delivered_packet(leg) if direction == "egress" else _sent_packet(leg),
+            delivered_packet(leg) if direction == "egress" else packet_with(leg, {}),
         )
 
 
-def _sent_packet(leg: Leg) -> KernelPacket:
-    sent = leg.plan.packet
-    return replace(
-        delivered_packet(leg),
-        source=sent.ip_src,
-        destination=sent.ip_dst,
-        source_port=sent.src_port,
-        port=sent.dst_port,
-    )
-
-
 def _check_end(leg: Leg, trace: DatapathTrace) -> None:
-    """Judge by where the packet ends: other flows may lead to the same port."""
+    if ends := _other_end(leg, trace):
+        raise PathEnds(
+            Hop.of(Part.OPENFLOW, f"node/{trace.passes[-1].node}", _difference(leg, trace, ends), ends)
+        )
+
+
+def _other_end(leg: Leg, trace: DatapathTrace) -> str:
+    """Return how a packet ends if that is not as in its logical trace, or "". Raises PathEnds if it is unknown."""
     last = trace.passes[-1]
     place = f"node/{last.node}"
     is_on_provider_bridge = last.end == "delivered" and any(port.kind == "patch" for port in last.outputs)
     arrives = last.end == "delivered" and any(port.lsp in _receivers(leg) for port in last.outputs)
     changes = _changed_fields(leg, trace) if arrives else ""
     if (arrives and not changes) or (is_on_provider_bridge and leg.traced.goes_to_physical_network):
-        return
+        return ""
     if is_on_provider_bridge:
         raise PathEnds.unread(Part.OPENFLOW, place, tr("continues on the physical network"))
     if may_take_equal_flow(leg, trace):
@@ -265,15 +313,14 @@ def _check_end(leg: Leg, trace: DatapathTrace) -> None:
         raise PathEnds.unread(Part.OPENFLOW, place, tr("not read: {why}", why=why))
     if why := why_outdated(leg, trace):
         raise PathEnds.unread(Part.OPENFLOW, place, why)
-    ends = tr("the packet is changed to {fields}", fields=changes) if changes else last.end_text
-    raise PathEnds(Hop.of(Part.OPENFLOW, place, _difference(leg, trace, ends), ends))
+    return tr("the packet is changed to {fields}", fields=changes) if changes else last.end_text
 
 
 def _difference(leg: Leg, trace: DatapathTrace, ends: str) -> Finding:
     """Return the verdict on a packet that ends elsewhere than its logical trace, with its cause."""
     last = trace.passes[-1]
     title = tr("Node {node} does not follow the logical flows: {ends}.", node=last.node, ends=ends)
-    verdict = Effect.MAY_STOP if last.end == "tunnel" else Effect.STOPS
+    verdict = Effect.STOPS if last.end == "dropped" else Effect.MAY_STOP
     detail = "".join(trace.notes[:1]) if last.end == "tunnel" else describe_culprit(last.lookups)
     if last.end == "dropped" and any(map(is_foreign, last.lookups[-1:])):
         title = tr("Dropped on {node} by an OpenFlow flow that OVN did not create.", node=last.node)

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from typing import NamedTuple
+
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
@@ -31,13 +34,27 @@ from ko_tui.texts.i18n import tr
 MAX_HOPS = 6  # ends a routing loop
 
 
+class Diversion(NamedTuple):
+    """The OpenFlow of a node sends the packet of a ``leg`` to a ``port``, unlike the logical flows.
+
+    It arrives there as ``packet``, for the address ``mac``, after the ``hops``.
+    """
+
+    leg: Leg
+    port: str
+    packet: KernelPacket
+    mac: str
+    hops: Sequence[Hop]
+
+
 class Walk:
     """One connection, to one endpoint if it is balanced. ``predicted`` is its trace from the databases alone.
 
     ``entry`` is the number of hops before the last part of the request in OVN.
     """
 
-    def __init__(self, predicted: Leg, endpoint: str) -> None:
+    def __init__(self, predicted: Leg, endpoint: str, diversion: Diversion | None = None) -> None:
+        self.diversion = diversion
         self._model = predicted.model
         self._plan = predicted.plan
         self.record = PathRecord(endpoint, predicted.service_endpoints)
@@ -142,6 +159,12 @@ class Walk:
     def _through_ovn(self, host: Host, nic: Endpoint, routed: Routed) -> tuple[Host, Routed]:
         if not routed.packet.is_reply:
             self.entry = len(self.record.request)
+        if (other := self.diversion) and (nic.lsp, routed.packet.destination) == (
+            other.leg.plan.packet.inport,
+            other.leg.plan.packet.ip_dst,
+        ):
+            self.record.current.extend(other.hops)
+            return self._receive(other.leg, other.port, other.packet, other.mac)
         leg = self.legs.trace(host, nic, routed)
         _check_ttl(host, leg)
         if leg.flows.is_answered:
@@ -154,15 +177,18 @@ class Walk:
         if leg.traced.goes_to_physical_network:
             self._check_diversion(leg)
             return self._outside(delivered_packet(leg), ports[0], leg.traced.last_packet.get("eth.dst", ""))
+        return self._receive(leg, ports[0], delivered_packet(leg), leg.traced.last_packet.get("eth.dst", ""))
+
+    def _receive(self, leg: Leg, port: str, packet: KernelPacket, mac: str) -> tuple[Host, Routed]:
         destination = leg.plan.destination
-        is_known = destination.lsp == ports[0] and destination.kind != "node"
-        receiver = destination if is_known else nic_of_port(self._model, ports[0])
+        is_known = destination.lsp == port and destination.kind != "node"
+        receiver = destination if is_known else nic_of_port(self._model, port)
         if receiver is None:
-            raise PathEnds.unread(Part.DEVICE, ports[0], tr("the owner of this port is unknown"))
+            raise PathEnds.unread(Part.DEVICE, port, tr("the owner of this port is unknown"))
         host = self._hosts.of(receiver)
         if leg.observed.gateway:
             self._gateways.add(host.name)
-        return host, host.receive(delivered_packet(leg), receiver, leg.traced.last_packet.get("eth.dst", ""))
+        return host, host.receive(packet, receiver, mac)
 
     def _check_diversion(self, leg: Leg) -> None:
         """Name the route that sends a request out of the cluster, since its path cannot be read from there."""
