@@ -25,7 +25,8 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.network.gateways.bfd import BfdSession
 from ko_tui.backend.network.gateways.subnet_gateways import SubnetGateway
-from ko_tui.backend.network.nodes.devices import NicDown, NoJoinAddress
+from ko_tui.backend.network.nodes.conditions import ConditionProblem
+from ko_tui.backend.network.nodes.devices import JoinDeviceDown, NoJoinAddress
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.objects.subject import ObjectStatus
 from ko_tui.backend.network.ports.subject import Nic, needs_port
@@ -79,9 +80,9 @@ def known_cause(cluster: Cluster, path: PathCapture, *nodes: str) -> Finding | N
 
 def _concerns_switch(problem: Problem, path: PathCapture) -> bool:
     """Return False for what the kubelet reports about a node, and for its own port unless packets pass that."""
-    if problem.key == NoJoinAddress.key:
-        return any(point.kind == "node" for point in path.points)
-    return isinstance(problem, NicDown) or not problem.key.startswith("node.")
+    if isinstance(problem, (ConditionProblem, JoinDeviceDown)):
+        return False
+    return not isinstance(problem, NoJoinAddress) or any(point.kind == "node" for point in path.points)
 
 
 @question()

@@ -135,7 +135,7 @@ class Health(Struct, frozen=True):
         return [
             problem
             for problem in self.checked.without_explained_losses
-            if isinstance(problem.subject, NodeSubject | NodeDrops) or problem.key == KeepsLogging.key
+            if isinstance(problem.subject, NodeSubject | NodeDrops) or isinstance(problem, KeepsLogging)
             if problem.severity is not Severity.INFO
         ]
 

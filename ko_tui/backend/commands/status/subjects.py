@@ -117,7 +117,8 @@ def check_scope(model: Model, scope: StatusScope) -> CheckResult:
 def _is_out_of_scope(problem: Problem, nodes: Collection[str], subnet: str) -> bool:
     """Return whether a problem concerns only another node, or not the subnet."""
     subject = problem.subject
-    if subnet and problem.key.startswith("service."):  # the connections of its pods show a loss of DNS
+    kind = subject.owner.kind if subject.owner else ""
+    if subnet and kind == "Service":  # the connections of its pods show a loss of DNS
         return True
     if isinstance(problem, OmitsNode):
         return problem.node not in nodes
@@ -128,7 +129,6 @@ def _is_out_of_scope(problem: Problem, nodes: Collection[str], subnet: str) -> b
         return problem.owner.kind == "Subnet" and subnet not in ("", problem.label)
     if not isinstance(subject, TOPOLOGY + AUDITS):
         return False
-    kind = subject.owner.kind if subject.owner else ""
     node = subject.name if kind == "Node" else subject.node
     own = subject.name if kind == "Subnet" else problem.facts().get("subnet", subnet)
     return node not in ("", *nodes) or subnet not in ("", own)

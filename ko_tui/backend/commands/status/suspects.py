@@ -19,6 +19,7 @@ from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.controller import PodWaits
 from ko_tui.backend.network.control_plane.subject import PlaneSubject
+from ko_tui.backend.network.nodes.conditions import ConditionProblem
 from ko_tui.backend.network.nodes.foreign_flows import NodeDrops
 from ko_tui.backend.network.nodes.kernel import NodeKernel
 from ko_tui.backend.network.nodes.logs import NodeLogs
@@ -60,7 +61,7 @@ def suspect_nodes(cluster: Cluster, problems: Sequence[Problem]) -> list[str]:
         *(name for chassis in current_chassis(cluster).local if chassis.lag for name in chassis.node_names),
         *(
             node
-            for problem in sorted(problems, key=lambda problem: problem.key.startswith("node."))
+            for problem in sorted(problems, key=lambda problem: isinstance(problem, ConditionProblem))
             if not isinstance(problem.subject, PlaneSubject | NodeLogs | NodeKernel | NodeDrops)
             for node in problem.nodes
         ),

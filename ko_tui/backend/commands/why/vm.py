@@ -30,11 +30,18 @@ from ko_tui.backend.network.ports.guest import NicCheck, link_mtu
 from ko_tui.backend.network.ports.guest_problems import (
     ALL_DHCP_SERVERS,
     ExtraAddress,
+    GuestProblem,
     NoIpv6Address,
     NotRunning,
 )
-from ko_tui.backend.network.ports.launchers import GuestNotChecked, Launcher, stale_nat_rules, unmet_requests
-from ko_tui.backend.network.ports.migration import check_released
+from ko_tui.backend.network.ports.launchers import (
+    GuestNotChecked,
+    Launcher,
+    VmProblem,
+    stale_nat_rules,
+    unmet_requests,
+)
+from ko_tui.backend.network.ports.migration import PodsDiffer, StillPinned, Unpinned, check_released
 from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import TraceRequest
@@ -104,7 +111,11 @@ def _problem_findings(model: Model, nic: Endpoint) -> list[Finding]:
     launcher = Launcher.named(Pod, nic.pod_key)
     result = check_subjects(model, [*ports, launcher])
     findings = []
-    for problem in (problem for problem in result.problems if problem.key.startswith("vm.")):
+    for problem in (
+        problem
+        for problem in result.problems
+        if isinstance(problem, (GuestProblem, VmProblem, PodsDiffer, StillPinned, Unpinned))
+    ):
         finding = pod_finding(problem, model.namespace)
         if isinstance(problem, GuestNotChecked):  # these two are only notes for the cluster
             finding = replace(finding, severity=Severity.UNKNOWN)

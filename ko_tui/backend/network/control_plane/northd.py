@@ -25,7 +25,7 @@ class NoneActive(DaemonProblem, frozen=True):
     states: str
 
     def explains(self, other: Problem) -> bool:
-        return other.key == Untranslated.key and self.severity is Severity.CRITICAL
+        return isinstance(other, Untranslated) and self.severity is Severity.CRITICAL
 
 
 class Paused(NoneActive, frozen=True):

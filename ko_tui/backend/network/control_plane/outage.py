@@ -8,6 +8,7 @@ from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.control_plane.central import have_leaders
+from ko_tui.backend.network.control_plane.controller import PodWaits, StaleLease
 from ko_tui.backend.network.control_plane.failed_pods import DNS, GATEWAY
 from ko_tui.backend.network.control_plane.workloads import ComponentHealth
 from ko_tui.backend.network.difference import Difference
@@ -38,7 +39,7 @@ _EFFECTS = {
     "kube-ovn-pinger": N_("Its metrics are missing."),
 }
 _OPTIONAL = (OVS_DPDK, "kube-ovn-monitor", "kube-ovn-pinger")
-_CONTROLLER_WORK = ("controller.", NoJoinPort.key, OrphanedIp.key, Miscounted.key)
+_CONTROLLER_WORK = (PodWaits, StaleLease, NoJoinPort, OrphanedIp, Miscounted)
 
 
 class ComponentProblem(Problem, frozen=True):
@@ -70,16 +71,14 @@ class ComponentProblem(Problem, frozen=True):
         if self.name in (OVS, OVS_DPDK):
             return isinstance(other, OvsPodNotReady)
         if self.name == CONTROLLER and self.has_outage:
-            return (
-                other.is_central if isinstance(other, Difference) else other.key.startswith(_CONTROLLER_WORK)
-            )
-        return self.name == CENTRAL and self.has_outage and other.key.startswith("controller.")
+            return other.is_central if isinstance(other, Difference) else isinstance(other, _CONTROLLER_WORK)
+        return self.name == CENTRAL and self.has_outage and isinstance(other, (PodWaits, StaleLease))
 
     def resolves(self, other: Problem) -> bool:
         """A starting controller writes neither NAT rules nor altered values."""
         if isinstance(other, Difference):
-            return self.name == CONTROLLER and other.key != NatRows.key and other.type != "different"
-        return self.name == CONTROLLER and other.key.startswith(_CONTROLLER_WORK)
+            return self.name == CONTROLLER and not isinstance(other, NatRows) and other.type != "different"
+        return self.name == CONTROLLER and isinstance(other, _CONTROLLER_WORK)
 
 
 def has_outage(model: Model, component: ComponentHealth) -> bool:

@@ -15,7 +15,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.control_plane.failed_pods import GATEWAY, all_failed_pods, crashed_dns_pods
 from ko_tui.backend.network.control_plane.leaders import LabelOnDeadPod, SeveralEndpoints
-from ko_tui.backend.network.control_plane.northd import NoneActive, StandbySilent
+from ko_tui.backend.network.control_plane.northd import NoneActive, Paused, StandbySilent
 from ko_tui.backend.network.control_plane.outage import ComponentProblem, follows_from_daemon, has_outage
 from ko_tui.backend.network.control_plane.raft_members import SilentMember
 from ko_tui.backend.network.control_plane.raft_quorum import NoQuorum, NoServer
@@ -33,15 +33,8 @@ _TITLES = {
     "not_ready": N_("{name} is not ready on {where}"),
 }
 # The problems that follow if a pod of ovn-central is not ready, and if it is down.
-_CENTRAL_UNREADY = (SeveralEndpoints.key, LabelOnDeadPod.key)
-_CENTRAL_DOWN = (
-    *_CENTRAL_UNREADY,
-    NoServer.key,
-    NoQuorum.key,
-    SilentMember.key,
-    StandbySilent.key,
-    NoneActive.key,
-)
+_CENTRAL_UNREADY = (SeveralEndpoints, LabelOnDeadPod)
+_CENTRAL_DOWN = (*_CENTRAL_UNREADY, NoServer, NoQuorum, SilentMember, StandbySilent, NoneActive)
 _BAD_FILES = ("damaged", "database_file", "left_cluster")  # the messages after which a restore can be needed
 
 
@@ -111,7 +104,7 @@ class PodFails(ComponentProblem, frozen=True):
             return super().explains(other)
         if isinstance(other, PodFails):
             return self._is_needed_by(other)
-        if self.name == CENTRAL and other.key in (_CENTRAL_DOWN if self.is_down else _CENTRAL_UNREADY):
+        if self.name == CENTRAL and self._is_central_effect(other):
             return self.failure != "restarted" and (self.has_outage or other.facts().get("pod") == self.pod)
         return super().explains(other) or (
             other.subject.node == self.node and follows_from_daemon(other, self.name)
@@ -121,6 +114,11 @@ class PodFails(ComponentProblem, frozen=True):
         if isinstance(other, (NoServer, NoQuorum)):
             return self.message not in _BAD_FILES
         return not isinstance(other, Difference) or super().resolves(other)
+
+    def _is_central_effect(self, other: Problem) -> bool:
+        return isinstance(other, _CENTRAL_DOWN if self.is_down else _CENTRAL_UNREADY) and not isinstance(
+            other, Paused
+        )
 
     def _is_needed_by(self, other: PodFails) -> bool:
         wait_for_each_other = self.name == other.name and self.needs

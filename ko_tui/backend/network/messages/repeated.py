@@ -14,7 +14,7 @@ from ko_tui.backend.model.facts.daemon_logs import LogLine
 from ko_tui.backend.model.facts.logged_errors import WRITE_CONFLICT, quoted
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.problem import LogProblem, Problem, Subject
 from ko_tui.backend.network.messages.entries import LogEntry, count_repeats, log_entries
 from ko_tui.backend.network.messages.mentions import named_object
 from ko_tui.ovn.explain.logs.messages import denial_in, is_passing, kube_ovn_message
@@ -28,7 +28,7 @@ MAX_ERRORS = 10  # of one log
 MAX_RESOURCES = 3  # that a title names
 
 
-class RepeatsError(Problem, frozen=True):
+class RepeatsError(LogProblem, frozen=True):
     key = "log.error"
     severity = Severity.INFO
     title = N_("{daemon} keeps logging an error")
@@ -44,7 +44,7 @@ class RepeatsError(Problem, frozen=True):
         return type(self), self.daemon
 
 
-class RequestDenied(Problem, frozen=True):
+class RequestDenied(LogProblem, frozen=True):
     key = "log.denied"
     title = N_("{daemon} was repeatedly denied permission to {verb} {resource}")
     evidence = N_('{user} cannot {verb} {resource} in API group "{api_group}"; last logged at {time} UTC')
@@ -71,7 +71,7 @@ class RequestDenied(Problem, frozen=True):
         return {"resource": abbreviate(resources, MAX_RESOURCES), "time": max(other.time for other in group)}
 
 
-class ObjectError(Problem, frozen=True):
+class ObjectError(LogProblem, frozen=True):
     key = "log.object"
     title = N_("{daemon} keeps logging an error about {kind} {path}")
     many = N_("{daemon} keeps logging errors about {count} objects of kind {kind}")

@@ -13,10 +13,12 @@ from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import N_
 
-NOT_STARTED = "pod.not_started"
+
+class ConditionProblem(Problem, frozen=True):
+    """What the Node object itself shows."""
 
 
-class NotReady(Problem, frozen=True):
+class NotReady(ConditionProblem, frozen=True):
     key = "node.not_ready"
     verdict = Effect.MAY_STOP
     title = N_("Node {node} is not ready")
@@ -43,10 +45,12 @@ class NoNetworkPlugin(NotReady, frozen=True):
     )
 
     def explains(self, other: Problem) -> bool:
-        return other.key == NOT_STARTED  # the machine works
+        from ko_tui.backend.network.ports.binding import NotStarted  # ports depend on nodes, and import them
+
+        return isinstance(other, NotStarted)  # the machine works
 
 
-class UnderPressure(Problem, frozen=True):
+class UnderPressure(ConditionProblem, frozen=True):
     key = "node.pressure"
     title = N_("{pressure} on {node}")
     many = N_("{count} nodes are under pressure")
@@ -61,7 +65,7 @@ class DiskPressure(UnderPressure, frozen=True):
     effect = N_("Pods are evicted there, including Kube-OVN's. If the disk fills up, the databases stop.")
 
 
-class NetworkUnavailable(Problem, frozen=True):
+class NetworkUnavailable(ConditionProblem, frozen=True):
     key = "node.network"
     title = N_("Node {name} reports NetworkUnavailable")
     many = N_("{count} nodes report NetworkUnavailable")
@@ -71,7 +75,7 @@ class NetworkUnavailable(Problem, frozen=True):
     message: str
 
 
-class NoJoinPort(Problem, frozen=True):
+class NoJoinPort(ConditionProblem, frozen=True):
     key = "node.no_port"
     title = N_("Node {node} has no port in the join subnet")
     many = N_("{count} nodes have no port in the join subnet")

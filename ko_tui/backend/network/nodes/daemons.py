@@ -22,7 +22,7 @@ from ko_tui.backend.model.facts.nodes import (
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import DaemonProblem, Problem
+from ko_tui.backend.model.problem import DaemonProblem, LogProblem, Problem
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.daemon_errors import with_log
 from ko_tui.backend.network.nodes.conditions import NetworkUnavailable
@@ -129,9 +129,9 @@ class Disconnected(DaemonProblem, frozen=True):
     pod: str
 
     def explains(self, other: Problem) -> bool:
-        if self.logged and self.logged.message and other.key.startswith("log."):
+        if self.logged and self.logged.message and isinstance(other, LogProblem):
             return other.facts()["message"] in (self.logged.message, *NEED_FLOWS)
-        return isinstance(other, (Behind, NoFlows)) or other.key == NoTunnel.key
+        return isinstance(other, (Behind, NoFlows, NoTunnel))
 
     def resolves(self, other: Problem) -> bool:
         return True
@@ -160,7 +160,7 @@ class Paused(Problem, frozen=True):
     pod: str
 
     def explains(self, other: Problem) -> bool:
-        return isinstance(other, (Behind, NoFlows, Stuck)) or other.key == NoTunnel.key
+        return isinstance(other, (Behind, NoFlows, Stuck, NoTunnel))
 
     def resolves(self, other: Problem) -> bool:
         return True
@@ -182,7 +182,7 @@ class Stuck(DaemonProblem, frozen=True):
     pod: str
 
     def explains(self, other: Problem) -> bool:
-        return other.key == NoTunnel.key
+        return isinstance(other, NoTunnel)
 
     def resolves(self, other: Problem) -> bool:
         return True

@@ -20,7 +20,7 @@ from ko_tui.backend.model.facts.cni_log import cni_messages
 from ko_tui.backend.model.facts.daemon_logs import LogLine, read_daemon_logs, read_log_file
 from ko_tui.backend.model.facts.nodes import all_node_names, bridge, controller_status
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.problem import LogProblem, Problem, Subject
 from ko_tui.backend.model.shared_facts import log_fact
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import read_or
@@ -54,7 +54,7 @@ class NodeLogs(Subject, frozen=True):
         )
 
 
-class KeepsLogging(Problem, frozen=True):
+class KeepsLogging(LogProblem, frozen=True):
     key = "log.repeated"
     title = N_("Node {node} keeps logging a critical message")
     many = N_("{count} nodes keep logging a critical message, including {node}")

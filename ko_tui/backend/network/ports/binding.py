@@ -18,7 +18,6 @@ from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.model.vms.guest import other_launchers
-from ko_tui.backend.network.nodes.conditions import NOT_STARTED
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
 from ko_tui.backend.network.ports.migration import (
     MigrationProblem,
@@ -101,7 +100,7 @@ class Reserved(Unbound, frozen=True):
 
 
 class NotStarted(Unbound, frozen=True):
-    key = NOT_STARTED
+    key = "pod.not_started"
     severity = Severity.INFO
     delay = 0.0
     title = N_("{name} is not connected yet: the kubelet has not started it")

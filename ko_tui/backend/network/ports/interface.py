@@ -12,13 +12,13 @@ from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
 from ko_tui.backend.network.ports.binding import NodeUnbound, is_bound_to
 from ko_tui.backend.network.ports.inside import InsidePod
 from ko_tui.backend.network.ports.migration import may_be_migrating
-from ko_tui.backend.network.ports.subject import INTERFACE_DOWN, Nic, PortProblem
+from ko_tui.backend.network.ports.subject import LinkProblem, Nic, PortProblem
 from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import N_
 
 
-class InterfaceDown(PortProblem, frozen=True):
-    key = INTERFACE_DOWN
+class InterfaceDown(LinkProblem, frozen=True):
+    key = "port.down"
     delay = CONTROLLER_DELAY  # it is down while kube-ovn-cni sets it up
     title = N_("Interface {interface} of {name} is down on {node}")
     many = N_("The interfaces of {count} pods are down")

@@ -21,7 +21,7 @@ from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.vms.guest import allocated_ports, launchers, other_launchers, read_guest
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
-from ko_tui.backend.network.ports.subject import INTERFACE_DOWN, Nic, Port, PortProblem
+from ko_tui.backend.network.ports.subject import LinkProblem, Nic, Port, PortProblem
 from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import N_
 
@@ -66,7 +66,7 @@ class TargetNotRequested(PortProblem, frozen=True):
 
     def explains(self, other: Problem) -> bool:
         """kube-ovn-cni waits for the binding before it sets the link up."""
-        return other.key == INTERFACE_DOWN
+        return isinstance(other, LinkProblem)
 
     def resolves(self, other: Problem) -> bool:
         return True

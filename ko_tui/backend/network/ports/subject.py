@@ -29,8 +29,6 @@ from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.texts.i18n import N_
 
-INTERFACE_DOWN = "port.down"
-
 
 class Port(Subject, frozen=True):
     """A logical port. One of a pod, VM or node is a :class:`Nic`."""
@@ -121,3 +119,7 @@ class PortProblem(Problem, frozen=True):
 
     def affects(self, path: PacketPath) -> bool:
         return path.passes(self.subject.port)
+
+
+class LinkProblem(PortProblem, frozen=True):
+    """The link of the port's interface on its node is down."""
