@@ -11,7 +11,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from ko_tui.ovn.output.trace_model import ANSWERS, Trace
-from ko_tui.ovn.packet import DEFAULT_TTL, ECHO_TYPES, TCP_SYN, Protocol, split_port
+from ko_tui.ovn.packet import DEFAULT_TTL, ECHO_TYPES, TCP_SYN, Protocol
 from ko_tui.ovn.sets import fields
 from ko_tui.ovn.sets.connections import Connection, ConnectionSets
 from ko_tui.ovn.sets.endings import Ending, Fate
@@ -145,14 +145,14 @@ class SetCheck:
         return not difference
 
     def ending(self, member: Connection, extent: Extent = Extent.REPLIES) -> Ending:
-        evaluation = self.sets.evaluate(None, Extent.HAIRPINS if is_hairpin(member) else extent)
+        evaluation = self.sets.evaluate(None, extent)
         (ending,) = evaluation.endings.of(self.sets.space.point(member.values))
         return ending
 
     def kind(self, member: Connection, extent: Extent = Extent.REPLIES) -> str:
         """Return the name under which a connection is counted."""
         ending = self.ending(member, extent)
-        return "hairpin" if is_hairpin(member) else "reply " * ending.is_reply + ending.fate.name.lower()
+        return "reply " * ending.is_reply + ending.fate.name.lower()
 
     def difference(self, member: Connection, send: Send, extent: Extent = Extent.REPLIES) -> str:
         """Send a connection, and return how it differs from its set; "" if it does not."""
@@ -171,7 +171,7 @@ class SetCheck:
             wrong.append("port")
         elif request.port and not request.is_reply:
             point = self.sets.space.point(member.values)
-            wrong = self._wrong_headers(point, request, Extent.HAIRPINS if is_hairpin(member) else extent)
+            wrong = self._wrong_headers(point, request, extent)
         sender = self.sets.hosts.senders[member.sender].port
         return f"{wrong} from {sender}: {member[1:-1]}\n  seen: {last}\n  sets: {ending}" if wrong else ""
 
@@ -200,7 +200,7 @@ class SetCheck:
         server = self._hosts.get(request.port)
         if server is None:
             return request, request
-        if extent is Extent.REPLIES and not is_hairpin(member) and not self._is_to_itself(member, request):
+        if extent is Extent.REPLIES and not self._is_to_itself(member, request):
             reply = self._send_from(server, self._reply(request.headers), send)
             if lost := _lost_reply(reply, client, packet):
                 return request, lost
@@ -242,10 +242,6 @@ class SetCheck:
         if (IPv4Address if self._family == 4 else IPv6Address)(address) not in ip_network(host.link.network):
             return host.link.gateway_mac
         return neighbour or ASSUMED_MAC * any(port.type == "localnet" for port in switch.ports.values())
-
-
-def is_hairpin(member: Connection) -> bool:
-    return bool(member.backend) and split_port(member.backend)[0] == member.source
 
 
 def _lost_reply(reply: Seen, client: Sender, request: State) -> Seen | None:

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from functools import cache
 from random import Random
 
+from ko_tui.ovn.packet import split_port
 from ko_tui.ovn.sets.connections import Connection, ConnectionSets
 from ko_tui.ovn.sets.endings import Ending, Fate
 from ko_tui.ovn.sets.hosts import Hosts, Link, Sender, port_addresses
@@ -72,7 +73,7 @@ class Members:
             member = self._sets.example(packets, near)
             if member and random.random() < 0.4:
                 member = self._at_border(packets, member.values)
-            if member:
+            if member and not is_hairpin(member):
                 return member
 
     def _some_set(self) -> PacketSet:
@@ -102,3 +103,8 @@ class Members:
                 edge = self._random.choice((run.start - 1, run.start, run.stop - 1, run.stop))
                 return self._sets.example(space.point({**others, variable: edge}) & self._among)
         return None
+
+
+def is_hairpin(member: Connection) -> bool:
+    """Return whether a load balancer chooses the sender itself, which the sets do not cover."""
+    return bool(member.backend) and split_port(member.backend)[0] == member.source

@@ -43,7 +43,7 @@ class Connection(NamedTuple):
 class ConnectionSets:
     """Evaluates sets of connections on demand, as nodes with empty connection tables treat them.
 
-    A connection that returns to its own sender is not covered: see ``Extent``. ``checkpoint`` is called often,
+    A connection that returns to its own sender is not covered: simulate it. ``checkpoint`` is called often,
     and may raise an error to cancel. Combine sets within ``space.bounded()``.
     The methods raise TooManyRulesError.
     """

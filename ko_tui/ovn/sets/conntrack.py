@@ -20,7 +20,7 @@ from ko_tui.ovn.sets.fields import (
 from ko_tui.ovn.sets.flows import TableId
 from ko_tui.ovn.sets.space import PacketSet
 from ko_tui.ovn.sets.traffic import Traffic
-from ko_tui.ovn.simulate.packet_state import LATE_SOURCE, Ct, Proto
+from ko_tui.ovn.simulate.packet_state import Ct, Proto
 
 SNAT = Bits("ct_state", 6, 1)
 DNAT = Bits("ct_state", 7, 1)
@@ -48,17 +48,10 @@ class Conntrack:
         self._patch_ports = [number for number, port in traffic.network.ports.items() if port.peer]
         tracked = (PROTOCOL, *(bits for bits, _ in traffic.same_way))
         self._original = [(bits._replace(key=f"ct_{bits.key}"), bits) for bits in tracked]
-        self.late_source = traffic.source._replace(key=LATE_SOURCE)
-        self.late = traffic.space.none  # the packets that get that source at their next pass
 
     def clear(self, packets: PacketSet) -> None:
         """Run ``ct_clear``."""
         self._fields.clear(packets, [CT_STATE.key, *(bits.key for bits, _ in (*MARKS, *self._original))])
-
-    def apply_late_source(self, packets: PacketSet) -> None:
-        """Give hairpin packets the source address that ``ct_snat_to_vip`` has chosen."""
-        self._fields.take(self._fields, [(self._traffic.source, self.late_source)], packets & self.late)
-        self.late -= packets
 
     def zones(self, table: TableId, packets: PacketSet, kind: str = "dnat") -> dict[Hashable, PacketSet]:
         """Return packets by their zones. A router has one for each ``kind`` of NAT."""
@@ -83,7 +76,6 @@ class Conntrack:
         """Set the conntrack fields of packets, and return those that can begin a new connection."""
         traffic = self._traffic
         fields = self._fields
-        self.apply_late_source(packets)
         invalid = fields.having(PROTOCOL, packets & traffic.replies, Proto.TCP, Proto.ICMP, Proto.ICMPV6)
         fields.clear(packets, (CT_MARK.key, CT_LABEL.key))
         fields.write(CT_STATE, packets, Ct.TRK | Ct.NEW)

@@ -9,7 +9,7 @@ from typing import Any
 from ko_tui.ovn.language.actions import ActionCall, Assign, Exchange, ResultCall
 from ko_tui.ovn.language.match import FieldRef
 from ko_tui.ovn.packet import link_local
-from ko_tui.ovn.sets.conntrack import DNAT, MARKS, Conntrack
+from ko_tui.ovn.sets.conntrack import MARKS, Conntrack
 from ko_tui.ovn.sets.fields import (
     CT_STATE,
     DATAPATH,
@@ -30,14 +30,14 @@ from ko_tui.ovn.sets.matcher import Matcher
 from ko_tui.ovn.sets.space import PacketSet
 from ko_tui.ovn.sets.traffic import Traffic
 from ko_tui.ovn.sets.values import Constants, UnsupportedError, exactly, source_of
-from ko_tui.ovn.simulate.network import Prefixes, allowed_addresses, known_neighbours, load_balancers
+from ko_tui.ovn.simulate.network import Prefixes, allowed_addresses, known_neighbours
 from ko_tui.ovn.simulate.southbound import V4_MAPPED, AllowedAddresses
 
 _NO_EFFECT = frozenset(
     {"log", "sample", "mirror", "put_fdb", "mac_cache_use", "commit_ecmp_nh", "set_meter", "set_queue"}
 )
 _NOT_FOUND = frozenset(  # lookups in what a node has learned, which is nothing before the first packet
-    {"chk_lb_aff", "chk_lb_hairpin_reply", "dns_lookup", "chk_ecmp_nh", "chk_ecmp_nh_mac"}
+    {"chk_lb_aff", "chk_lb_hairpin", "chk_lb_hairpin_reply", "dns_lookup", "chk_ecmp_nh", "chk_ecmp_nh_mac"}
 )
 _COPIES = {
     "ct_nw_dst": Bits("ct_nw_dst"),
@@ -103,8 +103,6 @@ class Effects:
                 self._conntrack.clear(packets)
             case "ct_commit":
                 self._commit(action, packets)
-            case "ct_snat_to_vip":
-                self._snat_to_vip(packets)
             case name if name not in _NO_EFFECT:
                 raise UnsupportedError(name)
 
@@ -115,8 +113,6 @@ class Effects:
             case "check_in_port_sec" | "check_out_port_sec":
                 denied = self._insecure(packets, incoming=action.name == "check_in_port_sec")
                 fields.write(target, packets & fields.space.union(denied), 1)
-            case "chk_lb_hairpin":
-                fields.write(target, fields.having(DNAT, packets, 1), int(self._traffic.is_hairpin))
             case "get_fdb":
                 self._get_fdb(action, target, packets)
             case "lookup_fdb":
@@ -162,17 +158,6 @@ class Effects:
                 for assignment in assignments:
                     self._assign(marked, [(assignment, committed)], committed)
                 entry.marks.take(marked, MARKS, committed)
-
-    def _snat_to_vip(self, packets: PacketSet) -> None:
-        family = self._network.family
-        source = self._conntrack.late_source
-        vip = source._replace(key=f"ct_{self._traffic.destination.key}")
-        balancers = (each for each in load_balancers(self._network.southbound) if each.vip.family == family)
-        chosen = {each.vip.address: each.hairpin[family] for each in balancers if family in each.hairpin}
-        self._fields.take(self._fields, [(source, vip)], packets)
-        self._fields.look_up(source, vip, chosen, packets)
-        self._conntrack.clear(packets)
-        self._conntrack.late |= packets
 
     def _insecure(self, packets: PacketSet, *, incoming: bool) -> Iterator[PacketSet]:
         """Yield the packets that the port security of each port drops."""

@@ -28,9 +28,6 @@ class Extent(Enum):
 
     REPLIES = auto()  # its request and the reply
     REQUESTS = auto()
-    HAIRPINS = auto()
-    """The request if a load balancer chooses the sender itself. That is valid where the sender is the backend; as a
-    set, "source equals destination" would be very large. A node learns the flows for the reply from the request."""
 
 
 class Arrival(NamedTuple):
@@ -97,7 +94,6 @@ class Evaluation(Struct, frozen=True):
         endings = Labels(space, self.endings.numbering, space.none)
         backends = Labels(space, self.backends.numbering, space.none)
         traffic = Traffic(network, stacks.first.copy(), endings, backends)
-        traffic.is_hairpin = extent is Extent.HAIRPINS
         pipelines = Pipelines(traffic, checkpoint)
         arrival = _exchange(traffic, pipelines, stacks, packets, extent)
         endings.relation |= self.endings.relation
@@ -124,13 +120,12 @@ def _exchange(
     received = stacks.received(arrived, requests)
     accepted = stacks.accepted(arrived, received)
     arrival = Arrival(arrived, requests, traffic.alive)
-    if extent is not Extent.REQUESTS:
+    complete = requests
+    if extent is Extent.REPLIES:
         balanced = received & traffic.chosen[Variable.BACKEND]
         pipelines.visits += note_second_packets(
             traffic, pipelines.visits, arrived, balanced, pipelines.checkpoint
         )
-    complete = requests
-    if extent is Extent.REPLIES:
         unresolved = stacks.reply(traffic, received)
         traffic.end(Fate.UNRESOLVED, unresolved)
         complete = (requests - received) | _returned(traffic, pipelines.run(received - unresolved))

@@ -62,20 +62,12 @@ class Labels(Generic[T]):
         ranges = self.space.ranges(self.relation & packets, Variable.LABEL)
         return [self.numbering.values[number] for numbers in ranges for number in numbers]
 
-    def of_sender(self, values: Mapping[Variable, int], sender: int) -> tuple[T, ...]:
-        """Return the labels that one sender has in :meth:`senders`."""
-        given = self.space.given(self._given(values), {Variable.SENDER: sender})
-        return next(iter(self._cached(given)), ())
-
     def senders(self, values: Mapping[Variable, int]) -> Mapping[tuple[T, ...], int]:
         """Return disjoint masks of senders by their labels. They have several if the next hops of a route differ.
 
         ``values`` has all variables before NEXT_HOP. If it lacks OUTSIDE, that is 0.
         """
-        return self._cached(self._given(values))
-
-    def _given(self, values: Mapping[Variable, int]) -> PacketSet:
-        return self.space.given(self.relation, {Variable.OUTSIDE: 0, **values})
+        return self._cached(self.space.given(self.relation, {Variable.OUTSIDE: 0, **values}))
 
     def _cached(self, given: PacketSet) -> Mapping[tuple[T, ...], int]:
         if given not in self._senders:

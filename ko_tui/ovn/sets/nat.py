@@ -65,11 +65,8 @@ def _balance(traffic: Traffic, calls: Calls, packets: PacketSet) -> None:
         for call, hit in calls
         for backend, choice in traffic.choose(Variable.BACKEND, call.arguments["backends"])
     ]
-    if traffic.is_hairpin:
-        fields.take(fields, [(traffic.destination, traffic.source)], packets)
-    else:
-        fields.write(traffic.destination, packets, source_of((to.address.value, part) for to, part in chosen))
-        traffic.backends.add(packets & traffic.alive, ((_backends(call), hit) for call, hit in calls))
+    fields.write(traffic.destination, packets, source_of((to.address.value, part) for to, part in chosen))
+    traffic.backends.add(packets & traffic.alive, ((_backends(call), hit) for call, hit in calls))
     keeping_port = traffic.space.union(part for backend, part in chosen if not backend.port)
     fields.write(DST_PORT, packets - keeping_port, source_of((to.port or 0, part) for to, part in chosen))
     options = sum(bit for option, bit in _SNAT_MARKS.items() if option in calls[0][0].arguments)

@@ -84,7 +84,6 @@ class Pipelines:
                 left |= self._output(place, packets)
             else:
                 self._visit(place, packets)
-        self.conntrack.apply_late_source(left)
         return left
 
     def checkpoint(self) -> None:

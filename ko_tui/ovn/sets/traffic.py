@@ -49,7 +49,6 @@ class Traffic:
         self.replies = space.none
         self.at_client = space.none  # the replies whose output port is that of their client
         self.indirect = space.none
-        self.is_hairpin = False
         self.chosen = defaultdict[Variable, PacketSet](lambda: space.none)
         self._choices: dict[tuple[Variable, int], list[PacketSet]] = {}
         self._flows = Numbering[Flow | None](None)

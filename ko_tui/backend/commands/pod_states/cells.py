@@ -119,10 +119,8 @@ class _CellMaker:
         self._traces = traces
         connections = traces.connections or PodConnections()
         self._traced = {target: connections.check(target).results for target in TARGET_NAMES}
-        self._marked = checks.problems.names.union(
-            flow.port for flows in checks.foreign_drops.values() for flow in flows if flow.port
-        )
-        self._special_nodes = {*self._marked, *checks.unread_nodes, *checks.foreign_drops}
+        self._marked = checks.problems.names
+        self._special_nodes = {*self._marked, *checks.unread_nodes}
         self._shared: dict[Hashable, PodCells] = {}
 
     def shared(self, end: Endpoint, key: str, state: Finding) -> PodCells:
@@ -194,14 +192,7 @@ class _CellMaker:
         cell = _traced_cell(summary) if summary else _untraced(end, target)
         if cell.outcome and cell.outcome.works is False:
             return cell
-        doubt = self._foreign_drop(end, cell) if cell.outcome is Outcome.ALLOWED else None
-        return replace(self._undecided(end) or doubt or cell, packet=cell.packet)
-
-    def _foreign_drop(self, end: Endpoint, cell: Cell) -> Cell | None:
-        for problem in self._checks.foreign_drops.get(end.node, ()):
-            if cell.packet is None or problem.may_drop(end, cell.packet.protocol):
-                return _not_checked(pod_finding(problem, self._checks.namespace))
-        return None
+        return replace(self._undecided(end) or cell, packet=cell.packet)
 
     def _policy(self, end: Endpoint, paths: Iterable[Cell]) -> Cell:
         cell = self._policy_result(end, paths)

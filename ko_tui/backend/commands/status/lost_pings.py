@@ -15,10 +15,10 @@ from ko_tui.backend.model.finding import Finding, is_consequence
 from ko_tui.backend.model.findings import unread_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.session_state import TracedExplanations, state_since_refresh
-from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.nodes.pinger import PingerProblem
+from ko_tui.backend.paths.connection.round_trip import follow_connections
 from ko_tui.backend.paths.diagnosis.model import BETWEEN_NODES
-from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.errors import KoError
 from ko_tui.ovn.effects import LOSING, PASSING
@@ -53,23 +53,14 @@ def with_examined_path(cluster: Cluster, findings: Sequence[Finding], checked: C
 def _trace(cluster: Cluster, key: str, connection: Sequence[str]) -> Finding:
     """Return the verdict on a connection, apart from the pingers. Raises only when cancelled."""
     from ko_tui.backend.paths.connection.host_reads import loss_between_nodes  # loads many parsers
-    from ko_tui.backend.paths.connection.round_trip import complete_connection
-    from ko_tui.backend.paths.connection.tracing import trace_whole_path
 
     model = Model(cluster, is_narrow=True)
     model.uses_pingers = False
-    cancel = current_cancel()
-    try:
-        plan = prepare_trace(cluster, parse_words(connection), cancel)
-        with using_model(model):
-            result = complete_connection(
-                cluster, trace_whole_path(cluster, plan, cancel=cancel), cancel=cancel
-            )
-        if note := loss_between_nodes(key, result):
-            return note
-    except KoError as error:
-        return unread_finding(UnreadError.of(error, N_("The path")))
-    return result.diagnosis.deciding
+    with using_model(model):
+        (result,) = follow_connections(cluster, [parse_words(connection)], current_cancel())
+    if isinstance(result, KoError):
+        return unread_finding(UnreadError.of(result, N_("The path")))
+    return read_or(None, loss_between_nodes, key, result) or result.diagnosis.deciding
 
 
 def _with_trace(loss: Finding, verdict: Finding) -> Finding:

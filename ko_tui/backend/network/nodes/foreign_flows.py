@@ -26,7 +26,6 @@ from ko_tui.backend.model.simulator import reload_southbound
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.ovn.output.dump_flows import OpenFlow
-from ko_tui.ovn.ovs_flow import matched_transport
 from ko_tui.texts.i18n import N_
 
 
@@ -64,10 +63,6 @@ class ForeignDrop(Problem, frozen=True):
         return bool(nic.lsp) and (
             nic.lsp == self.port or not _values(self.flow).isdisjoint((nic.mac, *nic.ips))
         )
-
-    def may_drop(self, nic: Endpoint, protocol: str) -> bool:
-        """Return False if it matches only another NIC or IP protocol. Other fields may have been translated."""
-        return self.port in ("", nic.lsp) and matched_transport(self.flow) in (None, protocol)
 
 
 class DropWithoutRow(ForeignDrop, frozen=True):

@@ -23,14 +23,13 @@ from ko_tui.backend.paths.reach.tracer import DestinationTracer, TargetPort
 from ko_tui.ovn.addresses import is_plain_address
 from ko_tui.ovn.packet import Protocol, split_port
 from ko_tui.ovn.sets.endings import Ending, Fate
-from ko_tui.ovn.sets.evaluation import Evaluation, Extent
+from ko_tui.ovn.sets.evaluation import Evaluation
 from ko_tui.ovn.sets.space import PacketSet, Variable
 from ko_tui.texts.i18n import N_
-from ko_tui.util.bit_masks import lowest_bit, masks_by_key, refine
+from ko_tui.util.bit_masks import masks_by_key, refine
 
 _Values = Mapping[Variable, int]
 _UNKNOWN = (Ending(Fate.UNKNOWN),)
-_FEW_HAIRPINS = 10
 
 
 class Survey:
@@ -55,8 +54,7 @@ class Survey:
         self._space = self._sets.space
         self._named = NamedSenders(self._sets)
         self._examples: dict[Budget | None, Examples] = {}
-        self._evaluations: dict[Extent, Evaluation] = {}
-        self._hairpins = 0
+        self._evaluated: Evaluation | None = None
         with self._space.bounded():
             self._wanted = self._connections(expected)
             self._sending = self._space.mask(self._space.project(self._sets.stacks.every, Variable.SENDER))
@@ -88,7 +86,7 @@ class Survey:
         with self._space.bounded():
             if not self._space.given(self._wanted, values):
                 self._wanted |= self._space.point(values)
-                self._evaluations.clear()
+                self._evaluated = None
         return values
 
     def _connections(self, targets: Iterable[TargetPort]) -> PacketSet:
@@ -100,52 +98,32 @@ class Survey:
             if is_plain_address(address)
         )
 
-    def _evaluation(self, extent: Extent) -> Evaluation:
-        if extent not in self._evaluations:
-            connections = self._wanted & self._sets.from_inside
-            if extent is Extent.HAIRPINS:
-                balanced = self._evaluation(Extent.REPLIES).backends.relation
-                connections &= self._space.project(balanced, Variable.DESTINATION, Variable.OUTSIDE)
+    def _evaluation(self) -> Evaluation:
+        if self._evaluated is None:
             with step(N_("evaluating the flows")):
-                self._evaluations[extent] = self._sets.evaluate(connections, extent)
-        return self._evaluations[extent]
+                self._evaluated = self._sets.evaluate(self._wanted & self._sets.from_inside)
+        return self._evaluated
 
     def _balanced(self, values: _Values) -> dict[Sequence[str], int]:
         with self._space.bounded():
-            senders = self._evaluation(Extent.REPLIES).backends.senders({**values, Variable.BACKEND: 0})
+            senders = self._evaluation().backends.senders({**values, Variable.BACKEND: 0})
         return {pools[0]: mask for pools, mask in senders.items() if len(pools) == 1}
 
     def _classes(self, values: _Values, sources: int) -> list[tuple[Endings, int]]:
         """Return the sources by their endings. Those that meet a tie between flows are simulated one by one."""
         space = self._space
         with space.bounded():
-            evaluation = self._evaluation(Extent.REPLIES)
+            evaluation = self._evaluation()
             senders = evaluation.endings.senders(values)
             tied = space.mask(space.project(space.given(evaluation.contested, values), Variable.SENDER))
         known = sources & self._sending & ~tied
         return [*((endings, mask & known) for endings, mask in senders.items()), (_UNKNOWN, sources ^ known)]
 
     def _leg(self, examples: Examples, way: Way, values: _Values, sources: int) -> Leg:
-        own = sources & self._own_bits(way)
-        parts = examples.parts(way, self._classes(values, sources ^ own)) if sources != own else []
-        if own:
-            endings = self._hairpin(values, own)
-            parts += examples.parts(way._replace(traits=("hairpin", way.traits)), [(endings, own)])
+        """The sets do not cover the connection of a backend to itself."""
+        own = sources & self._roster.with_address(split_port(way.backend)[0]) if way.backend else 0
+        parts = examples.parts(way, [*self._classes(values, sources ^ own), (_UNKNOWN, own)])
         return Leg(way.receiver, way.backend, parts)
-
-    def _hairpin(self, values: _Values, sender: int) -> Endings:
-        """Return the endings of a backend's connection to itself. The first few are quicker to simulate."""
-        self._hairpins += 1
-        if self._hairpins <= _FEW_HAIRPINS or sender.bit_count() > 1:
-            return _UNKNOWN
-        with self._space.bounded():
-            endings = self._evaluation(Extent.HAIRPINS).endings.of_sender(values, lowest_bit(sender))
-        # With session affinity, the second packet may take another path.
-        return endings if endings and not endings[0].is_indirect else _UNKNOWN
-
-    def _own_bits(self, way: Way) -> int:
-        """Return the senders that have the address of a backend."""
-        return self._roster.with_address(split_port(way.backend)[0]) if way.backend else 0
 
     def _way(self, tracer: DestinationTracer, backend: str) -> Way:
         receiver = self._roster.receiver(backend)
