@@ -23,26 +23,21 @@ from ko_tui.ovn.output.lflow_list import Flow, parse_flow
 from ko_tui.render.flows.logical import logical_flow_lines, priority_label
 from ko_tui.render.flows.match_summary import match_conditions
 from ko_tui.render.flows.rows import Condition, RuleRow, TableRows
-from ko_tui.render.flows.rule_use import rule_use_lines
 from ko_tui.render.flows.tables import dotted
 from ko_tui.render.flows.traffic import node_packets_text
 from ko_tui.render.folding import folded
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import code_line
 from ko_tui.render.lines import Line, Tone, section, text_lines
-from ko_tui.render.trace.stage_card import flow_card, squeezed
+from ko_tui.render.trace.stage_card import flow_card
 from ko_tui.texts.catalog import has_text, text_for
 from ko_tui.texts.i18n import plural, tr
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
     from ko_tui.backend.model.flows.counts import FlowCounts
-    from ko_tui.backend.paths.reach.rule_use import RuleUse
     from ko_tui.ovn.output.dump_flows import Traffic
 
-_COLUMNS_PER_NAME = 40
-_MIN_CARD_ROWS = 3  # the match, the action and the nodes
-_MAX_NAMES = 50
 _FAMILIES = {"IPv4": regex(r"\bip4\b"), "IPv6": regex(r"\bip6\b")}
 _REASON = regex(r"(?:: |：).*")  # after the verdict of a built-in ACL, whose match shows the same
 _ACL_VERDICTS = ("allowed", "denied", "rejected", "passed")
@@ -55,11 +50,10 @@ def flows_of(twins: Twins) -> list[Flow]:
 
 
 class LogicalRules(Struct):
-    """The RuleRenderer for the logical flows of ``pipelines``. ``owners`` and ``uses`` grow as they are found."""
+    """The RuleRenderer for the logical flows of ``pipelines``. The ``owners`` grow as they are found."""
 
     pipelines: Pipelines = field(default_factory=Pipelines)
     owners: FlowOwners = field(default_factory=FlowOwners)
-    uses: dict[Twins, RuleUse] = field(default_factory=dict)
     counts: FlowCounts | None = None
 
     @property
@@ -117,10 +111,8 @@ class LogicalRules(Struct):
         stage = self._stage(flow)
         if owner := self.owners.of(flow):
             stage.objects = [owner]
-        use = folded(self._use_lines(twins, max(1, width // _COLUMNS_PER_NAME)), width)
         nodes = text_lines(dotted(*self._node_packets(twins)))
-        card = flow_card(stage, width, max(_MIN_CARD_ROWS, height - len(use)), marked, nodes)
-        return [*squeezed([use], width, max(1, height - len(card))), *card]
+        return flow_card(stage, width, height, marked, nodes)
 
     def _node_packets(self, twins: Twins) -> list[str]:
         """Return the packets of a rule on each node that was read, the busiest first."""
@@ -129,10 +121,6 @@ class LogicalRules(Struct):
         packets = self.counts.by_node(self.uuids([twins]))
         nodes = sorted(self.counts.nodes, key=lambda node: (-packets.get(node, -1), node))
         return [f"{node}: {node_packets_text(packets.get(node))}" for node in nodes]
-
-    def _use_lines(self, twins: Twins, most: int) -> list[Line]:
-        use = self.uses.get(twins)
-        return rule_use_lines(use, most) if use else []
 
     def references(self, twins: Twins) -> list[str]:
         flow = self._taken_first(twins)[0]
@@ -154,7 +142,6 @@ class LogicalRules(Struct):
         return [
             *lines,
             *section(tr("Nodes"), text_lines(*self._node_packets(twins), indent=" ")),
-            *section(tr("Connections"), self._use_lines(twins, _MAX_NAMES)),
             *section(tr("Other flows of this rule"), twin_lines),
         ]
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar
 
@@ -26,7 +26,6 @@ from ko_tui.screens.flows.datapath_links import datapath_object, sbctl_command
 from ko_tui.screens.flows.loaded_flows import MAX_DESCRIBED_FLOWS, LoadedFlows, load_flows
 from ko_tui.screens.flows.logical_filter import dropping, flow_test
 from ko_tui.screens.frame.flow_counter import FlowCounter
-from ko_tui.screens.frame.jumps import open_trace
 from ko_tui.screens.frame.tasks import TYPING_PAUSE
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.filters import read_filter
@@ -36,7 +35,6 @@ from ko_tui.widgets.shortcuts import Shortcut
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.paths.reach.rule_use import RuleUse
     from ko_tui.ovn.object_ref import ObjectRef
     from ko_tui.ovn.output.lflow_list import Flow
     from ko_tui.screens.frame.links import ObjectLookup
@@ -71,13 +69,6 @@ class FlowsScreen(BrowserScreen[Twins]):
             N_("List the flows that read it, or the members of a set"),
             action="follow('reads')",
         ),
-        Command(
-            "flows.trace",
-            Shortcut.TRACE,
-            N_("Trace a connection that this rule decides"),
-            N_("trace"),
-            action="trace_rule",
-        ),
         Command("flows.register", Shortcut.MARK, N_("Mark the next register, port group or address set")),
     )
 
@@ -89,7 +80,6 @@ class FlowsScreen(BrowserScreen[Twins]):
         self.datapath = datapath
         self.activity = tr("fetching the flows of {name}", name=datapath.name)
         self._traced = traced or TracedFlows()
-        self._evaluated: Twins | None = None  # the last rule whose connections were requested
         self._offered_nodes: list[str] = []
         self._node_filter = ""  # for the OpenFlow flows of the node that is chosen
         self._counter = FlowCounter(self, self._show_counts)
@@ -141,8 +131,6 @@ class FlowsScreen(BrowserScreen[Twins]):
         self.total = self.pipelines.count
         self._counter.read()
         self._subjects_by_text.clear()
-        self.cancel_task("connections")
-        self._evaluated = None
         stages = [table.stage for table in self.pipelines.tables]
         self.ko.completion_names[f"stage {self.datapath.name}"] = stages
         self.mark_loaded("", result.taken_at)
@@ -225,50 +213,6 @@ class FlowsScreen(BrowserScreen[Twins]):
     def show_details(self) -> None:
         super().show_details()
         self._watch_counts()
-        rule = self.browser.rules.current if self.in_rules and not self.typing else None
-        is_new = rule != self._evaluated and rule not in self.loaded.rules.uses
-        # All rules share the first evaluation, so a move of the cursor does not cancel it.
-        if rule and is_new and _decides(rule) and "connections" not in self.tasks:
-            self._evaluate(rule, partial(self._add_use, rule))
-
-    def _evaluate(self, rule: Twins, on_result: Callable[[RuleUse], None], label: str = "") -> None:
-        """Find the connections of a rule. Esc stops that only with a ``label``, which is for requested work."""
-
-        def find(session: Cluster, _cancel: Cancel) -> RuleUse:
-            from ko_tui.backend.paths.reach.rule_use import find_rule_use  # loads the engine
-
-            return find_rule_use(session, self.datapath, flows_of(rule))
-
-        self._evaluated = rule
-        self.run_task(
-            "connections",
-            find,
-            on_result,
-            label=label,
-            on_error=lambda error: self.notices.warn(error.what),
-        )
-
-    def _add_use(self, rule: Twins, use: RuleUse) -> None:
-        self.loaded.rules.uses[rule] = use
-        self.browser.show_rules()
-        self.show_details()
-
-    def action_trace_rule(self) -> None:
-        if (rule := self.selected_rule()) is None:
-            return
-        if not _decides(rule):
-            self.notices.explain_key(tr("Select an ACL, a router policy or a route."))
-        elif use := self.loaded.rules.uses.get(rule):
-            self._trace_example(rule, use)
-        else:
-            self._evaluate(rule, partial(self._trace_example, rule), tr("evaluating the flows"))
-
-    def _trace_example(self, rule: Twins, use: RuleUse) -> None:
-        self._add_use(rule, use)
-        if use.example:
-            open_trace(self, replace(use.example, engine="local"))
-        else:
-            self.notices.explain_key(tr("This rule does not apply to any evaluated connection."))
 
     @property
     def _counts_all_tables(self) -> bool:
@@ -436,12 +380,6 @@ def _flows(rules: Iterable[Twins]) -> list[Flow]:
 
 def _position(table: RuleTable[Twins] | None) -> tuple[str, int] | None:
     return (table.pipeline, table.number or 0) if table else None
-
-
-def _decides(rule: Twins) -> bool:
-    """Return whether a rule is in a table of ACLs, router policies or routes."""
-    flow = flows_of(rule)[0]
-    return bool(flow.uuid) and (holds_acls(flow.stage) or flow.stage in ("lr_in_policy", "lr_in_ip_routing"))
 
 
 def _stage_of_policies(stages: Sequence[str]) -> str:

@@ -7,10 +7,8 @@ import pytest
 from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.flows.logical_filter import flow_test
 from ko_tui.screens.flows.openflow_filter import filter_flows
-from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.widgets.commands import BY_MODE
 from tests.integration.screens.conftest import Running, open_demo
-from tests.integration.screens.driving import drives
 from tests.integration.screens.recorded import open_recorded
 from tests.support.saved import open_model
 
@@ -94,20 +92,6 @@ def test_flow_words(words: str, tables: list[int]) -> None:
         lambda r: "" if r.flow.table == 8 else "web-0.default default/web-0",
     )
     assert [r.flow.table for r in matches] == tables
-
-
-@pytest.mark.slow
-@drives("flows.trace")
-async def test_a_rule_shows_its_connections_and_traces_one(running: Running) -> None:
-    async with running((160, 48), open_session=open_model) as driven:
-        driven.app.screen.run_line("lflow ovn-default ls_out_acl")
-        await driven.until(lambda: isinstance(driven.app.screen, FlowsScreen))
-        await driven.settled()
-        driven.app.screen.filter_changed("np1.prod.ingress.allow.IPv4")
-        await driven.sees("from role=client in default to prod/api-6b9f7")
-        await driven.press("t")
-        await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
-        await driven.sees("OVN forwards it to prod/api-6b9f7")
 
 
 @pytest.mark.slow
