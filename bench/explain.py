@@ -72,14 +72,14 @@ def _mixed(traces: Sequence[str]) -> str:
 
 def _pasted(text: str) -> float:
     """Return the milliseconds that ``ko-tui explain`` takes for a text."""
-    from ko_tui import cli
+    from ko_tui.cli.entry import main as run_command
 
     out = io.TextIOWrapper(io.BytesIO(), "utf-8")
     with tempfile.NamedTemporaryFile("w") as file:
         print(text, file=file, flush=True)
         with contextlib.redirect_stdout(out), contextlib.redirect_stderr(io.StringIO()):
             start = time.process_time()
-            assert cli.main(["explain", file.name]) == 0
+            assert run_command(["explain", file.name]) == 0
             return (time.process_time() - start) * 1000
 
 

@@ -20,8 +20,8 @@ from bench._figures import at_most
 from bench._meter import Meter, Program
 from bench._terminal import AT_PODS, Pty
 from bench.idle import keep_reading
-from tests.support.lab.big.churn import restart, without_last_pod
 from tests.support.lab.big.lab import BigLab
+from tests.support.lab.big.pod_changes import restart, without_last_pod
 from tests.support.lab.cluster import why_unavailable
 
 SIZES = list(map(int, os.environ.get("SIZES", "5000,20000").split(",")))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import contextlib
 import os
 import resource
@@ -117,7 +118,7 @@ def bench_exec(kubeconfig: Path) -> None:
 def read_raw(kubeconfig: Path) -> float:
     """The same pages, read and thrown away: seconds."""
     target = load_kubeconfig(str(kubeconfig), {}).target("admin-token")
-    authority = target.cluster.authority().decode()
+    authority = base64.b64decode(target.cluster.certificate_authority_data).decode()
     context = ssl.create_default_context(cadata=authority)
     pool = urllib3.PoolManager(ssl_context=context)
     headers = {"Authorization": "Bearer admin-token-of-the-lab", "Accept-Encoding": "gzip"}
