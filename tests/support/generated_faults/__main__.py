@@ -11,9 +11,11 @@ from collections import Counter, deque
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor
 from functools import partial
+from itertools import chain
 
+from tests.support.generated_faults.connections import POOL
 from tests.support.generated_faults.grades import WRONG
-from tests.support.generated_faults.large_services import LargeServicesLab
+from tests.support.generated_faults.large_services import LargeServicesLab, PingedLab
 from tests.support.generated_faults.pod_health import HealthResult
 from tests.support.generated_faults.scenarios import SCENARIOS, State, generate
 from tests.support.generated_faults.states import Result, judge, judge_why_and_status
@@ -65,7 +67,9 @@ def _run(options: argparse.Namespace, numbers: Sequence[int]) -> list[Result | H
     states = [generate(options.seed, number, options.scenario) for number in numbers]
     scenario = f" --scenario {options.scenario}" if options.scenario else ""
     results = []
-    for result in _results(states, options):
+    large = [state for state in states if any(end.pod in POOL for end in state.connection.ends)]
+    small = [state for state in states if state not in large]  # each pod of the pool costs status an exec
+    for result in chain(_results(PingedLab, small, options), _results(LargeServicesLab, large, options)):
         results.append(result)
         if options.verbose or options.only or result.is_miss:
             replay = f"make generated-faults SEED={options.seed} ARGS='--only {result.number}{scenario}'"
@@ -75,11 +79,13 @@ def _run(options: argparse.Namespace, numbers: Sequence[int]) -> list[Result | H
     return results
 
 
-def _results(states: Sequence[State], options: argparse.Namespace) -> Iterator[Result | HealthResult]:
+def _results(
+    make_lab: type[PingedLab], states: Sequence[State], options: argparse.Namespace
+) -> Iterator[Result | HealthResult]:
     """Judge each state. If the lab fails, start a new one, and repeat the state once."""
     pending, repeated = deque(states), set()
     while pending:
-        with LargeServicesLab() as lab:
+        with make_lab() as lab:
             try:
                 while pending:
                     yield from _judge(lab, pending[0], options)
@@ -93,7 +99,7 @@ def _results(states: Sequence[State], options: argparse.Namespace) -> Iterator[R
                 repeated.add(state.number)
 
 
-def _judge(lab: LargeServicesLab, state: State, options: argparse.Namespace) -> list[Result | HealthResult]:
+def _judge(lab: PingedLab, state: State, options: argparse.Namespace) -> list[Result | HealthResult]:
     traces = [] if options.ask == "why" else judge(lab, state, probe=not options.no_probe)
     health = [] if options.ask == "trace" else judge_why_and_status(lab, state)
     return [*traces, *health]

@@ -20,7 +20,15 @@ from tests.support.lab.workloads import plug_pods
 _PORT = LARGE_SERVICES[0].ports[0]
 
 
-class LargeServicesLab(ConnectedLab):
+class PingedLab(ConnectedLab):
+    """A lab whose pingers run rounds on request."""
+
+    def start(self) -> None:
+        super().start()
+        self.pingers = Pingers(self)
+
+
+class LargeServicesLab(PingedLab):
     """A lab in which the connections to ``LARGE_SERVICES`` work too."""
 
     def start(self) -> None:
@@ -38,7 +46,6 @@ class LargeServicesLab(ConnectedLab):
         for item in _objects():
             self.server.store.create(self.server.catalogue.of(item["kind"]), item)
         cluster.sync()
-        self.pingers = Pingers(self)
 
 
 def _objects() -> Iterator[Object]:

@@ -73,13 +73,14 @@ def judge_health(lab: RunningLab, state: State, run: Callable[..., Answer]) -> I
     for words, answer in ((("why", pod.key), answers.why), (("status",), answers.status)):
         findings = [item for item in answer.document.get("findings", ()) if item["severity"] != "info"]
         alarms = [item for item in findings if item["severity"] in ("critical", "warning")]
+        is_unfounded = bool(answer.status) and not (state.changes or alarms)
         grade: HealthGrade = "not checked" if answer.status == 3 else "right"
         if "findings" not in answer.document or any(item["key"] == CRASHED for item in findings):
             grade = "error"
-        elif (answer.status and not state.changes) or any(_is_false(lab, alarm, layers) for alarm in alarms):
+        elif is_unfounded or any(_is_false(lab, alarm, layers) for alarm in alarms):
             grade = "false alarm"
         elif words[0] == "why" and is_cut_off and answer.status == 0 and not _names_intended_loss(answer):
-            grade = "false pass"
+            grade = "not checked" if _is_unseen_loss(state, answer) else "false pass"
         lines = (f"{item['key']}: {item['title']} {item.get('evidence', '')}" for item in findings)
         text = "\n    ".join((f"{' '.join(words)}: exit {answer.status}", *lines))
         yield HealthResult(words[0], grade, is_cut_off, text)
@@ -135,6 +136,13 @@ def _really_works(lab: RunningLab, key: str, target: str) -> bool | None:
     if pod is None or key == "default/underlay":  # the lab has no router for its network
         return None
     return _reaches_dns(lab, pod) if target == "dns" else _pings(lab, pod, _gateways(pod)[0])
+
+
+def _is_unseen_loss(state: State, answer: Answer) -> bool:
+    """Return whether the wire has a fault that no pinger has met, and ``why`` names the wire as not tested."""
+    steps = (step for step in answer.document["checks"] if step["facts"].get("outcome") == "allowed")
+    is_named = any("wire not tested" in step["evidence"] for step in steps)
+    return "wire" in state.layers and not state.ping_rounds and is_named
 
 
 def _names_intended_loss(answer: Answer) -> bool:

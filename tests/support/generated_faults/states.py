@@ -16,7 +16,7 @@ from ko_tui.cli.entry import main
 from tests.support.generated_faults.change import Change
 from tests.support.generated_faults.connections import Connection, works
 from tests.support.generated_faults.grades import WRONG, Answer, Claim, Grade, Truth, grade_answer, read_claim
-from tests.support.generated_faults.large_services import LargeServicesLab
+from tests.support.generated_faults.large_services import PingedLab
 from tests.support.generated_faults.pod_health import HealthResult, judge_health
 from tests.support.generated_faults.scenarios import State
 from tests.support.lab.kernel.host import KernelLab
@@ -76,7 +76,7 @@ def judge(lab: RunningLab, state: State, *, probe: bool = True) -> list[Result]:
     return results
 
 
-def judge_why_and_status(lab: LargeServicesLab, state: State) -> list[HealthResult]:
+def judge_why_and_status(lab: PingedLab, state: State) -> list[HealthResult]:
     """Return the results of ``why POD`` and ``status``. Raises LabFailed as :func:`judge` does."""
     connection = state.connection
     with contextlib.ExitStack() as undo:
