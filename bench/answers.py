@@ -42,11 +42,11 @@ def has_status(text: str) -> bool:
 
 def has_pods(text: str) -> bool:
     rows = re.findall(r".* Running ", text)
-    return len(rows) > 15 and all((" ok " in row or "✖" in row) and " … " not in row for row in rows)
+    return len(rows) > 15 and all(any(sign in row for sign in "✔▷✖") and " … " not in row for row in rows)
 
 
 def has_trace(text: str) -> bool:
-    return all(re.search(words, text) for words in ("Delivered", r"Match +\S", "wins:"))
+    return all(re.search(words, text) for words in ("Delivered|Allowed: ", r"Match +\S", "wins:"))
 
 
 @contextmanager

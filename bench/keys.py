@@ -63,7 +63,7 @@ def measure(build: Path) -> dict[str, float]:
             wait_until_idle(program)
             for name, keys in KEYS.items():
                 figures[f"{name}.cpu"], figures[f"{name}.bytes"] = cost(program, keys)
-            assert "Delivered" in program.text(), program.text()
+            assert "Allowed: " in program.text(), program.text()
     return figures
 
 

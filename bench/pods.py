@@ -66,9 +66,9 @@ def column(lab: RunningLab, state: str) -> None:
         terminal.press(b"2")
         terminal.wait(" items")
         listed = terminal.cpu()
-        terminal.until(lambda: " … " in row() or " ok " in row())
+        terminal.until(lambda: " … " in row() or " ▷ " in row())
         first = terminal.cpu() - listed
-        terminal.until(lambda: " ok " in row() and "…" not in row().partition(" ok ")[2], 600)
+        terminal.until(lambda: " ▷ " in row() and "…" not in row().partition(" ▷ ")[2], 600)
         print(f"# seconds of CPU: {listed:.1f} to the list, {terminal.cpu() - listed:.1f} more to all traces")
         line("pods_first_column_cpu_seconds", first, "<=2", first <= 2)
         pod, slowest = BrokenPod(lab, "client"), 0.0

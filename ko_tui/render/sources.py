@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
 from ko_tui.ovn.packet import split_port
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, with_unknown
 from ko_tui.render.outcome import outcome_piece
-from ko_tui.texts.i18n import plural, tr
+from ko_tui.texts.i18n import join, plural, tr
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.commands.why.sources import SourceRow, SourcesResult
+    from ko_tui.backend.commands.why.sources import PortRow, SourceRow, SourcesResult
     from ko_tui.backend.paths.connection.summary import ConnectionSummary
     from ko_tui.render.page import Page
 
@@ -46,8 +46,8 @@ def _counts(results: Sequence[ConnectionSummary]) -> str:
     partly = sum(result.is_partial for result in results)
     summary = plural(
         len(results),
-        "OVN allows {reached:,} of {count:,} source",
-        "OVN allows {reached:,} of {count:,} sources",
+        "{reached:,} of {count:,} source is allowed",
+        "{reached:,} of {count:,} sources are allowed",
         reached=reached,
     )
     if partly:
@@ -55,13 +55,14 @@ def _counts(results: Sequence[ConnectionSummary]) -> str:
     return with_unknown(summary, unknown, len(results))
 
 
-def source_lines(results: Sequence[SourceRow], *, lists_all: bool) -> list[Line]:
-    """Return the summary, then each group with the names of its first sources, or of all."""
+def source_lines(results: Sequence[SourceRow], port: str = "", *, lists_all: bool) -> list[Line]:
+    """Return the summary for a port, then each group with the names of its first sources, or of all."""
     max_names = len(results) if lists_all else _MAX_NAMED_SOURCES
     groups: dict[tuple[Piece, str], list[SourceRow]] = {}
     for row in sorted(results, key=lambda row: (bool(row.summary.works), row.summary.is_separate)):
         groups.setdefault((_outcome(row.summary), _reason(row)), []).append(row)
-    lines: list[Line] = [[(_sentence(_counts([row.summary for row in results])), "strong")], BLANK]
+    counts = _sentence(_counts([row.summary for row in results]))
+    lines: list[Line] = [[(join(": ", filter(None, (port, counts))), "strong")], BLANK]
     for (outcome, reason), group in groups.items():
         names = ", ".join(result.source.display_key for result in group[:max_names])
         omitted = len(group) - max_names
@@ -71,12 +72,29 @@ def source_lines(results: Sequence[SourceRow], *, lists_all: bool) -> list[Line]
     return lines
 
 
+def port_lines(ports: Sequence[PortRow]) -> list[Line]:
+    """Return a row for each further port of a Service, below a title."""
+    if not ports:
+        return []
+    title = tr("Other ports, from {pod}", pod=visible(ports[0].summary.request.source))
+    rows: Iterator[Line] = (
+        [_outcome(row.summary), (f"  {row.port}  ", "strong"), (visible(_sentence(row.summary.why)), "")]
+        for row in ports
+    )
+    return [BLANK, [(title, "strong")], *rows]
+
+
 def trace_advice(result: SourcesResult, words: Sequence[str], page: Page) -> list[Line]:
-    """Return the command that traces the worst source that cannot connect or was not checked."""
-    failed = [row.source for row in result.sources if not (row.summary.works or row.summary.is_separate)]
+    """Return the command that traces the worst connection that fails or was not checked."""
+    rows = [(row.summary, (row.source.display_key, *words)) for row in result.sources if not row.is_exempt]
+    rows += (
+        (row.summary, tuple(str(word) for word in row.summary.packet.values())) for row in result.other_ports
+    )
+    failed = [row for row in rows if not row[0].works]
     if result.ok or not failed:
         return []
-    command = page.options.command_line("trace", failed[0].display_key, *words)
+    _, connection = min(failed, key=lambda row: row[0].outcome.rank)
+    command = page.options.command_line("trace", *connection)
     return [BLANK, [(visible(tr("See the path and the next steps: {command}", command=command)), "dim")]]
 
 

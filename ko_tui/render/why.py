@@ -23,7 +23,7 @@ from ko_tui.render.object_view import MESSAGES_TITLE, SETTINGS_TITLE, message_li
 from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.page import Block, Page
 from ko_tui.render.report import render_report, report_lines, step_lines
-from ko_tui.render.sources import source_lines, trace_advice
+from ko_tui.render.sources import port_lines, source_lines, trace_advice
 from ko_tui.render.status.signs import sign
 from ko_tui.render.trace.command import render_trace
 from ko_tui.render.whois import whois_lines
@@ -56,7 +56,11 @@ def _checks(result: WhyResult, query: Why, page: Page) -> Iterable[Block]:
                 for finding in result.findings
                 if is_of_problem(finding) or finding.key in ("unread", *VIEW_KEYS)
             ]
-            sources = [*source_lines(result.sources, lists_all=query.all), *trace_advice(result, words, page)]
+            sources = [
+                *source_lines(result.sources, result.port, lists_all=query.all),
+                *port_lines(result.other_ports),
+                *trace_advice(result, words, page),
+            ]
             cause_lines = report_lines(causes, page.text_width, show_passed=True)[1:]  # the first is empty
             return [*cause_lines, BLANK, *sources] if causes else sources
         case WhoisResult():

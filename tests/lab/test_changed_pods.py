@@ -34,8 +34,8 @@ def session(running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch) -> Iterato
 
 
 def results(connections: PodConnections) -> object:
-    failures = {(failure.pod, failure.target, failure.reason) for failure in connections.failures()}
-    return failures, [(check.traced, check.paths) for check in connections.checks]
+    failures = {(failure.pod, failure.target, failure.summary.reason) for failure in connections.failures()}
+    return failures, [(check.traced, check.reached) for check in connections.checks]
 
 
 def catch_up(session: Cluster) -> None:
@@ -194,7 +194,7 @@ def test_an_unbound_port_counts_once_the_checks_have_found_it(
     try:
         catch_up(session)
         session.forget()
-        assert SERVER in current_traces(session, before).connections.check("gateway").unknown_pods
+        assert SERVER in current_traces(session, before).connections.check("gateway").unchecked
         failures = current_traces(session, collect_health(session)).connections.failures()
         assert SERVER in {failure.pod for failure in failures}
     finally:

@@ -83,7 +83,7 @@ def test_reach_queries_the_receiving_node_and_marks_the_other_nodes(session: Cou
     for word in ("ovs/route/show", "connection-status", "dump-aggregate"):
         assert session.nodes_that_ran(word) == [home]
     assert session.execs() + (node_limit.MAX_NODES - 1) * 3 <= 25
-    others = sorted({result.source.node for result in limited.values()} - {home})
+    others = sorted({end.node for end in session.inventory().endpoints if end.key in limited} - {home})
     assert len(others) == len(NODES) - 1 and limit.findings[0].facts["nodes"] == others
 
     for source, full in reach(session, request):
@@ -92,8 +92,6 @@ def test_reach_queries_the_receiving_node_and_marks_the_other_nodes(session: Cou
             assert (result.works, result.reason) == (None, "node_not_checked")
         else:
             assert (result.works, result.reason) == (full.works, full.reason)
-            assert not full.only_ovn
-            assert result.only_ovn is bool(result.works and result.source.node != home)
 
 
 @pytest.mark.slow
@@ -249,7 +247,7 @@ def test_reach_reads_no_fact_twice(session: CountingSession) -> None:
     Why("default/server", ("icmp",)).run(session)
     assert not [run.argv for run in session.runs if "query" in run.argv]
     assert session.nodes_that_ran("ovs-vsctl") == sorted(node.name for node in NODES)
-    assert session.execs("ovs-ovn") <= 2 * len(NODES)
+    assert session.execs("ovs-ovn") <= 2 * len(NODES) + 4, "two for each node, and one whole connection"
 
 
 def test_reach_gives_no_tick_if_the_interfaces_could_not_be_read(

@@ -141,8 +141,8 @@ def test_too_many_pods_are_not_read_and_are_counted(
     monkeypatch.setattr("ko_tui.backend.model.budget.MAX_POD_EXECS", 2)
     monkeypatch.setattr("ko_tui.backend.model.budget.MAX_UNREADY", 0)
     with running_lab.faults.active("no_status", command="nsenter .* ip addr show") as fault:
-        assert "Addresses inside pods: " in line(running_lab, "pods").err
-        assert "addresses inside " in line(running_lab, "status").out
+        assert " pods read inside" in line(running_lab, "pods").err
+        assert json.loads(line(running_lab, "status", "--json").out)["connections"]["pods_read"] <= 3
     assert fault.hits <= 2 * 12, "the ends of each node's sample and of its repetition, for two commands"
 
 

@@ -249,7 +249,7 @@ def test_a_missing_rule_is_named(lab_cluster: Lab, session: Cluster, gateway: st
     assert result.explained.effect in STOPPING
     assert "it has no SNAT rule for 10.16.0.10" in result.explained.headline
     assert result.explained.next_steps == ["Add an IptablesSnatRule for 10.16.0.10."]
-    lost = {one.source.key for one in found if one.works is False}
+    lost = {source.key for source, one in found if one.works is False}
     assert lost == {"vpc2/tenant-a", "vpc2/tenant-b"}
 
 

@@ -18,7 +18,17 @@ from tests.support.generated_faults.states import run_json
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.sockets import NETNS, inside
-from tests.support.lab_connections import CLIENT, NODE, POD, SERVER, UNDO_ACLS, WEB, changed, connects
+from tests.support.lab_connections import (
+    CLIENT,
+    NODE,
+    POD,
+    SERVER,
+    UNDO_ACLS,
+    WEB,
+    changed,
+    connects,
+    outcome_apart_from_wire,
+)
 from tests.support.round_trip import json_hops
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
@@ -62,7 +72,7 @@ def udp_server(lab: RunningLab, port: int) -> socket.socket:
 )
 def test_outcome_without_and_with_the_probe(lab: RunningLab, target: str, read: str, tried: str) -> None:
     plain = trace(lab, target)
-    assert (plain["outcome"], "attempt" in plain) == (read, False)
+    assert (outcome_apart_from_wire(plain), "attempt" in plain) == (read, False)
     probed = trace(lab, f"{target} --probe")
     assert probed["outcome"] == tried
     assert bool(probed["attempt"]["succeeded"]) is (tried == "delivered")
@@ -135,7 +145,7 @@ def test_refused_read_is_not_checked_until_the_probe_connects(lab: RunningLab) -
 def test_probe_that_cannot_run_leaves_the_outcome(lab: RunningLab) -> None:
     with lab.faults.active("http_status", command="threading", code=403):
         refused = trace(lab, f"{POD} --probe")
-    assert refused["outcome"] == "delivered" and "rbac --probe" in refused["notes"][-1]
+    assert outcome_apart_from_wire(refused) == "delivered" and "rbac --probe" in refused["notes"][-1]
     unprobed = trace(lab, f"{POD} --probe", "default/vm1")
     assert unprobed["outcome"] == trace(lab, POD, "default/vm1")["outcome"]
     assert "probe.not_run" in [finding["key"] for finding in unprobed["findings"]]
@@ -189,7 +199,7 @@ def test_openflow_is_read_on_both_nodes_of_an_underlay(lab: RunningLab) -> None:
         )
     until(lambda: lab.get("Pod", "peer", "default")["status"].get("phase") == "Running", "the pod")
     until(lambda: trace(lab, "default/underlay icmp --probe", "default/peer")["ok"], "a reply")
-    assert trace(lab, "default/underlay icmp", "default/peer")["outcome"] == "delivered"
+    assert outcome_apart_from_wire(trace(lab, "default/underlay icmp", "default/peer")) == "delivered"
     ofctl = "kube-ovn-worker2: ovs-ofctl"
     match = "table=0,icmp,icmp_type=8"
     with changed(lab, f"{ofctl} add-flow br-int {match},actions=drop", f"{ofctl} del-flows br-int {match}"):

@@ -10,7 +10,7 @@ from tests.support.faults.making import at
 from tests.support.generated_faults.network import ConnectedLab, nat_command
 from tests.support.generated_faults.states import run_json
 from tests.support.lab.running import RunningLab
-from tests.support.lab_connections import CLIENT, NODE, WEB, changed, connects
+from tests.support.lab_connections import CLIENT, NODE, WEB, changed, connects, outcome_apart_from_wire
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 ADDRESS = WEB.split()[0]
@@ -30,7 +30,7 @@ def test_kube_proxy_serves_it(lab: RunningLab, options: tuple[str, ...]) -> None
     assert connects(lab, WEB, attempts=20)
     answer = run_json(lab, "trace", CLIENT, *WEB.split(), *options)
 
-    assert answer.document["outcome"] == "delivered", answer.explanation
+    assert outcome_apart_from_wire(answer.document) == "delivered", answer.explanation
     for path in answer.document["paths"]:
         assert {("openflow", "rewrites"), ("nat", "rewrites")} <= {
             (hop["part"], hop["effect"]) for hop in path["request"]

@@ -25,7 +25,7 @@ def test_a_trace_of_a_live_cluster_by_keys_alone(running_lab: RunningLab, tmp_pa
         terminal.keys(":shell", "Enter")
         terminal.wait("kubectl exec -n kube-system ovn-central")
         terminal.keys("Escape")
-        terminal.wait("Delivered: 2 of 2 endpoints")
+        terminal.wait("Allowed: 2 of 2 endpoints")
         terminal.resize(160, 48)
         terminal.wait("Packet and registers")
 
@@ -44,7 +44,7 @@ def sshd(tmp_path: Path) -> ssh.Server:
 def test_the_same_through_ssh(running_lab: RunningLab, sshd: ssh.Server, tmp_path: Path) -> None:
     with Terminal(sshd.argv(tmp_path, {"KUBECONFIG": str(running_lab.kubeconfig)}), tmp_path) as terminal:
         compose(terminal)
-        terminal.wait("Delivered")
+        terminal.wait("Allowed: 2 of 2 endpoints")
         terminal.keys("q")
         terminal.wait("Quit ko-tui?")
         terminal.keys("Enter")

@@ -20,7 +20,7 @@ def test_the_reply_is_one_key_away(running_lab: RunningLab, tmp_path: Path) -> N
         terminal.keys(":")
         terminal.type("trace default/client default/web-1 tcp 8080")
         terminal.keys("Enter")
-        terminal.wait("Delivered: default/web-1", "● default/client")
+        terminal.wait("Allowed: No fault up to default/web-1", "● default/client")
         terminal.keys("b")
         terminal.wait("OVN forwards it to default/client", "reply")
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import threading
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager
@@ -15,11 +16,14 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.question import fresh_facts
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import ApiUnavailableError
+from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
 from ko_tui.backend.commands.status import followed
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.overview import read_changes, read_overview
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.names.lookup import find_endpoint
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.network.nodes import foreign_flows
 from ko_tui.backend.paths.trace import ofproto, outdated
 from ko_tui.render.lines import plain
@@ -64,8 +68,11 @@ def test_a_healthy_cluster_delivers_them(lab: RunningLab) -> None:
     steps = [step["facts"] for step in run_json(lab, "why", CLIENT).document["checks"]]
     outcomes = {step["target"]: step["outcome"] for step in steps if "target" in step}
     assert outcomes == {"gateway": "delivered", "dns": "delivered", "api": "allowed", "outside": "allowed"}
-    nodes = run_json(lab, "status").document["connections"]["nodes"]
-    assert [node["outcome"] for node in nodes] == ["delivered"] * 3
+    status = run_json(lab, "status").document
+    assert [each["outcome"] for each in status["connections"]["followed"]] == [
+        "allowed"
+    ] * 3  # to one server each
+    assert re.search(r"3 of \d+ pods read inside", status["headline"])
 
 
 def test_a_tunnel_without_real_packets_is_only_allowed(lab: RunningLab, pingers: Pingers) -> None:
@@ -79,20 +86,89 @@ def dns_outcomes(answer: Answer) -> list[str]:
     return [step.get("outcome") for step in steps if step.get("target") == "dns"]
 
 
-def pods_without_dns(lab: RunningLab, *words: str) -> set[str]:
+def pods_without_dns(lab: RunningLab, *words: str, outcome: str = "fails") -> set[str]:
     rows = run_json(lab, "pods", *words).document["pods"]
-    return {row["key"] for row in rows if row["outcomes"].get("dns") == "fails"}
+    return {row["key"] for row in rows if row["outcomes"].get("dns") == outcome}
 
 
-def test_a_loss_in_a_dns_pod_shows_for_all_its_clients(lab: RunningLab) -> None:
+def test_a_loss_in_a_dns_pod_leaves_none_of_its_clients_allowed(lab: RunningLab) -> None:
     server = "kube-system/coredns-7d9c4-fghij"
     with changed(lab, f"{server}: iptables -A INPUT -p udp --dport 53 -j DROP", f"{server}: iptables -F"):
         (loss,) = (
             item for item in run_json(lab, "status").document["findings"] if item["key"] == "unreachable.dns"
         )
-        assert "sample" in loss["evidence"]
-        assert set(loss["facts"]["objects"]) == pods_without_dns(lab) > {CLIENT, SERVER, "default/web-0"}
+        assert "may be affected" in loss["effect"]
+        assert set(loss["facts"]["objects"]) == pods_without_dns(lab)
+        assert not pods_without_dns(lab, outcome="allowed")
         assert pods_without_dns(lab, SERVER) == {SERVER}
+
+
+def source_outcomes(lab: RunningLab, *words: str) -> tuple[int, dict[str, str]]:
+    answer = run_json(lab, "why", *words)
+    pods = (row for row in answer.document["sources"] if row["source"] in (CLIENT, "default/client"))
+    return answer.status, {row["source"]: row["outcome"] for row in pods}
+
+
+def test_no_source_is_allowed_to_a_port_without_a_listener(lab: RunningLab) -> None:
+    assert not connects(lab, "10.16.0.13 tcp 8008")
+    status, outcomes = source_outcomes(lab, f"{SERVER}:8008")
+    assert status == 1 and set(outcomes.values()) <= {"fails", "not_checked"}
+    assert set(source_outcomes(lab, f"{SERVER}:8080")[1].values()) <= {"allowed", "delivered"}
+
+
+@pytest.mark.parametrize(
+    ("service", "server", "program", "port"),
+    [
+        ("kube-system/kube-dns", "kube-system/coredns-7d9c4-abcde", "iptables", "TCP 53 (IPv4)"),
+        ("default/web", SERVER, "ip6tables", "TCP 80 (IPv6)"),
+    ],
+)
+def test_each_port_of_a_service_is_followed(
+    lab: RunningLab, service: str, server: str, program: str, port: str
+) -> None:
+    assert run_json(lab, "why", f"svc/{service}").status == 0
+    with changed(
+        lab, f"{server}: {program} -A INPUT -p tcp ! --dport 9153 -j DROP", f"{server}: {program} -F"
+    ):
+        answer = run_json(lab, "why", f"svc/{service}")
+    failing = [row["port"] for row in answer.document["other_ports"] if row["outcome"] == "fails"]
+    assert (answer.status, failing) == (1, [port])
+
+
+def test_the_route_of_a_pod_outranks_its_gateway_annotation(lab: RunningLab) -> None:
+    namespace, name = CLIENT.split("/")
+    key = "ovn.kubernetes.io/gateway"
+    before = lab.get("Pod", name, namespace)["metadata"]["annotations"][key]
+
+    def annotate(value: str) -> None:
+        lab.patch("Pod", name, namespace, lambda item: item["metadata"]["annotations"].update({key: value}))
+
+    annotate(before.replace("10.16.0.1", "10.16.0.254"))
+    try:
+        assert connects(lab, DNS, attempts=3)
+        assert run_json(lab, "trace", CLIENT, *DNS.split()).status == 0
+        for words in (("status",), ("why", CLIENT)):
+            assert not [
+                key for key, _ in alarms(lab, *words) if key.startswith(("connection.", "unreachable."))
+            ]
+    finally:
+        annotate(before)
+
+
+def test_the_selected_pod_is_read_inside(lab: RunningLab) -> None:
+    with closing(open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), is_long_lived=True))) as session:
+        survey = PodSurvey()
+
+        def outcome() -> Outcome | None:
+            return survey.cells()[CLIENT].cells["dns"].outcome
+
+        with changed(lab, f"{CLIENT}: iptables -A OUTPUT -j DROP", f"{CLIENT}: iptables -F"):
+            survey.read_all(session)
+            assert outcome() is Outcome.ALLOWED
+            survey.selected = [find_endpoint(session, CLIENT, "")]
+            until(
+                lambda: survey.read_connections(session) or outcome() is Outcome.FAILS, "the loss in the cell"
+            )
 
 
 def test_a_loss_of_the_sample_alone_is_not_spread(lab: RunningLab, pingers: Pingers) -> None:

@@ -9,6 +9,7 @@ import pytest
 from ko_tui.backend.access.cluster.runner import CommandRunner
 from tests.support.generated_faults.states import run_json
 from tests.support.lab.kernel.host import KernelLab
+from tests.support.lab_connections import outcome_apart_from_wire
 
 pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(1800)]
 NEAR, FAR = "kube-ovn-worker", "kube-ovn-control-plane"
@@ -41,7 +42,9 @@ def check(lab: KernelLab, client: str, target: str, reason: str) -> None:
     for options in ((), ("--probe",)):
         document = run_json(lab, "trace", client, target, *options).document
         outcome = "fails" if reason else "delivered"
-        assert (document["reason"], document["outcome"]) == (reason, outcome), document["headline"]
+        assert (document["reason"], outcome_apart_from_wire(document)) == (reason, outcome), document[
+            "headline"
+        ]
     assert bool(document["attempt"]["error"]) == bool(reason)
 
 

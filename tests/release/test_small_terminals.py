@@ -62,7 +62,7 @@ async def test_a_plain_terminal_gets_plain_signs_everywhere(
                 assert not strange, (one.mode, strange)
                 assert driven.app.screen.query_one(PromptLine).region.height == 1
             driven.app.screen.run_line("trace default/client svc/kube-system/kube-dns udp 53")
-            await driven.sees("Delivered: 2 of 2 endpoints", "Picks an endpoint")
+            await driven.sees("Allowed: 2 of 2 endpoints", "Picks an endpoint")
             assert not {c for c in driven.text() if not c.isascii()}, driven.text()
     finally:
         use_glyphs("unicode")

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from typing import Any
 
 from tests.support.faults.making import at
 from tests.support.lab.running import RunningLab
@@ -30,3 +31,11 @@ def changed(lab: RunningLab, change: str, undo: str) -> Iterator[None]:
 def connects(lab: RunningLab, target: str, attempts: int = 1) -> bool:
     address, protocol, port = target.split()
     return any(ask(lab.cluster, CLIENT, address, int(port), protocol.upper(), 0.5) for _ in range(attempts))
+
+
+def outcome_apart_from_wire(document: Mapping[str, Any]) -> str:
+    """Return the outcome of a trace as if a pinger had tested the wire. Most labs have no pingers."""
+    hops = [hop for path in document.get("paths", ()) for hop in (*path["request"], *path["reply"])]
+    assumed = {hop["part"] for hop in hops if hop["basis"] == "assumed"}
+    is_whole = assumed == {"wire"} and any(hop["part"] == "socket" for hop in hops)
+    return "delivered" if document["outcome"] == "allowed" and is_whole else document["outcome"]

@@ -125,7 +125,7 @@ def test_no_source_reaches_a_service_by_a_crashed_trace(
     result = run(demo.open(), "why svc/default/web tcp 80")
     assert_one_crash(result)
     assert isinstance(result, SourcesResult)
-    assert not any(source.reached for source in result.sources)
+    assert not any(source.summary.works for source in result.sources)
 
 
 @pytest.mark.slow

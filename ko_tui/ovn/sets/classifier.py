@@ -12,8 +12,10 @@ from ko_tui.ovn.sets.flows import Flow, Level, Lookup
 from ko_tui.ovn.sets.matcher import Matcher
 from ko_tui.ovn.sets.space import PacketSet
 from ko_tui.ovn.sets.values import exactly
+from ko_tui.util.regex import regex
 
 Hit = tuple[Flow, PacketSet]
+_REDIRECTS = regex(r"\b(?:drop;|output;|ct_lb|ct_[ds]nat\(|(?:outport|\w+\.dst) =)")
 
 
 class Batch(NamedTuple):
@@ -26,7 +28,7 @@ class Batch(NamedTuple):
 class Classifier:
     """``unmatched`` are the packets that no flow has taken so far.
 
-    ``contested`` are those that match rules of one priority with different effects. Each node may choose another.
+    ``contested`` are those that match flows of one priority with different effects. Each node may choose another.
     """
 
     def __init__(self, matcher: Matcher, checkpoint: Callable[[], None]) -> None:
@@ -51,13 +53,13 @@ class Classifier:
         """Return what each flow matches before the others. One stands for its neighbours with the same effect."""
         hits: list[Hit] = []
         matched = self._space.none
-        by_decision = defaultdict[tuple[bool, str], list[PacketSet]](list)
+        by_decision = defaultdict[Hashable, list[PacketSet]](list)
         for _, equal in groupby(self._matching(flows), lambda hit: _effect(hit[0])):
             (flow, *_), sets = zip(*equal, strict=True)
             matching = self._space.union(sets)
             hits.append((flow, matching - matched))
             matched |= matching
-            by_decision[flow.denies, flow.next_hop].append(matching)
+            by_decision[_decision(flow)].append(matching)
         if len(by_decision) > 1:
             self._find_contested(map(self._space.union, by_decision.values()))
         return hits
@@ -103,6 +105,12 @@ class Classifier:
             ):
                 self.unmatched -= packets
                 yield Batch(packets, alike)
+
+
+def _decision(flow: Flow) -> Hashable:
+    """Return a value that is equal for flows that send a packet the same way."""
+    redirects = not flow.is_rule and _REDIRECTS.search(flow.actions)
+    return flow.denies, flow.next_hop, flow.actions if redirects else ""
 
 
 def _effect(flow: Flow) -> Hashable:

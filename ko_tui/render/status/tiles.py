@@ -23,6 +23,7 @@ from ko_tui.backend.network.control_plane.kube_proxy import NoKubeProxy
 from ko_tui.backend.network.control_plane.raft_state import is_unknown, leads
 from ko_tui.backend.network.nodes.daemons import MAX_NB_CFG_LAG
 from ko_tui.backend.network.nodes.pinger import DnsFails
+from ko_tui.backend.network.nodes.tunnels import TunnelProblem
 from ko_tui.backend.network.ports.row_differences import PortDifference
 from ko_tui.backend.network.ports.subject import PortProblem
 from ko_tui.backend.network.services.rows import ServiceRows
@@ -206,7 +207,9 @@ def _node_count(health: Health, states: Sequence[str]) -> Line:
     if tally["unknown"] == len(states) or NODE_CONDITIONS in health.unread:
         return signed("unknown", tr("not checked"))
     if faulty := tally["critical"] + tally["warning"]:
-        without_tunnel = {item.subject.name for item in health.node_problems if "tunnel" in item.brief}
+        without_tunnel = {
+            item.subject.name for item in health.node_problems if isinstance(item, TunnelProblem)
+        }
         text = N_("{count} no tunnel") if len(without_tunnel) == faulty else N_("{count} faulty")
         return signed(worst(states), tr(text, count=f"{faulty:,}/{len(states):,}"))
     up = tally["ok"] + tally["info"]

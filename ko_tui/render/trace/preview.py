@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from ko_tui.backend.paths.connection.rows import WholePath
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.render.lines import Line, text_lines
-from ko_tui.render.trace.verdict import outcome_line
+from ko_tui.render.trace.verdict import outcome_line, verdict_line
 from ko_tui.render.trace.whole_path import path_line
 from ko_tui.texts.i18n import tr
 
@@ -26,7 +26,10 @@ def preview_lines(
     if result is None:
         return text_lines(tr("No preview: the flows are not loaded. Press Enter to trace."), tone="dim")
     path = WholePath(result)
-    lines = [outcome_line(result)]
+    # The flows alone do not show whether a drop is intended.
+    lines = [
+        verdict_line(result.explained) if flows_alone and result.works is False else outcome_line(result)
+    ]
     lines += text_lines(*result.explained.cause.splitlines())
     if flows_alone:
         lines += text_lines(

@@ -24,7 +24,7 @@ ANIMATION = (
     Step("The preview shows the verdict", ("Enter",), "prod/np1", 2),
     Step("Enter: the path, and the rule that drops the packet", ("Enter",), "reg8", 5),
     Step("w: the flows that lost, and the clause that failed", ("w",), "Lost", 5),
-    Step("Enter: a packet that takes this flow, and where the two diverge", ("Enter",), "Delivered", 6),
+    Step("Enter: a packet that takes this flow, and where the two diverge", ("Enter",), "Allowed", 6),
 )
 TUTORIAL = (
     Step("status", (), "cannot reach DNS"),

@@ -59,10 +59,10 @@ SCREENS = (
     Step("pods", ("B", "z", "z", "g", "j", "Right", "Right", "Right"), "cluster-internal"),
     Step("", ("3",), "From"),
     Step("builder", ("default/client", "Enter", "kube-dns", "Enter"), "coredns-7d9c4"),
-    Step("trace", ("Enter",), "Delivered"),
+    Step("trace", ("Enter",), "Allowed"),
     Step("dropped", (":trace default/server prod/api tcp 80", "Enter"), "Blocked"),
     Step("why-not", ("w",), "Lost"),
-    Step("fork", ("Enter",), "Delivered"),
+    Step("fork", ("Enter",), "Allowed"),
     Step("flows", (":flows ovn-default ls_out_acl_eval", "Enter"), "Match"),
 )
 

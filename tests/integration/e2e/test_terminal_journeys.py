@@ -22,7 +22,7 @@ def test_the_demo_needs_nothing(tmp_path: Path) -> None:
         terminal.keys("R")
         terminal.wait('ingress(dp="ovn-default"')
         terminal.keys("Escape")
-        terminal.wait("Delivered: 2 of 2 endpoints")
+        terminal.wait("Allowed: 2 of 2 endpoints")
         terminal.keys("q")
         terminal.wait("Quit ko-tui?")
         terminal.keys("Enter")

@@ -23,10 +23,10 @@ JOURNEYS = (
     (("\x1b", "Flows › ovn-default"), ("\x1b", "TUNNEL KEY"), ("1", "northd active")),
     (("2", "NAMESPACE"), ("/web-1\r", "1 of 49"), ("t", "default/web-1")),
     (
-        ("\x1b:trace default/client svc/kube-system/kube-dns udp 53\r", "Delivered"),
+        ("\x1b:trace default/client svc/kube-system/kube-dns udp 53\r", "Allowed"),
         ("j", "lr_in_ip_routing"),
     ),
-    (("R", "ingress(dp="), ("\x1b", "Delivered"), ("\x1b", "/web-1")),
+    (("R", "ingress(dp="), ("\x1b", "Allowed"), ("\x1b", "/web-1")),
     (
         ("\x1b", "49 items"),
         ("\r", "Settings and actual state"),

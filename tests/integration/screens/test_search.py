@@ -79,7 +79,7 @@ async def test_a_number_opens_the_place_and_not_what_lay_over_it(running: Runnin
         await driven.press("1", "2")
         await driven.until(lambda: isinstance(driven.app.screen, PodsScreen))
         await driven.command("why prod/api-6b9f7 tcp 80")
-        await driven.sees("OVN allows 2 of 20")
+        await driven.sees("2 of 20 sources are allowed")
         await driven.press("1", "2")
         await driven.until(lambda: isinstance(driven.app.screen, PodsScreen))
         await driven.press("escape")

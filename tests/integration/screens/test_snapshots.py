@@ -57,7 +57,7 @@ async def deeper(pictures: Pictures) -> None:
         await pictures.take(mode)
     driven.app.screen.run_line("trace default/client svc/kube-system/kube-dns udp 53")
     await driven.until(lambda: type(driven.app.screen).__name__ == "TraceScreen", "a result")
-    await pictures.take("trace-result", "Delivered", "ls_in_lb")
+    await pictures.take("trace-result", "Allowed", "ls_in_lb")
     driven.app.screen.run_line("trace default/server prod/api-6b9f7 tcp 80")
     await driven.until(lambda: "Blocked by" in driven.text(), "a drop")
     await pictures.take("trace-dropped", "Owner")
@@ -106,7 +106,7 @@ async def test_looks_in_chinese(running: Running, snapshot: SnapshotAssertion) -
         await every_place(pictures)
         driven.app.screen.run_line("trace default/client svc/kube-system/kube-dns udp 53")
         await driven.until(lambda: type(driven.app.screen).__name__ == "TraceScreen", "a result")
-        await pictures.take("trace-result", "送达", "ls_in_lb")
+        await pictures.take("trace-result", "允许：", "ls_in_lb")
         await driven.press("question_mark")
         await pictures.take("help", "帮助", "寄存器")
         assert not pictures.differ, f"look at them, then make record: {', '.join(pictures.differ)}"

@@ -18,7 +18,7 @@ async def test_enter_on_a_rival_opens_the_fork_to_its_packet(running: Running, s
         screen = await driven.traced(BLOCKED)
         await driven.sees("▶ 3000", "needs ip4.src in {default/client}", "packets on 1 of 3 nodes")
         await driven.press("w", "enter")
-        await driven.sees("B default/client", "⊘ Blocked", "✔ Delivered", "Fork at ls_out_acl_eval")
+        await driven.sees("B default/client", "⊘ Blocked", "▷ Allowed", "Fork at ls_out_acl_eval")
         await driven.press("escape", "escape")
         assert driven.app.screen is screen and screen.focused is screen.stages
 

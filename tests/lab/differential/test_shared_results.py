@@ -53,13 +53,13 @@ def _answers(cluster: Cluster, destinations: Sequence[str]) -> Answers:
 def _by_source(destination: str, results: Iterable[SourceSummary]) -> Answers:
     for source, result in results:
         verdict = (
-            result.works,
-            result.state,
+            result.outcome,
+            result.is_separate,
             result.reason,
             str(result.why),
             result.cause and result.cause.path,
         )
-        backends = result.tried, result.missed, tuple(map(str, result.reasons)), result.unknown
+        backends = result.tried, result.missed, result.is_partial
         yield (destination, source.key), (*verdict, *backends)
 
 

@@ -95,7 +95,7 @@ def test_a_policy_does_not_hide_a_failed_read(healthy: Cluster) -> None:
 @pytest.mark.slow
 def test_sources_that_are_not_meant_to_connect(healthy: Cluster) -> None:
     result = Why("prod/api", ("tcp", "80")).run(healthy)
-    states = {source.key: reach.summary for source, reach in result.sources}
+    states = {row.source.key: row.summary for row in result.sources}
     assert states["default/server"].outcome is Outcome.BLOCKED
     assert states["default/underlay"].outcome is Outcome.NOT_CHECKED
     assert states["vpc2/tenant-a"].is_separate

@@ -126,7 +126,7 @@ def test_reach_is_the_same_with_grouped_sources(
 )
 def test_pods(clusters: Clusters, install: str, states: dict[str, str]) -> None:
     found = read_states(clusters[install])
-    assert {key: found[key].reason for key in states} == states
+    assert {key: found[key].key for key in states} == states
     assert not [key for key, state in found.items() if state.severity == "critical"]
 
 

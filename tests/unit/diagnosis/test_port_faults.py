@@ -317,7 +317,7 @@ def test_the_status_names_services_with_old_endpoints() -> None:
 def test_two_vpcs_may_have_the_same_address() -> None:
     """vpc2/tenant-b has 10.16.0.11 too."""
     session = changed_model(options=SessionOptions(snapshot=MODEL_FILE))
-    assert "port.shared_address" not in {one.reason for one in collect_health(session).findings}
+    assert "port.shared_address" not in {one.key for one in collect_health(session).findings}
     assert not traced(session, "default/client default/server tcp 80").explained.notes
 
 

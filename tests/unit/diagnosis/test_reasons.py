@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.model.flows.owners import NorthboundRows
+from ko_tui.backend.paths.connection.round_trip import complete_connection
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
@@ -101,6 +102,7 @@ def test_a_pair_of_the_model_has_the_same_reason_in_reach_and_trace(destination:
         compared += 1
         try:
             result = trace_request(session, parse_line(f"{source.key} {destination}"))
+            result = complete_connection(session, result, cancel=None, ovn_only=True)
         except KoError as error:
             assert one.why in error.what
             continue

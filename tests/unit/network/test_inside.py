@@ -118,7 +118,7 @@ def test_unknown_verdict_on_the_reply_is_no_tick(cluster: ChangedCluster, words:
     if words[0] == POD:
         assert (trace.ok, result.works, result.reason) == (None, None, inside.NoDefaultRoute.key)
     else:
-        assert "10.16.0.13:8080" in result.unknown
+        assert not result.works
         assert not trace.ok
 
 

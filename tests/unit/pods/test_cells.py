@@ -78,9 +78,8 @@ def test_what_was_not_checked_has_no_good_result(model: Cluster) -> None:
     assert port_and_dns() == [Outcome.NOT_CHECKED] * 2
     foreign = ForeignDrop(NodeDrops("kube-ovn-worker", "kube-ovn-worker"), 0, "udp")
     survey.checks = replace(checks, result=CheckResult([foreign]))
-    assert port_and_dns() == [Outcome.DELIVERED, Outcome.NOT_CHECKED]
+    assert port_and_dns() == [Outcome.DELIVERED, Outcome.ALLOWED]
     assert survey.states()["default/client"].key == ForeignDrop.key
-    assert survey.cells()["default/client"].cells["gateway"].outcome is Outcome.ALLOWED
     survey.checks = checks
     survey.traces = replace(survey.traces, is_stale=True)
     assert port_and_dns()[1] is Outcome.NOT_CHECKED

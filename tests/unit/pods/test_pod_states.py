@@ -78,7 +78,7 @@ def test_status_and_pods_share_their_results_and_their_count() -> None:
     )
     shared = survey.traces.connections
     survey.read_all(session)
-    assert survey.traces.connections.checks is shared.checks
+    assert survey.traces.connections.check("dns") is shared.check("dns")
 
 
 @pytest.mark.slow

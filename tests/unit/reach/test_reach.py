@@ -241,7 +241,7 @@ def test_a_ping_is_called_one_and_vpcs_with_the_same_addresses_are_not_to_be_pee
 def test_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([ON_MODEL, "why", "prod/api-6b9f7", "tcp", "80"]) == 1
     said = " ".join(capsys.readouterr().out.split())
-    assert "OVN allows 2 of 20 sources, 1 not checked." in said
+    assert "2 of 20 sources are allowed, 1 not checked." in said
     assert main([ON_MODEL, "why", "default/server", "tcp"]) == 2
 
 

@@ -82,7 +82,7 @@ def test_a_trace_is_the_same(whole: Cluster, alone: Cluster, line: str) -> None:
         return
     packets = [m.plan.packet for m in made]
     assert packets[0] == packets[1]
-    assert made[0].explained.effect == made[1].explained.effect
+    assert made[0].works == made[1].works  # only the objects show that a drop is intended
     stages = [[stage.name for _, stage in m.explained.trace.stages()] for m in made]
     assert stages[0] == stages[1]
 

@@ -57,7 +57,7 @@ def test_a_changed_field_needs_no_request(
     assert plan.packet == planned.packet
     preview = trace_by_flows(model, plan)
     assert preview is not None
-    assert preview.explained.effect is traced.explained.effect
+    assert (preview.works, preview.diagnosis.reason_key) == (traced.works, traced.diagnosis.reason_key)
 
 
 @pytest.mark.parametrize("other", ["default/server prod/api tcp 80", "default/client prod/api arp request"])

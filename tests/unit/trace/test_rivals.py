@@ -145,7 +145,7 @@ def test_fork_of_two_switches_skips_their_bookkeeping(
 def test_recorded_outcome_is_the_same_for_each_shown_endpoint(demo: Cluster, line: str) -> None:
     trace = trace_request(demo, parse_line(line))
     shown = (show_endpoint(demo, trace, endpoint) for endpoint in trace.endpoints)
-    assert {complete_connection(demo, each, cancel=None).outcome for each in shown} == {Outcome.DELIVERED}
+    assert {complete_connection(demo, each, cancel=None).outcome for each in shown} == {Outcome.ALLOWED}
 
 
 @pytest.mark.sweep

@@ -63,11 +63,11 @@ def test_pods_that_are_alike_do_not_share_a_tie(
     cluster = ChangedCluster(str(demo_path()))
     request = parse_line("default/web-1 default/client tcp 80")
     steps = trace_request(cluster.session, request).leg.steps[-1]
-    uuid = next(step.flow.uuid for step in steps if step.flow and step.flow.name == "ls_in_l2_lkup")
+    uuid = next(step.flow.uuid for step in steps if step.flow and step.flow.name == "ls_in_pre_lb")
     row = json.loads(cluster.session.database("sb").table("Logical_Flow").raw(uuid))
     for each in sorted(("next;", actions), reverse=is_swapped):
         cluster.insert_south(
-            "Logical_Flow", **row | {"priority": 9, "match": "ip4.src == 10.16.0.11", "actions": each}
+            "Logical_Flow", **row | {"priority": 999, "match": "ip4.src == 10.16.0.11", "actions": each}
         )
     monkeypatch.setattr(reachability, "MIN_SOURCES_TO_GROUP", 0)
     results = reach_all(cluster.session, request)

@@ -120,6 +120,6 @@ def test_an_obstacle_that_the_error_does_not_confirm_is_not_blamed(session: Clus
 @pytest.mark.slow
 def test_only_a_vpc_with_dns_of_its_own_is_checked_for_dns(session: Cluster) -> None:
     failures = current_traces(session, None).connections.check("dns").failures
-    assert {failure.pod: failure.summary.request.destination for failure in failures} == {
+    assert {pod: failure.request.destination for pod, failure in failures.items()} == {
         "tenant-b/b1": "svc/kube-system/slr-vpc-dns-b"
     }

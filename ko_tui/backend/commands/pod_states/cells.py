@@ -168,7 +168,7 @@ class _CellMaker:
         coverage = checks.failure or checks.unread_nodes.get(end.node) or port_coverage(end, checks)
         if coverage.severity is Severity.UNKNOWN:
             return _not_checked(coverage)
-        if coverage.key == RowState.WELL.key:
+        if coverage.key == RowState.WELL.key or gateway.outcome is Outcome.DELIVERED:
             return Cell(
                 Outcome.DELIVERED, tr("The port is bound, and its interface is up. Its MTU was not checked.")
             )

@@ -30,10 +30,6 @@ OTHER_VPC_DNS = "other_vpc_dns"
 """The reason of a failure of a pod in a custom VPC that uses the cluster's DNS. Without a VpcDns, it is intended."""
 
 
-LIKE_SAMPLE = "like_sample"
-"""The reason why a connection is not checked, if only similar ones were followed, and none of those works."""
-
-
 class PodConnection(Struct, frozen=True):
     """The connection from a NIC, which has the key ``pod``, to a target."""
 

@@ -8,7 +8,6 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.status.connections import (
-    LIKE_SAMPLE,
     OTHER_VPC_DNS,
     TARGET_NAMES,
     TARGET_PHRASES,
@@ -43,7 +42,7 @@ from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.network.services.rows import ServiceRows
 from ko_tui.backend.network.subnets.rows.differences import EgressRows, NatRows
-from ko_tui.backend.paths.connection.summary import ConnectionSummary
+from ko_tui.backend.paths.connection.summary import LIKE_SAMPLE, ConnectionSummary
 from ko_tui.backend.paths.diagnosis.model import SERVICE_SUMMARY
 from ko_tui.backend.paths.trace.targets import DNS_SERVICE
 from ko_tui.ovn.object_ref import ObjectRef
@@ -333,8 +332,10 @@ def unverified_states(connections: PodConnections) -> dict[str, Finding]:
         pod: Finding(
             Severity.UNKNOWN if pod in unread else Severity.INFO,
             UNVERIFIED,
-            tr(title, names=join(", ", each)),
-            unread[pod].why if pod in unread else "",
+            join(
+                ": ",
+                filter(None, (tr(title, names=join(", ", each)), unread[pod].why if pod in unread else "")),
+            ),
         )
         for pod, each in names.items()
     }

@@ -24,7 +24,6 @@ from ko_tui.backend.access.cluster.question import fresh_facts, question
 from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.status.connections import (
-    LIKE_SAMPLE,
     PodConnection,
     PodConnections,
     Target,
@@ -44,8 +43,7 @@ from ko_tui.backend.model.simulator import update_southbound
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.foreign_flows import ForeignDrop
 from ko_tui.backend.paths.connection.round_trip import follow_connections
-from ko_tui.backend.paths.connection.summary import ConnectionSummary, summarize_connection
-from ko_tui.texts.i18n import tr
+from ko_tui.backend.paths.connection.summary import ConnectionSummary, like_sample, summarize_connection
 from ko_tui.util.clock import now
 
 TURN_SECONDS = 300.0  # between the samples that an open screen follows
@@ -68,11 +66,6 @@ class _Reading(NamedTuple):
     def state(self) -> tuple[str, Target, Outcome, str]:
         """A value that stays the same for as long as the result does."""
         return self.pod.key, self.target, self.summary.outcome, self.summary.reason
-
-    @property
-    def is_bad(self) -> bool:
-        """Whether it fails, or could not be read. A router outside of the cluster is no fault of the node."""
-        return self.summary.outcome is Outcome.FAILS or self.summary.is_unread
 
     def holds_for(self, connections: PodConnections) -> bool:
         """Return whether the logical flows still have the result with which it was followed."""
@@ -140,7 +133,7 @@ class FollowedConnections(Struct):
         """Yield the pods that a foreign flow names, and the last one whose connection did not work."""
         for flow in (problem for problem in problems if isinstance(problem, ForeignDrop)):
             yield from filter(flow.names, self.endpoints or ())
-        yield from [each.pod for each in self.named if each.is_bad][-1:]
+        yield from [each.pod for each in self.named if each.summary.is_bad][-1:]
 
     @background_work()
     @question()
@@ -151,7 +144,7 @@ class FollowedConnections(Struct):
 
     def _due(self, nodes: Sequence[str]) -> Sequence[str]:
         oldest_first = sorted(nodes, key=lambda node: self.times.get(node, 0.0))
-        troubled = {each.pod.node for each in self.samples if each.is_bad}
+        troubled = {each.pod.node for each in self.samples if each.summary.is_bad}
         failed = [node for node in oldest_first if node in troubled]
         others = [node for node in oldest_first if node not in troubled]
         due = [
@@ -180,7 +173,7 @@ class FollowedConnections(Struct):
     def _doubts(self, connections: PodConnections, readings: Collection[_Reading]) -> Iterator[PodConnection]:
         """Yield the other pods of a node whose samples all fail, and the API of a pod that cannot reach its gateway."""
         working = {(each.pod.node, each.target) for each in readings if each.summary.works}
-        for each in (each for each in readings if each.is_bad):
+        for each in (each for each in readings if each.summary.is_bad):
             if each in self.samples and (each.pod.node, each.target) not in working:
                 neighbours = (end for end in self.endpoints or () if end.node == each.pod.node)
                 yield from _in_doubt(neighbours, connections.check(each.target), each)
@@ -189,13 +182,9 @@ class FollowedConnections(Struct):
 
 
 def _in_doubt(pods: Iterable[Endpoint], check: TargetCheck, sample: _Reading) -> Iterator[PodConnection]:
-    why = tr("{why} (sample: {pod})", why=sample.summary.why, pod=sample.pod.key)
     for each in _candidates(pods, check):
         if each.logical.works:
-            doubt = ConnectionSummary(
-                Outcome.NOT_CHECKED, LIKE_SAMPLE, why, request=each.logical.request, is_unread=True
-            )
-            yield PodConnection(each.pod.key, check.target, doubt)
+            yield PodConnection(each.pod.key, check.target, like_sample(each.logical.request, sample.summary))
 
 
 def session_connections(cluster: Cluster) -> FollowedConnections:
@@ -229,23 +218,30 @@ def _follow_samples(
 ) -> list[_Reading]:
     """Return the samples of all nodes. If one that is ``due`` has changed, all are followed again.
 
-    A second pod shows whether a loss is that of the first alone. A loss stands until the connection is seen to work.
+    A loss stands until the connection is seen to work.
     """
-    bad = [each for each in earlier if each.is_bad and each.pod.node in candidates]
+    bad = [each for each in earlier if each.summary.is_bad and each.pod.node in candidates]
     first = [own[0] for node, own in candidates.items() if node in due]
     followed = _follow(cluster, first, cancel, share=0 if bad else len(first))
     if _is_unchanged(followed, bad):
         renewed = set(due).difference(each.pod.node for each in bad)
         return [
             *(each for each in earlier if each.pod.node not in renewed),
-            *(each for each in followed if not each.is_bad),
+            *(each for each in followed if not each.summary.is_bad),
         ]
     with _after_delay(cluster, cancel):
-        followed = _follow(cluster, [own[0] for own in candidates.values()], cancel)
-        second = [other for each in followed if each.is_bad for other in candidates[each.pod.node][1:2]]
-        followed += _follow(cluster, second, cancel)
+        followed = _follow_with_second_pods(cluster, candidates, cancel)
     lost = {each.pod.key: each for each in bad if each.summary.is_lost}
     return [lost.get(each.pod.key, each) if each.summary.works is None else each for each in followed]
+
+
+def _follow_with_second_pods(
+    cluster: Cluster, candidates: Mapping[str, Sequence[_Reading]], cancel: Cancel | None
+) -> list[_Reading]:
+    """Follow a sample of each node. If it does not work, a second pod shows whether that is the first one's fault."""
+    first = _follow(cluster, [own[0] for own in candidates.values()], cancel)
+    second = [other for each in first if each.summary.is_bad for other in candidates[each.pod.node][1:2]]
+    return first + _follow(cluster, second, cancel)
 
 
 def _follow_pods(
@@ -253,9 +249,8 @@ def _follow_pods(
 ) -> list[_Reading]:
     followed = _follow(cluster, wanted, cancel, share=1)
     known = {each.state for each in earlier}
-    if all(
-        each.summary.works or (each.state in known and not each.summary.request.backend) for each in followed
-    ):
+    lost = (each for each in followed if not (each.summary.works or each.summary.is_intended))
+    if all(each.state in known and not each.summary.request.backend for each in lost):
         return followed
     with _after_delay(cluster, cancel):
         return _follow(cluster, wanted, cancel)
@@ -264,7 +259,7 @@ def _follow_pods(
 def _is_unchanged(followed: Iterable[_Reading], bad: Sequence[_Reading]) -> bool:
     states = {each.pod.node: each.state for each in reversed(bad)}
     return all(
-        each.state == states[each.pod.node] if each.pod.node in states else not each.is_bad
+        each.state == states[each.pod.node] if each.pod.node in states else not each.summary.is_bad
         for each in followed
     )
 
@@ -289,10 +284,14 @@ def _follow(
     summaries = map(summarize_connection, requests, follow_connections(cluster, requests, cancel))
     # A pod may have ended since its logical trace.
     return [
-        each._replace(summary=summary, time=now())
+        each._replace(summary=each.logical if _are_blocked(each.logical, summary) else summary, time=now())
         for each, summary in zip(wanted, summaries, strict=True)
         if summary.reason != "ended"
     ]
+
+
+def _are_blocked(*summaries: ConnectionSummary) -> bool:
+    return all(summary.outcome is Outcome.BLOCKED for summary in summaries)
 
 
 def _server(cluster: Cluster, wanted: _Reading, number: int, share: int) -> str:
@@ -307,9 +306,14 @@ def _server(cluster: Cluster, wanted: _Reading, number: int, share: int) -> str:
 
 
 def _candidates(pods: Iterable[Endpoint], check: TargetCheck) -> Iterator[_Reading]:
-    """Yield the traced connections of some pods, unless the logical flows lose them."""
+    """Yield the traced connections of some pods, unless they are known to fail. A fault may precede a policy."""
     for pod in pods:
-        if (logical := check.results.get(pod.key)) and logical.request.destination and not logical.is_lost:
+        logical = check.results.get(pod.key)
+        if (
+            logical
+            and logical.request.destination
+            and not (logical.outcome is Outcome.FAILS or logical.problem)
+        ):
             yield _Reading(pod, check.target, logical, logical)
 
 

@@ -26,7 +26,7 @@ def count_pings(model: Model, nodes: Iterable[str]) -> Mapping[ProbeKind, PingCo
     """Return the counts for each kind of target that the pingers of some nodes have recently tested."""
     pingers = [read_or(PingerResults(), pinger_results, model, node) for node in nodes]
     passed = [{target.kind for target in results.passed} for results in pingers]
-    failed = [{target.kind for target in results.failed} for results in pingers]
+    failed = [{target.kind for target in results.failed | results.suspect} for results in pingers]
     counts = {}
     for kind in IN_CLUSTER:
         reached = sum(kind in good - bad for good, bad in zip(passed, failed, strict=True))

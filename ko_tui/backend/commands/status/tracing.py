@@ -38,6 +38,7 @@ from ko_tui.backend.paths.connection.summary import ConnectionSummary
 from ko_tui.backend.paths.reach.reachability import EndpointFilter, Reachability, any_endpoint
 from ko_tui.backend.paths.reach.results import SourceSummary
 from ko_tui.backend.paths.reach.tracer import TargetPort
+from ko_tui.backend.paths.trace.next_hop import gateway_in_use
 from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest
 from ko_tui.backend.paths.trace.targets import API_SERVICE
 from ko_tui.ovn.object_ref import ObjectRef
@@ -99,9 +100,12 @@ class _Targets:
                 and (not subnet.spec.vlan or subnet.spec.logical_gateway)
             ):
                 by_gateway.setdefault((pod.switch, pod.first_gateway), []).append(pod)
+        in_use = (
+            (gateway_in_use(self._cluster, pods[0], own), pods) for (_, own), pods in by_gateway.items()
+        )
         checks = (
             self._trace("gateway", Endpoint("address", address, ips=(address,)), Protocol.ICMP, 0, pods)
-            for (_, address), pods in by_gateway.items()
+            for address, pods in in_use
         )
         return TargetCheck.combined("gateway", checks)
 

@@ -245,24 +245,21 @@ def _unverified(target: Target | Purpose, why: str, *, is_unread: bool = False) 
 
 
 def _without_consequences(steps: Sequence[Finding]) -> list[Finding]:
-    """Return the steps with each loss once, and without the logical path to the API server if all else fails."""
+    """Return the steps with each cause once. If the gateway is lost, the logical path to the API is left out."""
     works = any(step.severity is Severity.OK and step.facts["target"] != "api" for step in steps)
     lacks_gateway = any(
         step.key == POD_KEYS["gateway"] and step.severity is Severity.CRITICAL for step in steps
     )
     repeated = _repeated_losses(steps)
     kept = [step for step in steps if not any(step is other for other in repeated)]
-    if lacks_gateway and not works:
-        return list(dict.fromkeys(step for step in kept if step.facts.get("target") != "api"))
-    return list(dict.fromkeys(_with_way_out(kept, repeated)))
-
-
-def _with_way_out(kept: Sequence[Finding], repeated: Sequence[Finding]) -> Sequence[Finding]:
-    """Return the steps with one for a lost way out, even if its cause is that of an earlier loss."""
-    if any(step.key == NO_WAY_OUT for step in kept):
-        return kept
-    losses = [as_consequence(step) for step in repeated if step.key == NO_WAY_OUT]
-    return [*kept, *losses[:1]]
+    if lacks_gateway:
+        kept = [step for step in kept if step.facts.get("target") != "api"]
+    if works or not lacks_gateway:
+        shown = {step.key for step in kept}
+        kept += {
+            step.key: as_consequence(step) for step in reversed(repeated) if step.key not in shown
+        }.values()
+    return list(dict.fromkeys(kept))
 
 
 def as_consequence(loss: Finding) -> Finding:

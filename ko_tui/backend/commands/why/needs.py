@@ -24,6 +24,7 @@ from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.model.vms.guest import read_guest
+from ko_tui.backend.paths.trace.next_hop import gateway_in_use
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.ovn.addresses import is_plain_address, split_addresses
 from ko_tui.ovn.packet import Protocol, is_address
@@ -61,7 +62,9 @@ class PodNeeds:
     def gateways(self) -> Iterator[NeededConnection]:
         """Yield a ping for each address of each NIC."""
         for nic in (self._pod, *self._pod.attached):
-            for address in split_addresses(nic.gateway):
+            for address in (
+                gateway_in_use(self._cluster, nic, each) for each in split_addresses(nic.gateway)
+            ):
                 if _can_send(nic, address) and self._guest_can_send(nic, address, needs_route=False):
                     yield self._connection("gateway", nic, address, Protocol.ICMP)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from itertools import starmap
 
 from msgspec import Struct
@@ -12,22 +13,27 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.progress import step
-from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.access.source import Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.backend.commands.ping_note import note_ping
 from ko_tui.backend.commands.query import Frontend, Result, all_ok
 from ko_tui.backend.commands.workloads import with_chosen_pods
+from ko_tui.backend.model.budget import has_own_netns
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import inventory_findings
 from ko_tui.backend.model.names.lookup import find_destination
 from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.network.services.endpoints import backend_nodes
-from ko_tui.backend.paths.connection.summary import ConnectionSummary
+from ko_tui.backend.paths.connection.round_trip import follow_connections
+from ko_tui.backend.paths.connection.summary import ConnectionSummary, like_sample, summarize_connection
 from ko_tui.backend.paths.reach.later_packets import rules_for_later_packets, unread_meters
 from ko_tui.backend.paths.reach.policy_rows import failed_comparison
 from ko_tui.backend.paths.reach.reachability import reach
+from ko_tui.backend.paths.trace.default_port import with_default_port
 from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest, check_request, parse_words
 from ko_tui.texts.i18n import N_, tr
+
+_MAX_SAMPLES = 2
 
 
 class SourceRow(Struct, frozen=True):
@@ -49,16 +55,28 @@ class SourceRow(Struct, frozen=True):
     }
 
     @property
-    def is_by_design(self) -> bool:
-        """Whether it is configured on purpose, or depends on an underlay's physical network, which is never read."""
+    def is_exempt(self) -> bool:
+        """Whether it is in a separate network, or depends on an underlay's physical network, which is never read."""
         is_physical = self.summary.works is None and bool(self.source.vlan) and not self.summary.is_unread
-        return is_physical or self.summary.is_intended
+        return is_physical or self.summary.is_separate
+
+
+class PortRow(Struct, frozen=True):
+    """The connection from one pod to a further ``port`` of a Service, such as ``TCP 53 (IPv6)``."""
+
+    port: str
+    summary: ConnectionSummary
+
+    not_in_json = ("summary",)
+    also_in_json = {"summary.outcome": "outcome", "summary.reason": "reason", "summary.why": "why"}
 
 
 class SourcesResult(Result, frozen=True):
     """``ok`` is whether all ``sources`` can connect. There is a finding for each reason why some cannot."""
 
     sources: Sequence[SourceRow] = ()
+    port: str = ""  # that the sources were traced to, if it is one of several
+    other_ports: Sequence[PortRow] = ()
 
 
 def check_sources(
@@ -66,7 +84,7 @@ def check_sources(
 ) -> SourcesResult:
     """Trace the same packet from every source. ``words`` are ``DESTINATION [PROTOCOL [PORT]]``. Raises KoError.
 
-    With ``faults_only``, results that are by design decide the answer only if there are no others.
+    With ``faults_only``, sources that a policy blocks decide the answer only if there are no others.
     """
     request = check_request(parse_words([EVERY_SOURCE, *words]))
     request = replace(request, namespace=cluster.default_namespace)
@@ -106,7 +124,41 @@ def _trace_all(
             tr("stopped after {count:,} of {total:,} sources.", count=len(sources), total=counter.count)
         )
     has_all_receivers = all(map(nodes.allows, backend_nodes(cluster, destination)))
-    return list(starmap(SourceRow, sources)), len(sources) >= counter.count and has_all_receivers
+    rows = list(starmap(SourceRow, sources))
+    if cluster.live and not cancel.cancelled:
+        with suppress(RequestCancelledError, ExecCancelledError):
+            rows = _with_samples(cluster, with_default_port(request, destination), rows, cancel)
+    return rows, len(sources) >= counter.count and has_all_receivers
+
+
+def _with_samples(
+    cluster: Cluster, request: TraceRequest, rows: Sequence[SourceRow], cancel: Cancel
+) -> list[SourceRow]:
+    """Return the rows, with one connection that OVN allows followed to its socket.
+
+    If that does not work, a pod on another node is tried. If neither works, the other allowed sources are in doubt.
+    """
+    allowed = [row for row in rows if row.summary.works and not row.summary.reason]
+    by_node = {row.source.node: row.source for row in reversed(allowed) if has_own_netns(row.source)}
+    followed: dict[str, ConnectionSummary] = {}
+    for node in sorted(by_node)[:_MAX_SAMPLES]:
+        own = replace(request, source=by_node[node].key)
+        followed[own.source] = follow_briefly(cluster, [own], cancel)[0]
+        if not followed[own.source].is_bad:
+            break
+    if followed and all(sample.is_bad for sample in followed.values()):
+        doubt = like_sample(request, next(iter(followed.values())))
+        followed = dict.fromkeys((row.source.key for row in allowed), doubt) | followed
+    updated = (SourceRow(row.source, followed.get(row.source.key, row.summary)) for row in rows)
+    return sorted(updated, key=lambda row: row.summary.outcome.rank)
+
+
+def follow_briefly(
+    cluster: Cluster, requests: Sequence[TraceRequest], cancel: Cancel
+) -> list[ConnectionSummary]:
+    """Return the summary of each whole connection, without a text if it works. Raises only when cancelled."""
+    summaries = map(summarize_connection, requests, follow_connections(cluster, requests, cancel))
+    return [replace(summary, why="") if summary.works else summary for summary in summaries]
 
 
 def _answers(sources: Sequence[SourceRow], *, faults_only: bool) -> list[bool | None]:
@@ -114,7 +166,7 @@ def _answers(sources: Sequence[SourceRow], *, faults_only: bool) -> list[bool | 
     judged = [
         source.summary.works
         for source in sources
-        if not source.summary.is_separate and not (faults_only and source.is_by_design)
+        if not source.is_exempt and not (faults_only and source.summary.is_intended)
     ]
     return judged or [source.summary.works for source in sources]
 
@@ -126,7 +178,7 @@ def _findings(rows: Sequence[SourceRow]) -> Iterator[Finding]:
         summary = row.summary
         if (summary.problem or not summary.works) and (count := counts.pop((summary.reason, summary.why), 0)):
             yield Finding(
-                {False: Severity.CRITICAL, None: Severity.UNKNOWN, True: Severity.WARNING}[summary.works],
+                _severity(summary),
                 summary.reason,
                 summary.why,
                 next_step=summary.fix,
@@ -134,3 +186,9 @@ def _findings(rows: Sequence[SourceRow]) -> Iterator[Finding]:
                 facts={"sources": count},
                 cause=summary.cause,
             )
+
+
+def _severity(summary: ConnectionSummary) -> Severity:
+    if summary.is_lost or summary.is_separate:
+        return summary.severity
+    return Severity.WARNING if summary.works else Severity.UNKNOWN

@@ -31,7 +31,7 @@ class PingerProblem(ObservedLoss, frozen=True):
 
     verdict = Effect.MAY_STOP
     evidence = N_("last test {age} s ago")
-    effect = N_("Real packets were lost on this path in the pinger's last round.")
+    effect = N_("Other connections on this path probably fail too.")
     advice = N_("Find where they are lost: ko-tui trace {pod} {address} icmp")
     pod: str
     address: str

@@ -116,7 +116,7 @@ WRONG_MAC = Fault(
     "kernel.wrong_mac",
     Part.DEVICE,
     N_("{device} has a different MAC address"),
-    N_("OVN sends the packet to the MAC address {mac}, but {device} of {place} has {expected}."),
+    N_("The packet is addressed to the MAC address {mac}, but {device} of {place} has {expected}."),
     DEVICE_DOWN.advice,
 )
 QUEUE_DROPS = Fault(

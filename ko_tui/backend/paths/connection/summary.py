@@ -23,10 +23,13 @@ from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import MISROUTED
-from ko_tui.texts.i18n import join, tr
+from ko_tui.texts.i18n import N_, join, tr
 
 NO_REQUEST = TraceRequest(EVERY_SOURCE, "")
 NOT_TRACED = "not_traced"  # the key for an error that is not a verdict
+LIKE_SAMPLE = (
+    "like_sample"  # the key for a connection of which only similar ones were followed, and none works
+)
 _UNREAD_REASONS = (PATH_UNREAD, UNCONFIRMED, "reply_not_traced", "unowned_address", "undefined_path")
 
 
@@ -69,6 +72,11 @@ class ConnectionSummary(Struct, frozen=True):
         return Severity.WARNING if self.is_partial else Severity.CRITICAL
 
     @property
+    def is_bad(self) -> bool:
+        """Whether it fails, or could not be read. An unknown route outside the cluster is neither."""
+        return self.outcome is Outcome.FAILS or self.is_unread
+
+    @property
     def packet(self) -> dict[str, Any]:
         """The facts that repeat its trace."""
         request = self.request
@@ -92,6 +100,17 @@ class ConnectionSummary(Struct, frozen=True):
             "See where the packets are lost: ko-tui trace {pod} {destination} {protocol} {port}",
             **self.packet,
         )
+
+
+def like_sample(request: TraceRequest, sample: ConnectionSummary) -> ConnectionSummary:
+    """Return the summary of a connection that OVN allows, but that is in doubt because a similar one does not work."""
+    text = (
+        N_("A similar connection from {pod} fails: {why}")
+        if sample.is_lost
+        else N_("A similar connection from {pod} was not checked: {why}")
+    )
+    why = tr(text, why=sample.why, pod=sample.request.source)
+    return ConnectionSummary(Outcome.NOT_CHECKED, LIKE_SAMPLE, why, request=request, is_unread=True)
 
 
 def summarize_error(error: KoError) -> ConnectionSummary:

@@ -19,6 +19,7 @@ from ko_tui.backend.paths.diagnosis.field_to_change import field_to_change
 from ko_tui.backend.paths.diagnosis.model import Diagnosis, undefined_path
 from ko_tui.backend.paths.diagnosis.next_steps import next_step, steps_by_flows
 from ko_tui.backend.paths.diagnosis.routing_subjects import routing_difference
+from ko_tui.backend.paths.diagnosis.subject_rules import changed_sender
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.paths.diagnosis.unused_balancers import balancer_cause
 from ko_tui.backend.paths.diagnosis.unused_rows import WOULD_REROUTE, invalid_rule_notes
@@ -54,7 +55,7 @@ def diagnose_in_detail(
     cause = drift = None
     route_notes: list[Finding] = []
     with noting_unread(unread, N_("Deciding rule")):
-        cause = find_cause(trace, model) if decision.is_by_flows else None
+        cause = (find_cause(trace, model) or changed_sender(trace, model)) if decision.is_by_flows else None
     with noting_unread(unread, "Logical_Router_Static_Route"):
         route_notes = _unused_row_notes(trace, model, decision, cause)
     with noting_unread(unread, N_("The policies of the pods")):
@@ -93,9 +94,8 @@ def unintended_way(trace: TracedPacket, diagnosis: Diagnosis, difference: Findin
         fault = difference or tie
         return Hop.of(Part.ROUTER, fault.object, replace(fault, verdict=Effect.MAY_STOP))
     may_differ = any("difference" in note.facts or note.key == "unread" for note in diagnosis.findings)
-    if hop.effect is Effect.LEAVES and (
-        difference or may_differ
-    ):  # a host may make up for a missing NAT or route
+    # A host may make up for a missing NAT or route.
+    if hop.effect is Effect.LEAVES and (difference or may_differ):
         return replace(
             hop,
             effect=Effect.MAY_STOP,

@@ -29,6 +29,7 @@ from ko_tui.backend.network.nodes.daemons import (
     UserspaceSwitchStopped,
 )
 from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.ports.inside import AddressRemoved, MacChanged
 from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
 from ko_tui.backend.paths.diagnosis.bindings import exit_port, nodes_passed
 from ko_tui.backend.paths.diagnosis.endpoint_rules import other_vpc
@@ -54,6 +55,19 @@ def _is_never_translated(trace: TracedPacket) -> bool:
 def problems_beyond_flows(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a problem that affects a packet which the flows pass."""
     return _worst(trace, model, is_in_flows=False)
+
+
+def changed_sender(trace: TracedPacket, model: Model) -> Finding | None:
+    """Return the change inside the sending pod that makes the security of its port drop the packet."""
+    if trace.reason != "port_security" or trace.egress_port:
+        return None
+    changes = (
+        each for each in check_path(trace, model).problems if isinstance(each, AddressRemoved | MacChanged)
+    )
+    own = (each for each in changes if each.subject.endpoint.lsp == trace.packet.inport)
+    return next(
+        (replace(path_finding(each, Effect.STOPS, model.namespace), verdict=None) for each in own), None
+    )
 
 
 def outdated_node(trace: TracedPacket, model: Model) -> Finding | None:

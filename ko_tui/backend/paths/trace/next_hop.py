@@ -29,6 +29,7 @@ from ko_tui.backend.model.facts.port_bindings import (
 from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.facts.switch_ports import switch_ports
 from ko_tui.backend.model.findings import cluster_findings
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import owner_of_address
 from ko_tui.backend.model.shared_facts import question_fact
 from ko_tui.backend.model.unread import read_or
@@ -36,7 +37,7 @@ from ko_tui.backend.paths.diagnosis.node_rules import check_physical_network
 from ko_tui.backend.paths.diagnosis.second_address import SECOND_ADDRESS, may_be_second_address
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import ClusterError
-from ko_tui.ovn.addresses import in_family, in_networks, parse_networks, split_list
+from ko_tui.ovn.addresses import EXAMPLE_ADDRESS, in_family, in_networks, parse_networks, split_list
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import BROADCAST, Protocol, link_local_mac, multicast_mac, solicited_mac
@@ -311,10 +312,36 @@ def _router_mac(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
             tr("Check the Subnet's VPC and ko-tui nbctl show; or give the gateway's MAC address."),
         )
     if source.kind != "node" and router.name == name:
-        _check_gateway(cluster, source, _gateway_for(source, address), name)
+        _check_gateway(cluster, source, gateway_in_use(cluster, source, _gateway_for(source, address)), name)
     return _chosen(
         router.mac, tr("Another subnet: the packet goes to the router port {name}.", name=router.name)
     )
+
+
+def gateway_in_use(cluster: Cluster, pod: Endpoint, gateway: str) -> str:
+    """Return the gateway in a pod's annotation; if no port has it, that of the pod's default route, if readable."""
+    bindings = read_or(None, port_bindings, cluster) if gateway and cluster.live else None
+    if bindings is None or bindings.owners(pod.lsp, gateway) or _is_underlay(cluster, pod):
+        return gateway
+    known = _default_gateways(cluster)
+    # One pod stands for all with this annotation: after a change of a Subnet, they are many.
+    if (pod.switch, gateway) not in known:
+        model = Model(cluster, is_narrow=True)
+        known[pod.switch, gateway] = read_or("", _default_gateway, model, pod, 6 if ":" in gateway else 4)
+    return known[pod.switch, gateway] or gateway
+
+
+@question_fact
+def _default_gateways(_cluster: Cluster) -> dict[tuple[str, str], str]:
+    """Return the gateways that were read in pods, by the switch and the gateway in their annotations."""
+    return {}
+
+
+def _default_gateway(model: Model, pod: Endpoint, family: int) -> str:
+    from ko_tui.backend.model.facts.stack import Stack  # loads many parsers
+
+    route = Stack(model, pod.node, pod_netns(model, pod), family).route_now(EXAMPLE_ADDRESS[family])
+    return route.hop if in_networks(route.hop, pod.cidr) else ""
 
 
 def _check_gateway(cluster: Cluster, pod: Endpoint, gateway: str, router_port: str) -> None:
