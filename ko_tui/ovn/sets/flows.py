@@ -102,7 +102,10 @@ class Level(NamedTuple):
             parts = None if flow.is_rule else _ONE_ADDRESS.fullmatch(flow.match)
             address = parse_number(parts[3]) if parts and "^" not in flow.match else None
             if parts and address:
-                alike[flow.owner, f"{parts[1]}1{parts[4]}", parts[2]].setdefault(address.value, flow)
+                members = alike[flow.owner, f"{parts[1]}1{parts[4]}", parts[2]]
+                # A lookup would hide a tie.
+                if members.setdefault(address.value, flow).actions != flow.actions:
+                    level.flows.extend((members.pop(address.value), flow))
             else:
                 level.flows.append(flow)
         for common, members in alike.items():
