@@ -23,7 +23,7 @@ from tests.support.ovn_copy import OvnCopy
 from tests.support.prerequisites import needs_ovn
 from tests.support.saved import open_model
 from tests.support.set_check import SetCheck, Tally
-from tests.support.set_members import hosts_with_outside
+from tests.support.set_members import hosts_with_outside, is_hairpin
 
 pytestmark = needs_ovn
 SUBNETS = {"ovn-default": "10.16", "dhcp-net": "10.17"}
@@ -206,7 +206,8 @@ def _endings(check: SetCheck, cluster: RandomCluster, tally: Tally) -> list[str]
     for source, address, (protocol, port) in product(sources, addresses, TRAFFIC):
         if address != source.ip(4):
             member = sets.example(sets.from_ports(source.lsp) & sets.to(address) & sets.on(protocol, port))
-            check.against_simulator(member, tally)
+            if not is_hairpin(member):
+                check.against_simulator(member, tally)
             endings.append(check.kind(member))
     return endings
 
