@@ -58,6 +58,16 @@ def check_everything(model: Model, example: Example) -> CheckResult:
         return check_all(model, ObjectSubject, ObjectAudit, *subclasses_in_network(Subject))
 
 
+def check_its_subject(model: Model, example: Example) -> CheckResult:
+    """Check only what has the example's name, which takes a fraction of the time. Rows are compared as a whole."""
+    kinds = (ObjectSubject, ObjectAudit, *subclasses_in_network(Subject))
+    with question():
+        members = (member for kind in kinds for item in kind.all(model) for member in item.members(model))
+        is_row = issubclass(example.problem, Difference)
+        named = [] if is_row else [member for member in members if member.name == example.subject]
+        return check_subjects(model, named) if named else check_everything(model, example)
+
+
 def problem_types(cluster: ChangedCluster) -> list[type[Problem]]:
     return list(map(type, checked(cluster).problems))
 

@@ -11,34 +11,20 @@ from syrupy.assertion import SnapshotAssertion
 
 from ko_tui.backend.access.cluster.question import question
 from ko_tui.backend.commands.trace.query import TraceQuery
-from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
-from ko_tui.backend.model.problem import Problem, Subject
-from ko_tui.backend.network.difference import Difference
+from ko_tui.backend.model.problem import Problem
 from tests.support.changed_rows import ChangedCluster
-from tests.support.problem_examples import Example, all_examples, subclasses_in_network
+from tests.support.problem_examples import Example, all_examples
 from tests.support.summaries import stable, trace_summary
-from tests.unit.network.questions import check_everything
+from tests.unit.network.questions import check_its_subject
 from tests.unit.outputs.recording import NOW
-
-KINDS = (ObjectSubject, ObjectAudit, *subclasses_in_network(Subject))
 
 
 @pytest.fixture(autouse=True, scope="module")
 def fixed_time() -> Iterator[None]:
     with time_machine.travel(NOW, tick=False):
         yield
-
-
-def check_its_subject(model: Model, example: Example) -> CheckResult:
-    """Check only what has the example's name, which takes a fraction of the time. Rows are compared as a whole."""
-    with question():
-        members = (member for kind in KINDS for item in kind.all(model) for member in item.members(model))
-        is_row = issubclass(example.problem, Difference)
-        named = [] if is_row else [member for member in members if member.name == example.subject]
-        return check_subjects(model, named) if named else check_everything(model, example)
 
 
 def described(problem: Problem, cause: Problem | None) -> str:
