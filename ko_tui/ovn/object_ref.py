@@ -16,6 +16,11 @@ class ObjectRef(Struct):
     owner: ObjectRef | None = None
 
     @property
+    def key(self) -> tuple[str, str]:
+        """Its kind and its path."""
+        return self.kind, self.path
+
+    @property
     def path(self) -> str:
         """``namespace/name``, or only the name if the object has no namespace."""
         return f"{self.namespace}/{self.name}" if self.namespace else self.name

@@ -2,17 +2,25 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from ko_tui.render.database_log import change_line, origin_notes
-from ko_tui.render.lines import BLANK, Line, text_lines
+from msgspec.structs import replace
+from rich.cells import cell_len
+
+from ko_tui.render.database_log import change_line, moment_text, origin_notes
+from ko_tui.render.lines import BLANK, Line, Piece, cut_line, text_lines
 from ko_tui.texts.i18n import plural, tr
+from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
     from ko_tui.backend.commands.changes.query import Changes, ChangesResult
     from ko_tui.backend.model.database_log.log import DatabaseLog
     from ko_tui.ovn.explain.changes.northbound import ChangeSet, ObjectChange
     from ko_tui.render.page import Page
+
+
+TIME_CELLS = 8  # of a time without a date
 
 
 def render_changes(result: ChangesResult, query: Changes, page: Page) -> list[Line]:
@@ -52,3 +60,18 @@ def change_notes(changes: ChangeSet, log: DatabaseLog, now: float) -> list[str]:
             )
         )
     return notes + origin_notes(log, now)
+
+
+def change_rows(changes: Sequence[ObjectChange], now: float, width: int) -> list[Line]:
+    """Return a row for each change, without its commands. All have a date if one needs it."""
+    has_dates = any(len(moment_text(change.time, now)) > TIME_CELLS for change in changes)
+    return [_change_row(change, 0.0 if has_dates else now, width) for change in changes]
+
+
+def _change_row(change: ObjectChange, now: float, width: int) -> Line:
+    _, *description = change_line(replace(change, commands=[], writer=""), now)
+    when = moment_text(change.time, now)
+    short = when[5:-3] if len(when) > TIME_CELLS else when[:-3]  # without the year and the seconds
+    author: Piece = (f"  {tr('by nbctl')}", "warn") if change.commands else ("", "")
+    writer: Piece = (f"  {one_line(change.writer)}" if change.writer and not change.commands else "", "dim")
+    return [*cut_line([(f"{short}  ", "dim"), *description, writer], width - cell_len(author[0])), author]

@@ -37,7 +37,16 @@ def finding_lines(finding: Finding, width: int, location: str = "") -> list[Line
     A consequence has a branch in place of the empty line and its severity.
     """
     lines: list[Line] = [] if is_consequence(finding) else [BLANK]
-    lines += _title_lines(finding, one_line(finding.title + location), width)
+    return [
+        *lines,
+        *_title_lines(finding, one_line(finding.title + location), width),
+        *detail_lines(finding, width),
+    ]
+
+
+def detail_lines(finding: Finding, width: int) -> list[Line]:
+    """Return the evidence, the effect and the next step of a finding, wrapped to ``width``."""
+    lines: list[Line] = []
     parts = finding_parts(finding)
     for number, (label, text) in enumerate(parts, 1):
         is_next_step = bool(finding.next_step) and number == len(parts)

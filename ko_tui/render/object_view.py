@@ -1,30 +1,32 @@
-"""Render the fields of an object beside their effects, and the messages that name it."""
+"""Render the neighbours of an object, its fields beside their effects, and the messages that name it."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from itertools import zip_longest
+from itertools import groupby, zip_longest
 
 from rich.cells import cell_len
 
 from ko_tui.backend.access.source import MAX_LOG_BYTES
 from ko_tui.backend.model.facts.logged_errors import quoted
 from ko_tui.backend.model.facts.pod_messages import LOG_LINES
+from ko_tui.backend.model.finding import RANK
 from ko_tui.backend.network.messages.collect import LOG_SECONDS, ObjectMessage, ReadSource
 from ko_tui.backend.network.object_view import ObjectView
 from ko_tui.backend.network.settings.fields import FieldEffect, Setting
 from ko_tui.render.folding import WrappedRow, wrapped
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import Line, text_lines
-from ko_tui.render.status.signs import sign, signed
-from ko_tui.texts.i18n import N_, abbreviate, join, plural, tr
+from ko_tui.render.lines import Line, padded, text_lines, warnings
+from ko_tui.render.status.signs import sign
+from ko_tui.texts.i18n import N_, abbreviate, tr
 from ko_tui.util.escaping import one_line
 
+NEIGHBOURS_TITLE = N_("Related objects")
 SETTINGS_TITLE = N_("Settings and actual state")
 MESSAGES_TITLE = N_("Events and logs")
 MAX_ERRORS = 6  # that are shown while the rest is folded
-MAX_OTHERS = 2
-MAX_UNCHECKED = 3  # fields that have a row each
+MAX_NEIGHBOURS = 3  # likewise, of one kind
+MAX_PROBLEMS = 3
 _STATES = {
     FieldEffect.DIFFERS: "warning",
     FieldEffect.NONE: "warning",
@@ -32,27 +34,45 @@ _STATES = {
     FieldEffect.NOT_CHECKED: "unknown",
     FieldEffect.IN_EFFECT: "ok",
 }
+_ROUTINE = (FieldEffect.IN_EFFECT, FieldEffect.NOT_CHECKED)
 
 
-def setting_lines(view: ObjectView, width: int, *, is_unfolded: bool) -> list[Line]:
-    """Return a row for each field. Those that are in effect are one row, unless the list ``is_unfolded``."""
-    shown = [each for each in view.settings if is_unfolded or each.effect is not FieldEffect.IN_EFFECT]
-    unchecked = [
-        each for each in shown if each.effect is FieldEffect.NOT_CHECKED and not (each.found or is_unfolded)
-    ]
-    joined = unchecked if len(unchecked) > MAX_UNCHECKED else []
-    lines = _table(view, [each for each in shown if each not in joined], width)
-    if joined:
-        text = join(": ", (tr("not checked"), ", ".join(_label(view, each, "=") for each in joined)))
-        lines.append([(" ", ""), sign("unknown"), (f" {text}", "")])
-    if count := len(view.settings) - len(shown):
-        lines.append(
-            [
-                (" ", ""),
-                *signed("ok", plural(count, "{count} field is in effect", "{count} fields are in effect")),
+def view_sections(view: ObjectView, width: int, *, is_unfolded: bool) -> dict[str, list[Line]]:
+    """Return the lines of each part by its title. Unless it ``is_unfolded``, a part may have none."""
+    settings = [each for each in view.settings if is_unfolded or each.effect not in _ROUTINE]
+    return {
+        NEIGHBOURS_TITLE: list(_neighbour_lines(view, is_unfolded)),
+        SETTINGS_TITLE: _table(view, settings, width),
+        MESSAGES_TITLE: _message_lines(view, is_unfolded),
+    }
+
+
+def other_problem_lines(view: ObjectView, *, is_unfolded: bool) -> list[Line]:
+    """Return a line for each problem of a dependency that is not known to affect the object."""
+    shown = view.other_problems if is_unfolded else view.other_problems[:MAX_PROBLEMS]
+    lines = warnings(tr("Related problem: {text}", text=problem.title) for problem in shown)
+    return [*lines, *_rest(len(view.other_problems) - len(shown))]
+
+
+def _neighbour_lines(view: ObjectView, is_unfolded: bool) -> Iterator[Line]:
+    for (is_dependent, _), group in groupby(view.neighbours, lambda each: (each.is_dependent, each.kind)):
+        label = padded(tr("used by") if is_dependent else tr("depends on"), 12)
+        alike = sorted(group, key=lambda each: RANK[each.severity])
+        shown = alike if is_unfolded else alike[:MAX_NEIGHBOURS]
+        for each in shown:
+            glyph, tone = sign(each.severity)
+            name = one_line(f"{each.kind}/{each.name}")
+            yield [
+                (f" {glyph} ", tone),
+                (label, "dim"),
+                (name, "name"),
+                (f"  {one_line(each.state)}".rstrip(), tone),
             ]
-        )
-    return lines or text_lines(tr("No network settings."), tone="dim", indent=" ")
+        yield from _rest(len(alike) - len(shown))
+
+
+def _rest(count: int) -> list[Line]:
+    return text_lines(tr("{count:,} more (--all)", count=count), tone="dim", indent="   ") if count else []
 
 
 def _table(view: ObjectView, shown: Sequence[Setting], width: int) -> list[Line]:
@@ -65,9 +85,9 @@ def _table(view: ObjectView, shown: Sequence[Setting], width: int) -> list[Line]
     ]
 
 
-def _label(view: ObjectView, setting: Setting, separator: str = "  ") -> str:
+def _label(view: ObjectView, setting: Setting) -> str:
     owner = "" if setting.owner == view.object else f"{setting.owner.kind} {setting.owner.path}: "
-    return one_line(f"{owner}{setting.field.removeprefix('spec.')}{separator}{quoted(setting.value)}")
+    return one_line(f"{owner}{setting.field.removeprefix('spec.')}  {quoted(setting.value)}")
 
 
 def _rows(setting: Setting, label: str, column: int, width: int) -> Iterator[Line]:
@@ -87,21 +107,13 @@ def _rows(setting: Setting, label: str, column: int, width: int) -> Iterator[Lin
         ]
 
 
-def message_lines(view: ObjectView, *, is_unfolded: bool, others: int = MAX_OTHERS) -> list[Line]:
-    """Return the latest errors or else some ``others``, or all if the list ``is_unfolded``, and what was read."""
+def _message_lines(view: ObjectView, is_unfolded: bool) -> list[Line]:
+    """Return the latest errors and the failed reads. If it ``is_unfolded``, return all messages and what was read."""
     errors = [message for message in view.messages if message.is_error]
-    shown = view.messages if is_unfolded else errors[:MAX_ERRORS] or view.messages[:others]
+    shown = view.messages if is_unfolded else errors[:MAX_ERRORS]
     lines = [line for message in shown for line in _message_rows(message, view.read_at, is_whole=is_unfolded)]
-    hidden = len(view.messages) - len(shown)
-    notes = [plural(hidden, "{count} message is folded.", "{count} messages are folded.")] if hidden else []
-    if not view.messages:
-        notes.append(tr("No event or log line mentions it."))
-    return [
-        *lines,
-        *text_lines(
-            join(" ", (*notes, *_limits(view.sources))), *_failed_reads(view.sources), tone="dim", indent=" "
-        ),
-    ]
+    notes = (*(_limits(view.sources) if is_unfolded else ()), *_failed_reads(view.sources))
+    return [*lines, *_rest(max(len(errors) - len(shown), 0)), *text_lines(*notes, tone="dim", indent=" ")]
 
 
 def _message_rows(message: ObjectMessage, now: str, *, is_whole: bool) -> Iterator[Line]:

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import takewhile
 
 from msgspec.structs import replace
 
 from ko_tui.backend.commands.report_result import ReportResult
-from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.whois.query import WhoisResult
 from ko_tui.backend.commands.why.connections import PATH_NOT_CHECKED
 from ko_tui.backend.commands.why.doubts import is_only_allowed
@@ -19,10 +18,13 @@ from ko_tui.backend.model.finding import PASSED, RANK, Finding, Severity
 from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.render.lines import BLANK, Line, section, spaced, text_lines
-from ko_tui.render.object_view import MESSAGES_TITLE, SETTINGS_TITLE, message_lines, setting_lines
+from ko_tui.render.object_view import (
+    other_problem_lines,
+    view_sections,
+)
 from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.page import Block, Page
-from ko_tui.render.report import render_report, report_lines, step_lines
+from ko_tui.render.report import report_lines, step_lines
 from ko_tui.render.sources import port_lines, source_lines, trace_advice
 from ko_tui.render.status.signs import sign
 from ko_tui.render.trace.command import render_trace
@@ -34,22 +36,23 @@ def render_why(result: WhyResult, query: Why, page: Page) -> Iterator[Block]:
     """Yield the verdict and the checks, and for an object its fields and messages. A screen has panes for these."""
     yield from _checks(result, query, page)
     if isinstance(result, ObjectReport | ServiceReport) and not page.is_screen:
-        yield from section(
-            tr(SETTINGS_TITLE), setting_lines(result.view, page.text_width, is_unfolded=query.all)
-        )
-        yield from section(tr(MESSAGES_TITLE), message_lines(result.view, is_unfolded=query.all))
+        for title, lines in view_sections(result.view, page.text_width, is_unfolded=query.all).items():
+            yield from section(tr(title), lines)
     if isinstance(result, ReportResult):
         yield from _next_step(result, page)
 
 
 def _checks(result: WhyResult, query: Why, page: Page) -> Iterable[Block]:
     words = (query.pod, *query.words)
+    view = result.view if isinstance(result, ObjectReport | ServiceReport) else None
+    others = other_problem_lines(view, is_unfolded=query.all) if view else []
     match result:
-        case ReportResult(has_steps=False):
-            return render_report(result, query, page)
         case ReportResult():
             shown = _with_done_steps_folded(result) if page.is_screen else result
-            return [_verdict(result), *_steps(result if query.all else _with_setup_folded(shown), page)]
+            return [
+                _verdict(result),
+                *_steps(result if query.all else _with_setup_folded(shown), others, page),
+            ]
         case SourcesResult():
             causes = [
                 finding
@@ -62,10 +65,10 @@ def _checks(result: WhyResult, query: Why, page: Page) -> Iterable[Block]:
                 *trace_advice(result, words, page),
             ]
             cause_lines = report_lines(causes, page.text_width, show_passed=True)[1:]  # the first is empty
-            return [*cause_lines, BLANK, *sources] if causes else sources
+            return [*cause_lines, *others, BLANK, *sources] if causes or others else sources
         case WhoisResult():
             return whois_lines(result)
-    return render_trace(result, TraceQuery(words), page)
+    return render_trace(result, query.trace_query(words), page)
 
 
 def _with_setup_folded(result: ReportResult) -> ReportResult:
@@ -96,17 +99,16 @@ def _with_done_steps_folded(result: ReportResult) -> ReportResult:
     )
 
 
-def _steps(result: ReportResult, page: Page) -> list[Line]:
-    """Return the steps. The problems are where the reader starts: at the top of a screen, or above the prompt."""
+def _steps(result: ReportResult, other_problems: Sequence[Line], page: Page) -> list[Line]:
+    """Return the problems, those of dependencies that are not known to matter, and then the other steps."""
     problems = [
         step
         for step in result.checks
         if RANK[step.severity] < RANK[Severity.INFO] and step.key != PATH_NOT_CHECKED
     ]
-    if not (problems and page.is_screen):
-        return step_lines(result.checks, page.text_width)
-    others = [step for step in result.checks if step not in problems]
-    return [*step_lines(problems, page.text_width), *spaced(step_lines(others, page.text_width))]
+    first = [*step_lines(problems, page.text_width), *other_problems]
+    others = step_lines([step for step in result.checks if step not in problems], page.text_width)
+    return [*first, *spaced(others)] if problems else [*first, *others]
 
 
 def _verdict(result: ReportResult) -> Line:

@@ -17,6 +17,7 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.trends import Trends
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.access.kube.decoding import read_object
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import (
@@ -153,7 +154,7 @@ class ChangedCluster:
             msgspec.json.encode(self._source.get(KINDS[kind].resource, namespace, name))
         )
         edit(fields)
-        item = msgspec.convert(fields, KubeObject)
+        item = read_object(msgspec.json.encode({**fields, "kind": kind}), "edit")  # keeps the managedFields
         self._objects[KINDS[kind].resource, item.key] = item
         _forget_reads(self.session)
 

@@ -162,7 +162,9 @@ def _has_problem(cluster: ChangedCluster, command: str, problem: Problem) -> boo
         for finding in result.findings
         if own.key in (finding.key, finding.facts.get("reason")) and finding.object in ("", own.object, first)
     ]
-    return any("".join(title.split()) in screen for title in (own.title, *titles))
+    others = result.view.other_problems if hasattr(result, "view") else ()
+    related = [finding.title for finding in others if finding.key == own.key]
+    return any("".join(title.split()) in screen for title in (own.title, *titles, *related))
 
 
 def main(every: int = 1, first: int = 0) -> None:

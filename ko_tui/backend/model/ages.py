@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.access.objects import HasMetadata
-from ko_tui.backend.model.facts.clock import STARTUP_SECONDS, seconds_since
+from ko_tui.backend.access.kinds.base import TypedObject
+from ko_tui.backend.access.objects import HasMetadata, KubeObject
+from ko_tui.backend.model.facts.clock import STARTUP_SECONDS, seconds_since, unix_time
 from ko_tui.backend.model.model import Model
-from ko_tui.texts.i18n import format_duration
+from ko_tui.texts.i18n import format_duration, tr
 
 
 def is_within(model: Model, timestamp: str, seconds: float = STARTUP_SECONDS) -> bool:
@@ -25,6 +26,25 @@ def is_being_applied(model: Model, timestamp: str) -> bool:
 def is_established(model: Model, item: HasMetadata) -> bool:
     """Return whether an object is neither new nor being deleted."""
     return not item.is_terminating and not is_within(model, item.metadata.creation_timestamp)
+
+
+def last_writes(item: KubeObject) -> list[tuple[float, str]]:
+    """Return when each field manager last wrote an object, with its name. Status and Kube-OVN are left out."""
+    return [
+        (unix_time(entry.time), entry.manager)
+        for entry in item.metadata.managed_fields
+        if entry.time and not entry.subresource and not entry.manager.startswith("kube-ovn")
+    ]
+
+
+def last_edit(item: TypedObject) -> tuple[float, str]:
+    """Return the Unix time at which an object was last created, edited or deleted, and which of these it was."""
+    changes = [
+        (unix_time(item.metadata.creation_timestamp), tr("created")),
+        (unix_time(item.metadata.deletion_timestamp or ""), tr("being deleted")),
+        *((time, tr("edited by {name}", name=manager)) for time, manager in last_writes(item.raw)),
+    ]
+    return max(changes, key=lambda change: change[0])
 
 
 def duration_since(model: Model, timestamp: str) -> str:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
@@ -13,6 +12,7 @@ from msgspec import Struct
 
 from ko_tui.backend.access.progress import check_cancelled, counted, current_cancel
 from ko_tui.backend.model.budget import Budget
+from ko_tui.backend.model.causes import first_causes
 from ko_tui.backend.model.crashes import Crash, report_crashes, run_check
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
@@ -211,7 +211,7 @@ def _judge(model: Model, first: CheckResult, *, waits: bool = True) -> CheckResu
             _add_unread(result, problem.subject, error)
     _add_lasting(model, suspects, result)
     result.problems.sort(key=lambda problem: (problem.key, problem.about, problem.subject.name))
-    result.causes = _first_causes(model, result)
+    result.causes = first_causes(model, [*result.problems, *result.expected])
     return result
 
 
@@ -350,64 +350,3 @@ def _budget_for(model: Model, problems: Sequence[Problem]) -> Budget:
     owners = filter(None, (problem.subject.owner for problem in problems))
     pods = frozenset(owner.path for owner in owners if model.may_enter(owner.path))
     return Budget(frozenset(nodes.difference(kept[MAX_KEPT_NODES:])), pods=pods)
-
-
-def _first_causes(model: Model, result: CheckResult) -> dict[Problem, Problem]:
-    """Return the first cause of each problem that one of its subject, or of a dependency, explains."""
-    direct: dict[Problem, Problem] = {}
-    shared = [subject for subject in result.by_subject if subject.is_shared]
-    related = _by_related_name(result.problems)
-    of_node: dict[str, list[Problem]] = {}  # a shared subject runs on nodes, but does not have them checked
-    for problem in result.problems:
-        if problem.subject.name == problem.subject.node:
-            of_node.setdefault(problem.subject.node, []).append(problem)
-    for subject, problems in result.by_subject.items():
-        candidates = [
-            cause
-            for dependency in (*reversed(with_dependencies(model, [subject])), *shared)
-            for cause in result.by_subject.get(dependency, ())
-            if type(cause).explains is not Problem.explains and not (cause.related and dependency is subject)
-        ]
-        for problem in problems:
-            on_nodes = [
-                cause for node in problem.nodes for cause in of_node.get(node, ()) if subject.is_shared
-            ]
-            for cause in (
-                *on_nodes,
-                *candidates,
-                *related[problem.awaits_address],
-                *related[subject.name],
-                *related[problem.label],
-            ):
-                if cause.explains(problem) and _root(direct, cause) != problem:
-                    direct[problem] = cause
-                    break
-    _add_causes_on_paths(direct, result.problems)
-    return {problem: _root(direct, problem) for problem in direct}
-
-
-def _add_causes_on_paths(direct: dict[Problem, Problem], problems: Sequence[Problem]) -> None:
-    """Add a cause for each observed loss that has none yet. A fault is preferred to another such loss."""
-    by_name = defaultdict(list)
-    for problem in problems:
-        by_name[problem.subject.name].append(problem)
-    for loss in (item for item in problems if isinstance(item, ObservedLoss) and item not in direct):
-        on_path = (cause for name in loss.possible_causes for cause in by_name[name])
-        if causes := [
-            cause for cause in on_path if loss.follows_from(cause) and _root(direct, cause) != loss
-        ]:
-            direct[loss] = min(causes, key=lambda cause: isinstance(cause, ObservedLoss))
-
-
-def _by_related_name(problems: Iterable[Problem]) -> defaultdict[str, list[Problem]]:
-    related = defaultdict(list)
-    for problem in problems:
-        for name in filter(None, problem.related):
-            related[name].append(problem)
-    return related
-
-
-def _root(causes: Mapping[Problem, Problem], problem: Problem) -> Problem:
-    while problem in causes:
-        problem = causes[problem]
-    return problem

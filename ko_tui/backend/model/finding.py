@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.texts.i18n import Phrase, join, plural, tr
+from ko_tui.util.escaping import utc_time
 
 
 class Severity(StrEnum):
@@ -29,6 +30,8 @@ class Severity(StrEnum):
 RANK = {severity: rank for rank, severity in enumerate(Severity)}
 NOTES = (Severity.INFO, Severity.SKIPPED)
 PASSED = frozenset({Severity.OK, Severity.SKIPPED})
+NEW_SINCE = "new_since"  # the fact of a new finding: when it began, in RFC 3339
+NEW_SECONDS = 900
 
 
 class Finding(Struct, frozen=True):
@@ -76,8 +79,14 @@ def is_consequence(finding: Finding) -> bool:
     return "caused_by" in finding.facts
 
 
+def as_new(finding: Finding, since: float, now: float) -> Finding:
+    """Return a finding with the fact NEW_SINCE if it began less than NEW_SECONDS ago. Times are Unix times."""
+    is_new = since and now - since < NEW_SECONDS
+    return replace(finding, facts={**finding.facts, NEW_SINCE: utc_time(since)}) if is_new else finding
+
+
 def causes_first(findings: Sequence[Finding], order: Callable[[Finding], Any] | None = None) -> list[Finding]:
-    """Return the findings, the most serious first and then by ``order``, each followed by its consequences.
+    """Return the findings, each followed by its consequences: by severity, the new ones first, then by ``order``.
 
     A root is as serious as the worst of them.
     """
@@ -91,7 +100,8 @@ def causes_first(findings: Sequence[Finding], order: Callable[[Finding], Any] | 
         family.append(finding)
         if RANK[finding.severity] < RANK[family[0].severity]:
             family[0] = replace(family[0], severity=finding.severity)
-    families.sort(key=lambda family: (RANK[family[0].severity], order(family[0]) if order else 0))
+    families.sort(key=lambda family: order(family[0]) if order else 0)
+    families.sort(key=lambda family: (RANK[family[0].severity], NEW_SINCE not in family[0].facts))
     return [finding for family in families for finding in family]
 
 

@@ -91,7 +91,7 @@ class ObjectSubject(Subject, frozen=True):
 
 
 class ObjectAudit(ObjectSubject, frozen=True):
-    """An object, for the checks that read whole kinds, logs or events. No trace runs them."""
+    """An object, for the checks that read whole kinds, logs or events. They decide no trace."""
 
     def depends_on(self, model: Model) -> Iterator[Subject]:
         if (ObjectSubject, self.kind) in _CHECKS:

@@ -18,7 +18,7 @@ from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.clock import cluster_now, unix_time
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import NORTHBOUND, Model
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import Capability, Problem
 from ko_tui.backend.model.row_subjects import ObjectRows, TableRow
 from ko_tui.backend.network.services.backends import TRIGGERED_AT
 from ko_tui.errors import KoError
@@ -132,8 +132,9 @@ class Difference(Problem, frozen=True, kw_only=True):
             text = N_("{row} still has {value}") if self.actual else N_("{row} still exists")
         return tr(text, row=row, value=self.expected or self.actual)
 
-    def resolves(self, other: Problem) -> bool:
-        return True
+    @property
+    def requires(self) -> Capability:
+        return Capability.CONTROLLER if self.is_central else Capability.NONE
 
     def input_age(self, model: Model) -> float:
         return cluster_now(model.cluster) - unix_time(self.changed_at)

@@ -13,16 +13,21 @@ from ko_tui.backend.access.kinds.registry import KINDS, WORKLOAD_KINDS
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.kinds.vms import VirtualMachine
 from ko_tui.backend.model.facts.clock import cluster_now
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.links import links_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
-from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.unread import UnreadError, read_or
+from ko_tui.backend.network.dependency_checks import RelatedProblems
 from ko_tui.backend.network.gateways.pods import gateway_of, pods_of_gateway
 from ko_tui.backend.network.messages.collect import ObjectMessage, ReadSource, collect_messages
-from ko_tui.backend.network.objects.links import links_of
+from ko_tui.backend.network.neighbours import Neighbour, neighbours
 from ko_tui.backend.network.services.load_balancer_pods import is_served_by_pod, load_balancer_pod
 from ko_tui.backend.network.settings.effects import inherited_settings, object_settings, unmet_settings
 from ko_tui.backend.network.settings.fields import FieldEffect, Setting
+from ko_tui.errors import KoError
 from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import utc_time
 
 _SERVING_KINDS = ("IptablesEIP", "OvnEip", "VpcNatGateway", "QoSPolicy", "Vlan", "ProviderNetwork")
@@ -36,9 +41,11 @@ class ObjectView(Struct, frozen=True):
     messages: Sequence[ObjectMessage]
     sources: Sequence[ReadSource]
     read_at: str  # RFC 3339
+    neighbours: Sequence[Neighbour] = ()
+    other_problems: Sequence[Finding] = ()  # of what it depends on; they are not known to affect it
 
 
-def read_view(model: Model, item: TypedObject) -> ObjectView:
+def read_view(model: Model, item: TypedObject, problems: RelatedProblems) -> ObjectView:
     """Return the view of an object. An earlier state has no messages. Raises only when cancelled."""
     related = read_or([], _related, model, item)
     settings = object_settings(model, item)
@@ -50,9 +57,17 @@ def read_view(model: Model, item: TypedObject) -> ObjectView:
         settings += read_or([], _workload_settings, model, item)
     settings.sort(key=lambda setting: list(FieldEffect).index(setting.effect))
     messages, sources = collect_messages(model, [item, *related])
-    return ObjectView(
-        ObjectSubject.of(item).owner, settings, messages, sources, utc_time(cluster_now(model.cluster))
-    )
+    others: list[Neighbour] = []
+    errors = [
+        error for error in problems.result.errors if error.is_error and error not in problems.own_errors
+    ]
+    try:
+        others.extend(neighbours(model, item, problems.problems))
+    except KoError as error:
+        errors.append(UnreadError.of(error, N_("related objects")))
+    sources += (ReadSource(tr(error.source), error=error.reason) for error in errors)
+    read_at = utc_time(cluster_now(model.cluster))
+    return ObjectView(ObjectSubject.of(item).owner, settings, messages, sources, read_at, others)
 
 
 def _workload_settings(model: Model, pod: Pod) -> list[Setting]:

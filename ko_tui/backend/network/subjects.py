@@ -25,7 +25,8 @@ from ko_tui.backend.network.objects.subject import Outlier
 from ko_tui.backend.network.ports.records import NicRecords
 from ko_tui.backend.network.ports.subject import Nic, Port
 
-CONTROL_PLANE = (RaftCluster, Northd, Central, Components, NorthboundRows, Tables, Kubelets, RowBatch)
+CENTRAL_SUBJECTS = (RaftCluster, Northd, Central, Components, NorthboundRows)
+CONTROL_PLANE = (*CENTRAL_SUBJECTS, Tables, Kubelets, RowBatch)
 
 
 ALL_SUBJECTS: tuple[type[Subject], ...] = (

@@ -6,12 +6,14 @@ import time
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
+from msgspec.structs import replace
 from rich.cells import cell_len
 
 from ko_tui.backend.commands.status.model import TUNNELS
-from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.facts.clock import unix_time
+from ko_tui.backend.model.finding import NEW_SINCE, Finding, Severity, is_consequence
 from ko_tui.backend.model.findings import MAX_NAMES
-from ko_tui.render.finding import finding_lines, not_checked_lines, note_lines
+from ko_tui.render.finding import detail_lines, finding_lines, not_checked_lines, note_lines
 from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, named, padded, section, spaced, text_lines
@@ -19,6 +21,7 @@ from ko_tui.render.status.connections import connection_lines, connection_summar
 from ko_tui.render.status.databases import database_table, leader_table
 from ko_tui.render.status.summary import age_lines, headline_line, summary_line, with_version
 from ko_tui.render.status.table import FixedColumn, headings, problem_lines, row_cells
+from ko_tui.render.status.times import clock_time
 from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.escaping import one_line
 
@@ -42,9 +45,8 @@ def render_status(result: StatusResult, query: Status, page: Page) -> list[Line]
     """Render ``ko-tui status``; with ``-o wide``, also its tables. With ``--watch``, it starts with the time."""
     cluster = f"{time.strftime('%H:%M:%S')}  {result.cluster_label}" if query.watch else result.cluster_label
     render = health_lines if query.output_format == "wide" else _brief_lines
-    headline, summary, *rest = render(result.health, page.text_width, cluster=cluster)
-    summary = with_version(summary, result.health, page.text_width)
-    return [headline, summary, *rest, *_recorded_failures(result.recorded_failures, page)]
+    lines = render(result.health, page.text_width, cluster=cluster)
+    return [*lines, *_recorded_failures(result.recorded_failures, page)]
 
 
 def _recorded_failures(failures: Sequence[str], page: Page) -> list[Line]:
@@ -56,14 +58,17 @@ def _recorded_failures(failures: Sequence[str], page: Page) -> list[Line]:
 
 
 def _brief_lines(health: Health, width: int, *, cluster: str) -> list[Line]:
-    sections = health_sections(health, width, cluster=cluster)
+    folded = [
+        replace(each, evidence="", effect="", next_step="") if is_consequence(each) else each
+        for each in health.findings
+    ]
+    sections = health_sections(replace(health, findings=folded), width, cluster=cluster)
     in_progress = (note for note in health.comparison_notes if note.severity is Severity.INFO)
     return [
+        *sections["findings"],
         *sections["summary"],
         *connection_summary(health.connections),
         *ping_summary(health.pings),
-        *sections["findings"],
-        *([BLANK] if health.findings else []),
         *sections["unread"],
         *(line for note in in_progress for line in note_lines(note.title, width)),
         *not_checked_lines(list(_not_checked(health)), width),
@@ -95,12 +100,8 @@ def health_sections(
         [(f" {padded(tr(column), 12)}", ""), (tr(meaning), "dim")] for column, meaning in _LEGEND
     ]
     return {
-        "summary": [
-            headline_line(health, cluster=cluster, current=current),
-            summary_line(health, width),
-            *age_lines(health),
-        ],
-        "findings": [line for finding in health.findings for line in finding_lines(finding, width)],
+        "findings": list(_finding_lines(health, width, cluster, current)),
+        "summary": [with_version(summary_line(health, width), health, width), *age_lines(health)],
         "unread": [line for text in health.partial for line in _unread_lines(text, width)],
         "notes": spaced(line for note in _notes(health) for line in note_lines(note, width)),
         "connections": [
@@ -115,6 +116,29 @@ def health_sections(
         "agreement": leader_table(health, width),
         "legend": section(tr(" COLUMNS"), legend),
     }
+
+
+def _finding_lines(health: Health, width: int, cluster: str, current: bool) -> Iterator[Line]:
+    """Yield the headline and the findings. The title of the first problem is the headline, and is not repeated."""
+    has_headline = health.severity is not None and not health.is_unknown
+    first = health.findings[0] if has_headline else None
+    yield [
+        *headline_line(health, cluster=cluster, current=current),
+        (_new_mark(first) if first else "", "warn"),
+    ]
+    for finding in health.findings:
+        yield from (
+            detail_lines(finding, width)
+            if finding is first
+            else finding_lines(finding, width, _new_mark(finding))
+        )
+    if health.findings:
+        yield BLANK
+
+
+def _new_mark(finding: Finding) -> str:
+    since = finding.facts.get(NEW_SINCE)
+    return " " + tr("(new at {time})", time=clock_time(unix_time(since))) if since else ""
 
 
 def _unread_lines(text: str, width: int) -> list[Line]:

@@ -15,7 +15,6 @@ class Heights(NamedTuple):
     tiles: int
     drops: int
     changes: int
-    timeline: int  # it shares the panel of the changes
 
     @property
     def total(self) -> int:
@@ -26,13 +25,11 @@ class Heights(NamedTuple):
 _SHRINK = (
     ("changes", 3),
     ("drops", 3),
-    ("timeline", 1),
     ("banner", 3),
     ("changes", 2),
     ("drops", 2),
     ("changes", 1),
     ("banner", 1),
-    ("timeline", 0),
     ("tiles", 1),
     ("drops", 1),
 )

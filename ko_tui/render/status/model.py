@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from ko_tui.render.changes import change_rows
 from ko_tui.render.lines import Line
-from ko_tui.render.status import last_hour, problem_list, problems, tiles
+from ko_tui.render.status import problem_list, problems, tiles
 from ko_tui.render.status.banner import LARGE_HEIGHT, Headline
 from ko_tui.render.status.drops import drop_rows, drops_note, no_drops_line
 from ko_tui.render.status.heights import Heights, share_heights
@@ -22,7 +23,6 @@ if TYPE_CHECKING:
 
 MAX_ROWS = 6  # of drops, and of changes
 MAX_CHANGES = 20
-MIN_OBSERVED = 300.0  # seconds, from which the timeline has a lane for each kind of event
 
 
 class StatusModel:
@@ -61,14 +61,12 @@ class StatusModel:
         return share_heights(height, full, problem_list.wanted_height(entries, width, height), required)
 
     def _full_heights(self) -> Heights:
-        observed = sum(span.until - span.since for span in self.observations.spans)
         min_drops = 1 if self.assessment.overview.drops.age is None else 2  # live ones come and go
         return Heights(
             banner=LARGE_HEIGHT,
             tiles=tiles.SUMMARY_ROWS,
             drops=min(MAX_ROWS, max(min_drops, len(self.drops))),
             changes=min(MAX_ROWS, max(1, len(self.listed_changes))),
-            timeline=last_hour.LANES if observed >= MIN_OBSERVED else 1,
         )
 
     def drop_rows(self, width: int) -> list[Line]:
@@ -87,7 +85,7 @@ class StatusModel:
 
     def change_rows(self, width: int) -> list[Line]:
         """Return a row for each of the ``listed_changes``."""
-        return last_hour.change_rows(self.listed_changes, self.assessment.overview.time, width)
+        return change_rows(self.listed_changes, self.assessment.overview.time, width)
 
     def changes_title(self) -> str:
         """Return the title of these rows, with what they leave out."""
@@ -128,13 +126,3 @@ class StatusModel:
         """Return the line that is shown in place of an empty list."""
         is_certain = self.headline().state == "ok"
         return signed("ok" if is_certain else "info", tr("No problems found"))
-
-    def hour_lines(self, width: int, height: int) -> list[Line]:
-        """Return the timeline."""
-        return last_hour.hour_lines(
-            self.assessment.overview, self.observations.spans, self.changes, width, height
-        )
-
-    def axis(self, width: int) -> str:
-        """Return the times below the timeline."""
-        return last_hour.axis(self.assessment.overview.time, width)

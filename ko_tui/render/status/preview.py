@@ -24,7 +24,7 @@ class PreviewModel(StatusModel):
         self._preview = preview
 
     def _full_heights(self) -> Heights:
-        return super()._full_heights()._replace(drops=0, changes=0, timeline=0)
+        return super()._full_heights()._replace(drops=0, changes=0)
 
     def headline(self) -> Headline:
         return Headline("checking", tr("Partial result: only the control plane is checked so far"))

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from rich.cells import cell_len
 
-from ko_tui.backend.model.finding import Finding, is_consequence
+from ko_tui.backend.model.finding import NEW_SINCE, Finding, is_consequence
 from ko_tui.render.finding import finding_parts
 from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import glyphs
@@ -14,6 +14,7 @@ from ko_tui.render.lines import BLANK, Line, Piece, cut_line, padded, plain
 from ko_tui.render.status.problems import ListedProblem
 from ko_tui.render.status.signs import sign
 from ko_tui.render.status.times import clock_time
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import one_line
 
 MAX_MEASURED = 10  # problems, of which the longest decides the height of the list
@@ -54,7 +55,8 @@ def whole_entry(entry: ListedProblem, width: int) -> list[Line]:
 def _prefix(entry: ListedProblem) -> Line:
     branch: Piece = (f"{glyphs().corner} " if is_consequence(entry.check) else "", "dim")
     onset: Piece = (f" {clock_time(entry.since)}  " if entry.since else " ", "dim")
-    return [branch, sign(entry.check.severity), onset]
+    is_new = NEW_SINCE in entry.check.facts and not is_consequence(entry.check)
+    return [branch, sign(entry.check.severity), (f" {tr('new')}" if is_new else "", "warn"), onset]
 
 
 def _title(entry: ListedProblem) -> Piece:

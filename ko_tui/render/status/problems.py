@@ -2,23 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 from msgspec.structs import replace
 
 from ko_tui.backend.commands.status.consequences import UNREACHABLE
-from ko_tui.backend.model.finding import Finding, Severity, causes_first, is_consequence
+from ko_tui.backend.model.facts.clock import unix_time
+from ko_tui.backend.model.finding import NEW_SINCE, Finding, Severity, as_new, causes_first, is_consequence
 from ko_tui.backend.model.findings import cluster_findings
-from ko_tui.backend.network.messages.repeated import ObjectError
+from ko_tui.backend.network.messages.errors import ObjectError
 from ko_tui.backend.network.nodes.foreign_flows import ForeignDrop
 from ko_tui.backend.network.objects.events import RepeatedWarning
 from ko_tui.backend.network.objects.readiness import NatUnready, Unready
 from ko_tui.render.status.banner import Headline
 from ko_tui.render.status.observations import StatusObservations
 from ko_tui.render.status.signs import is_problem, worst
-from ko_tui.render.status.times import age_text, clock_time
-from ko_tui.texts.i18n import tr
+from ko_tui.render.status.times import clock_time
+from ko_tui.texts.i18n import plural, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.commands.status.overview import Overview
@@ -34,7 +35,7 @@ class ListedProblem(NamedTuple):
     @property
     def subject(self) -> tuple[str, str]:
         """What identifies the problem from one query to the next."""
-        return self.check.key, self.check.object
+        return _subject(self.check)
 
 
 class Assessment(NamedTuple):
@@ -64,19 +65,29 @@ class Assessment(NamedTuple):
 
 def assess(overview: Overview, observations: StatusObservations, dns_age: str = "") -> Assessment:
     """Return the problems of an overview, and add them to ``observations``."""
-    findings = causes_first([_with_age(finding, dns_age) for finding in _findings(overview)])
-    entries = [
-        ListedProblem(item, _onset(item, observations, overview.time), _command(item)) for item in findings
-    ]
-    assessment = Assessment(overview, entries, dns_age)
-    subjects: list[Hashable] = [entry.subject for entry in entries]
-    observations.add(overview.time, assessment.state, subjects, is_complete=not overview.health.unread)
-    return assessment
+    findings = [_with_age(finding, dns_age) for finding in _findings(overview)]
+    seen = {_subject(item): _observed_onset(item, observations, overview) for item in findings}
+    onsets = {_subject(item): seen[_subject(item)] or _own_onset(item) for item in findings}
+    findings = causes_first([as_new(item, onsets[_subject(item)], overview.time) for item in findings])
+    entries = [ListedProblem(item, onsets[_subject(item)], _command(item)) for item in findings]
+    observations.add(overview.time, seen, overview.collected.unread.keys())
+    observations.has_traced = not overview.is_checking
+    return Assessment(overview, entries, dns_age)
 
 
-def _onset(finding: Finding, observations: StatusObservations, now: float) -> float:
-    is_found_late = finding.key.startswith(UNREACHABLE)  # by a trace
-    return 0.0 if is_found_late else observations.onset((finding.key, finding.object), now)
+def _subject(finding: Finding) -> tuple[str, str]:
+    return finding.key, finding.object
+
+
+def _observed_onset(finding: Finding, observations: StatusObservations, overview: Overview) -> float:
+    """The first traces end after the first query, so their findings are not new."""
+    is_found_late = finding.key.startswith(UNREACHABLE) and not observations.has_traced
+    unread = overview.collected.unread.keys()
+    return 0.0 if is_found_late else observations.onset(_subject(finding), overview.time, unread)
+
+
+def _own_onset(finding: Finding) -> float:
+    return unix_time(finding.facts[NEW_SINCE]) if NEW_SINCE in finding.facts else 0.0
 
 
 def _with_age(finding: Finding, age: str) -> Finding:
@@ -117,15 +128,22 @@ def _findings(overview: Overview) -> Iterator[Finding]:
 def headline_of(assessment: Assessment, *, old: bool = False) -> Headline:
     """Return what the banner shows. If the result is ``old``, the state is unknown."""
     state = assessment.state
-    first = next((entry for entry in assessment.entries if entry.check.severity == state), None)
-    if state == "ok" or first is None:
+    if state == "ok" or all(entry.check.severity != state for entry in assessment.entries):
         headline = _headline_without_problem(assessment)
     else:
-        headline = Headline(state, first.check.title, _headline_note(first, assessment))
+        headline = _count_headline(assessment)
     if not old:
         return headline
     reason = tr("No new result since {time}", time=clock_time(assessment.overview.time))
     return Headline("unknown", reason, tr("last result: {text}", text=headline.reason))
+
+
+def _count_headline(assessment: Assessment) -> Headline:
+    """The first entry of the list states the worst problem, so the banner only counts them."""
+    roots = (entry.check for entry in assessment.entries if not is_consequence(entry.check))
+    new = sum(NEW_SINCE in root.facts and is_problem(root.severity) for root in roots)
+    count = plural(assessment.problems, "{count} problem", "{count} problems")
+    return Headline(assessment.state, count, tr("{count} new", count=new) if new else "")
 
 
 def _headline_without_problem(assessment: Assessment) -> Headline:
@@ -134,18 +152,3 @@ def _headline_without_problem(assessment: Assessment) -> Headline:
     if assessment.state != "ok":
         return Headline("unknown", assessment.overview.health.headline)
     return Headline("ok", tr("Control plane"), assessment.overview.health.coverage)
-
-
-def _headline_note(first: ListedProblem, assessment: Assessment) -> str:
-    """Return since when the first problem exists, and how many more there are."""
-    notes = []
-    if first.since:
-        seconds = assessment.overview.time - first.since
-        time = clock_time(first.since)
-        if seconds < 60:
-            notes.append(tr("since {time}", time=time))
-        else:
-            notes.append(tr("since {time} ({age})", time=time, age=age_text(int(seconds * 1000))))
-    if others := assessment.problems - 1:
-        notes.append(tr("+{count} more", count=others))
-    return ", ".join(notes)

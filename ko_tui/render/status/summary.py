@@ -1,4 +1,4 @@
-"""Render the two lines at the top of the status, which stay in sight however many findings there are."""
+"""Render the headline of the status, and the line with its figures."""
 
 from __future__ import annotations
 

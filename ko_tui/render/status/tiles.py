@@ -1,4 +1,4 @@
-"""Render the four tiles of Status. Each has three rows.
+"""Render the four tiles of Status. Each has up to three rows.
 
 Only what was checked gets a tick.
 """
@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, NamedTuple
 from ko_tui.backend.commands.status.connections import TargetCheck
 from ko_tui.backend.commands.status.consequences import UNREACHABLE
 from ko_tui.backend.commands.status.model import LOAD_BALANCERS, NODE_CONDITIONS, PORTS, TUNNELS
-from ko_tui.backend.commands.status.timeline import extend_timeline
 from ko_tui.backend.model.finding import Severity, is_consequence
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.problem import Problem
@@ -33,7 +32,7 @@ from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.status.connections import check_state
 from ko_tui.render.status.problems import Assessment
 from ko_tui.render.status.signs import RANKS, is_problem, sign, signed, worst
-from ko_tui.render.status.times import DAY, age_text, clock_time
+from ko_tui.render.status.times import age_text
 from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.util.escaping import one_line
 
@@ -113,27 +112,13 @@ def _tile_lines(name: str, assessment: Assessment, width: int) -> list[Line]:
     if name == "nodes":
         return _nodes_tile(health, width)
     if name == "databases":
-        return [
-            *(_database_line(health, database) for database in DATABASES),
-            _last_election(health, assessment.overview.time),
-        ]
+        return [_database_line(health, database) for database in DATABASES]
     return _control_tile(health)
 
 
 def _faded(line: Line) -> Line:
     tick = sign("ok")
     return [(glyphs().dot if piece == tick else piece[0], "dim") for piece in line]
-
-
-def _last_election(health: Health, now: float) -> Line:
-    """Return the time of the last election. The timeline has it: the age that a member reported may be old."""
-    leaders = [member for member in health.plane.all_members if leads(member)]
-    if all(leader.status.election_won_ms is None for leader in leaders):
-        return BLANK
-    timeline = extend_timeline(health.timeline, health)
-    age = health.taken_at - max(terms[-1].since for terms in timeline.leaders.values() if terms)
-    when = clock_time(now - age) if age < DAY else age_text(round(age * 1000))
-    return [(tr("elected {when}", when=when), "dim")]
 
 
 def _database_line(health: Health, database: DatabaseName) -> Line:

@@ -16,8 +16,9 @@ from ko_tui.backend.commands.trace.reports import (
     TraceReport,
     UnsentReport,
 )
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.paths.connection.model import Connection
-from ko_tui.render.lines import BLANK, spaced, text_lines
+from ko_tui.render.lines import BLANK, spaced, text_lines, warnings
 from ko_tui.render.outcome import outcome_piece
 from ko_tui.render.page import Block, Page, Unfolded, Verbatim
 from ko_tui.render.trace.commands import command_lines, next_step_lines, trace_command
@@ -64,6 +65,8 @@ def render_trace(report: AnyTraceReport, query: TraceOptions, page: Page) -> Ite
 
 def _unsent_output(report: UnsentReport) -> Iterator[Block]:
     yield [outcome_piece(report.outcome, report.headline)]
+    for note in report.findings[1:]:
+        yield from text_lines(note.title) if note.severity is Severity.INFO else warnings([note.title], "")
     yield Unfolded(next_step_lines(finding.next_step for finding in report.findings)[1:])
 
 

@@ -52,12 +52,11 @@ def _headline_piece(outcome: Outcome, headline: str, explained: ExplainedTrace) 
 
 
 def note_lines(explained: ExplainedTrace, *, has_all_endpoints: bool = False) -> list[Line]:
-    """Return the cause, the flow that dropped the packet, and the notes: doubts as warnings and remarks in grey."""
+    """Return the cause, the notes, and the flow that dropped the packet. Doubts are warnings, and remarks grey."""
     lines = text_lines(*explained.cause.splitlines(), tone="strong")
-    lines += text_lines(explained.decided, tone="dim")
     for note in dict.fromkeys(explained.notes):
         lines += warnings([note], "") if _is_doubt(note, has_all_endpoints) else text_lines(note, tone="dim")
-    return lines
+    return lines + text_lines(explained.decided, tone="dim")
 
 
 def _is_doubt(note: str, has_all_endpoints: bool) -> bool:

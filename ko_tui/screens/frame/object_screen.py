@@ -1,7 +1,8 @@
-"""The view of an object in three panes: its checks, its fields, and the messages that name it."""
+"""The view of an object: its checks, its neighbours, its fields, and the messages that name it."""
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, ClassVar, cast
 
@@ -15,7 +16,12 @@ from ko_tui.render.blocks import block_lines
 from ko_tui.render.cells import share_rows
 from ko_tui.render.folding import FRAME, folded
 from ko_tui.render.lines import Line, plain
-from ko_tui.render.object_view import MESSAGES_TITLE, SETTINGS_TITLE, message_lines, setting_lines
+from ko_tui.render.object_view import (
+    MESSAGES_TITLE,
+    NEIGHBOURS_TITLE,
+    SETTINGS_TITLE,
+    view_sections,
+)
 from ko_tui.render.page import Page
 from ko_tui.render.why import render_why
 from ko_tui.screens.frame.output import OutputScreen
@@ -30,7 +36,6 @@ from ko_tui.widgets.text_view import TextView
 if TYPE_CHECKING:
     from ko_tui.screens.frame.links import ObjectLookup
 
-_SMALL_HEIGHT = 24  # rows up to which routine messages leave their room to the checks
 _BORDERS = 2  # rows of a panel
 
 
@@ -49,6 +54,7 @@ class ObjectScreen(OutputScreen):
 
     def body(self) -> Iterable[Widget]:
         yield from super().body()
+        yield ListPanel(TextView(id="neighbours"), title=NEIGHBOURS_TITLE, classes="hidden")
         yield ListPanel(TextView(id="settings"), title=SETTINGS_TITLE, classes="hidden")
         yield ListPanel(TextView(id="messages"), title=MESSAGES_TITLE, classes="hidden")
 
@@ -73,7 +79,7 @@ class ObjectScreen(OutputScreen):
         self.call_after_refresh(self._draw)
 
     def _draw(self) -> None:
-        """Fill the panes, and share the rows between them."""
+        """Fill the panes that have lines, and share the rows between them."""
         if self.report is None:
             return
         width = self.size.width - FRAME
@@ -81,20 +87,22 @@ class ObjectScreen(OutputScreen):
         blocks = render_why(self.report, replace(self._why, all=self._is_unfolded), page)
         texts = (
             [*self._output.notes, *filter(plain, block_lines(blocks, self.notices.warn))],
-            setting_lines(self.report.view, width, is_unfolded=self._is_unfolded),
-            message_lines(
-                self.report.view,
-                is_unfolded=self._is_unfolded,
-                others=max(self.size.height - _SMALL_HEIGHT, 0) // 2,
-            ),
+            *view_sections(self.report.view, width, is_unfolded=self._is_unfolded).values(),
         )
-        room = self.query_one("#body").size.height - _BORDERS * len(texts)
+        room = self.query_one("#body").size.height - _BORDERS * sum(map(bool, texts))
         heights = share_rows([len(folded(lines, width)) for lines in texts], room)
-        heights[-1] += max(room - sum(heights), 0)
+        heights[0] += max(room - sum(heights), 0)
         for panel, lines, height in zip(self.query(ListPanel), texts, heights, strict=True):
-            panel.remove_class("hidden")
+            panel.set_class(not lines, "hidden")
             panel.styles.height = height + _BORDERS
             panel.query_one(TextView).show_lines(lines, stay=True, fold=True)
+
+    def activate_line(self) -> None:
+        names = {f"{each.kind}/{each.name}" for each in self.report.view.neighbours} if self.report else set()
+        if named := names.intersection(self.copy_text().split()):
+            self.run_line(shlex.join(["why", min(named)]))
+        else:
+            super().activate_line()
 
     def action_unfold(self) -> None:
         if self.report is None:

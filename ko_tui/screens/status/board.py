@@ -41,8 +41,6 @@ class Board(Group):
         self.problems: BlockList[ListedProblem] = BlockList(self._draw_problems, id="problems")
         self.drops: BlockList[RuleDrops] = BlockList(self._draw_drops, id="dropping")
         self.changes: BlockList[ObjectChange] = BlockList(self._draw_changes, id="changed")
-        self.hour = Summary(self._draw_hour, id="hour")
-        self.hour.can_focus = False
         self._last_tile = self.tiles[0]
 
     def compose(self) -> ComposeResult:
@@ -53,7 +51,7 @@ class Board(Group):
                 yield Panel(tile, title=title)
         yield Panel(self.problems, title=tr("Problems"), id="problems-panel")
         yield Panel(self.drops, title=tr("Dropping now"), id="drops-panel")
-        yield Panel(self.changes, self.hour, title=tr("Changed"), id="changes-panel")
+        yield Panel(self.changes, title=tr("Changed"), id="changes-panel")
 
     def show(self, model: StatusModel) -> None:
         """Draw all parts."""
@@ -63,7 +61,7 @@ class Board(Group):
         self.problems.set_items(model.entries, lambda entry: entry.subject)
         self.drops.set_items(model.drops, lambda drops: drops.key)
         self.changes.set_items(model.listed_changes, lambda change: (change.time, change.object.path))
-        for part in (*self.tiles, self.problems, self.drops, self.changes, self.hour):
+        for part in (*self.tiles, self.problems, self.drops, self.changes):
             part.draw(part)
 
     def show_waiting(self, reason: str = CHECKING) -> None:
@@ -97,12 +95,9 @@ class Board(Group):
             return
         heights = self.model.heights(self.problems.text_width, self.size.height, self.problems.block)
         _set_height(self.banner, heights.banner)
-        _set_height(self.hour, heights.timeline)
         _set_height(self.query_one("#tiles"), heights.tiles, BORDER)
         _set_height(self.query_one("#drops-panel"), heights.drops, BORDER)
-        _set_height(self.query_one("#changes-panel"), heights.changes, heights.timeline + BORDER)
-        if not heights.timeline:
-            _set_footer(self.hour, "")
+        _set_height(self.query_one("#changes-panel"), heights.changes, BORDER)
 
     def _draw_tile(self, part: StatusPart) -> None:
         if self.model is None or not part.size:
@@ -133,11 +128,6 @@ class Board(Group):
             self.changes.show_blocks([[row] for row in rows], self.model.no_changes())
             panel = part.query_ancestor(Panel)
             panel.set_titles(self.model.changes_title(), panel.titles[1])
-
-    def _draw_hour(self, part: StatusPart) -> None:
-        if self.model is not None and part.size and part.display:
-            part.show_changed(self.model.hour_lines(*part.size))
-            _set_footer(part, self.model.axis(part.size.width))
 
 
 def _set_height(widget: Widget, rows: int, extra: int = 0) -> None:

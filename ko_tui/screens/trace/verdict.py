@@ -11,6 +11,7 @@ from textual.widgets import Static
 
 from ko_tui.backend.access.recorded import RecordedPackets
 from ko_tui.backend.commands.trace.command import add_openflow, with_round_trip
+from ko_tui.backend.commands.trace.surroundings import with_surroundings
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.paths.hops import Hop
@@ -100,7 +101,7 @@ class VerdictScreen(BaseScreen):
 
         def check(session: Cluster, cancel: Cancel) -> Connection:
             frontend = TaskFrontend()
-            checked = with_round_trip(session, result, cancel, frontend)
+            checked = with_surroundings(session, with_round_trip(session, result, cancel, frontend))
             self.report_caveats(cancel, frontend.notes)
             return checked
 

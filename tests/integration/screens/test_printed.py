@@ -60,8 +60,10 @@ async def test_enter_opens_what_a_line_names_and_escape_returns(running: Running
         await driven.press("escape", "down", "enter")
         await driven.sees("Choose an object")
         await driven.press("G", "enter")
-        await driven.sees("Diagnosis of node kube-ovn-worker2", "Settings and actual state")
-        await driven.press("escape", "escape")
+        await driven.sees("No check of Node kube-ovn-worker2", "Related objects")
+        await driven.press("tab", "enter")
+        await driven.sees(":why Pod/default/multi-peer", "depends on")
+        await driven.press("escape", "escape", "escape")
         await driven.until(lambda: driven.app.screen is output)
 
 

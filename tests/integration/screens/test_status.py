@@ -97,11 +97,12 @@ def test_who_leads_and_which_northd_is_active_is_in_sight(width: int, active: in
         assert ("leader" in line) == (number == 0)
 
 
-def test_however_much_is_wrong_all_is_summed_up_on_top() -> None:
+def test_the_first_problem_is_the_headline_and_the_figures_follow() -> None:
     shown = lines(health(findings=20), 80)
     assert shown[0].startswith(" ! ") or "Something is wrong, number 0" in shown[0]
+    assert sum("number 0" in line for line in shown) == 1
     for words in ("NB 3/3", "SB 3/3", "northd 1 active", "components 0/1", "nodes 1/1"):
-        assert words in shown[1]
+        assert words in next(line for line in shown if line.startswith(" NB "))
 
 
 def test_two_leaders_and_a_silent_northd_are_told() -> None:
@@ -328,11 +329,10 @@ async def test_another_look_sends_the_cells_that_changed_alone(running: Running)
     async with running((120, 60), open_session=looked.open) as driven:
         screen = await at_status(driven)
         await driven.settled()  # the last change arrives by itself
-        await driven.sees("last hour")
         cells, rows = ShownCells(), range(screen.board.region.y + 1, screen.board.drops.region.y)
 
         def sent() -> list[int]:
-            """Return the lines of the terminal to which something is sent, above the last hour, whose times move."""
+            """Return the lines of the terminal to which something is sent, above the drops."""
             update = screen._compositor.render_full_update()
             moves = re.findall(r"\x1b\[(\d+);\d+H", cells.changes(update.render_segments(driven.app.console)))
             return [line for line in map(int, moves) if line in rows]

@@ -79,4 +79,5 @@ def test_a_route_behind_a_missing_port_is_its_consequence() -> None:
     with model_with(Fault(commands=commands)) as session:
         health = collect_health(session)
     (route,) = (finding for finding in health.findings if finding.key == "route.unused")
-    assert route.facts["caused_by"] == "drift.subnet"
+    (rows,) = (finding for finding in health.findings if finding.key == "drift.subnet")
+    assert route.facts["caused_by"] == rows.facts.get("caused_by", rows.key)

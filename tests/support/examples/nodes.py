@@ -11,14 +11,13 @@ from typing import Any
 
 from ko_tui.backend.access.source import ExecResult, NotInSnapshotError
 from ko_tui.backend.model.facts.clock import cluster_now
-from ko_tui.backend.network.messages import repeated
+from ko_tui.backend.network.messages import errors
 from ko_tui.backend.network.nodes import (
     conditions,
     daemons,
     devices,
     foreign_flows,
     kernel,
-    logs,
     registration,
     tunnels,
 )
@@ -193,13 +192,16 @@ EXAMPLES = [
     Example(kernel.NoProxyRules, NODE, partial(use_real_rules, flushed="KUBE-NODEPORTS")),
     Example(foreign_flows.ForeignDrop, NODE, _add_drop_flow("0x0"), pod="default/web-1"),
     Example(foreign_flows.DropWithoutRow, NODE, _add_drop_flow("0x1234")),
-    Example(logs.KeepsLogging, NODE, partial(log_errors, minutes=(3, 2, 1))),
+    Example(errors.KnownError, NODE, partial(log_errors, minutes=(3, 2, 1))),
     Example(
-        repeated.RepeatsError, NODE, lambda cluster: repeat_error(cluster, cluster.session.cni(NODE).name)
+        errors.ObjectError,
+        NODE,
+        lambda cluster: repeat_error(cluster, cluster.session.cni(NODE).name),
+        variant="without an object",
     ),
-    Example(repeated.RequestDenied, NODE, deny_request),
+    Example(errors.RequestDenied, NODE, deny_request),
     Example(
-        repeated.ObjectError,
+        errors.ObjectError,
         NODE,
         lambda cluster: repeat_error(cluster, cluster.session.cni(NODE).name, "no route for subnet dhcp-net"),
     ),

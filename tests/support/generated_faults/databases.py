@@ -156,7 +156,7 @@ def _southbound(operation: dict[str, Any], *names: str) -> Change:
         cluster = lab.cluster
         if cluster.northd(0) != "paused":
             stack.callback(lab.labels.check)
-            _pause_northd(cluster, stack)
+            pause_northd(cluster, stack)
             lab.labels.check()  # so that all commands see the same leader labels
         if central.transact(cluster, cluster.leader("sb"), "sb", [operation])[0].get("count") == 0:
             raise LabFailed("no row matches")
@@ -165,7 +165,7 @@ def _southbound(operation: dict[str, Any], *names: str) -> Change:
     return Change(f"SB, with ovn-northd paused: {operation}", apply, names, "OVN")
 
 
-def _pause_northd(lab: Lab, stack: ExitStack) -> None:
+def pause_northd(lab: Lab, stack: ExitStack) -> None:
     """Pause all instances. The same one becomes active again, since no controller updates the VIP of its Service."""
     for index in sorted(range(len(NODES)), key=lambda index: lab.northd(index) == "active"):
         lab.pause_northd(index)

@@ -9,6 +9,7 @@ from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.row_subjects import RowBatch
 from ko_tui.backend.network.difference import Difference
+from ko_tui.backend.network.objects.references import Referrer
 from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
@@ -60,7 +61,8 @@ def check_everything(model: Model, example: Example) -> CheckResult:
 
 def check_its_subject(model: Model, example: Example) -> CheckResult:
     """Check only what has the example's name, which takes a fraction of the time. Rows are compared as a whole."""
-    kinds = (ObjectSubject, ObjectAudit, *subclasses_in_network(Subject))
+    types = (ObjectSubject, ObjectAudit, *subclasses_in_network(Subject))
+    kinds = [kind for kind in types if kind is not Referrer]  # an Outlier has its check
     with question():
         members = (member for kind in kinds for item in kind.all(model) for member in item.members(model))
         is_row = issubclass(example.problem, Difference)

@@ -106,7 +106,7 @@ def test_a_skipped_subnet(cluster: ChangedCluster) -> None:
 
 @pytest.mark.parametrize(("last", "count"), [("default/gone", 0), (POD, 1)])
 def test_errors_about_deleted_pods_are_over(cluster: ChangedCluster, last: str, count: int) -> None:
-    log_errors(cluster, (1,))
+    log_errors(cluster, (40,))
     daemon = cluster.session.cni(NODE)
     cluster.patch_object("Pod", f"{daemon.namespace}/{daemon.name}", status={"conditions": []})
     line = "{} E0101 06:51:27.000000 1 handler.go:9] no address allocated to pod {} provider ovn"

@@ -25,18 +25,18 @@ WAITING = "W1231 07:02:26.278530 1 ovs.go:93] fd00::17 network not ready after {
         pytest.param([CANCELLED], [], id="one deleted pod"),
         pytest.param([CANCELLED.replace("ch-13", name) for name in "abc"], [], id="three deleted pods"),
         pytest.param([CANCELLED] * 3, [], id="one name that is deleted three times"),
-        pytest.param([CANCELLED.replace("after 7", "after 120")] * 3, ["log.repeated"], id="cancelled late"),
+        pytest.param([CANCELLED.replace("after 7", "after 120")] * 3, ["log.known"], id="cancelled late"),
         pytest.param([TIMED_OUT], [], id="one timeout"),
-        pytest.param([TIMED_OUT] * 3, ["log.repeated"], id="retries of one pod"),
+        pytest.param([TIMED_OUT] * 3, ["log.known"], id="retries of one pod"),
         pytest.param(
-            [TIMED_OUT + TIMED_OUT.replace("0.23", "0.24")] * 2, ["log.repeated"], id="two pods at once"
+            [TIMED_OUT + TIMED_OUT.replace("0.23", "0.24")] * 2, ["log.known"], id="two pods at once"
         ),
         pytest.param([*map(WAITING.format, (3, 6, 9))], [], id="short wait"),
-        pytest.param([*map(WAITING.format, (60, 63, 66))], ["log.repeated"], id="long wait"),
+        pytest.param([*map(WAITING.format, (60, 63, 66))], ["log.known"], id="long wait"),
     ],
 )
 def test_failures_are_counted(cluster: ChangedCluster, events: Sequence[str], keys: list[str]) -> None:
-    log_errors(cluster, (1,))
+    log_errors(cluster, (40,))
     pod = cluster.session.cni(NODE)
     cluster.patch_object("Pod", f"{pod.namespace}/{pod.name}", status={"conditions": []})
     start = cluster_now(cluster.session) - 40

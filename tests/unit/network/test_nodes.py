@@ -256,10 +256,12 @@ def test_follow_takes_no_doubt_for_the_cause(
     assert (predicted and predicted.key) == (problem.key if is_cause else None)
 
 
-@pytest.mark.parametrize("minutes", [(1, 1, 1), (40, 40, 5, 5)])
-def test_burst_of_log_lines_is_not_a_problem(cluster: ChangedCluster, minutes: Sequence[int]) -> None:
+@pytest.mark.parametrize(("minutes", "count"), [((1,), 1), ((1, 1, 1), 1), ((40, 40), 0)])
+def test_a_known_error_is_a_problem_at_once(
+    cluster: ChangedCluster, minutes: Sequence[int], count: int
+) -> None:
     log_errors(cluster, minutes)
-    assert not check_logs(Model(cluster.session), NodeLogs(NODE, NODE))
+    assert len(check_logs(Model(cluster.session), NodeLogs(NODE, NODE))) == count
 
 
 @pytest.mark.parametrize(("state", "settings"), [("on", []), ("off", ["net.ipv6.conf.all.forwarding=0"])])
@@ -279,11 +281,11 @@ def test_rules_of_a_real_node_have_no_problem(cluster: ChangedCluster) -> None:
 
 @pytest.mark.sweep
 @pytest.mark.parametrize(
-    ("minutes", "ready_minutes", "count"), [((5, 4, 3), 6, 1), ((5, 4, 3), 2, 0), ((70, 2, 1), 100, 0)]
+    ("minutes", "ready_minutes", "count"), [((5, 4, 3), 6, 1), ((5, 4, 3), 2, 0), ((70, 65), 100, 0)]
 )
 def test_log_lines_count_for_an_hour_and_until_their_pod_becomes_ready(
     cluster: ChangedCluster, minutes: Sequence[int], ready_minutes: int, count: int
 ) -> None:
     log_errors(cluster, minutes, ready_minutes)
     problems = check_logs(Model(cluster.session), NodeLogs(NODE, NODE))
-    assert [problem.key for problem in problems] == ["log.repeated"] * count
+    assert [problem.key for problem in problems] == ["log.known"] * count

@@ -14,8 +14,7 @@ from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.commands.status.connections import PodConnections, TargetCheck
 from ko_tui.backend.commands.status.consequences import connection_findings
 from ko_tui.backend.commands.status.model import ChassisHealth, Health
-from ko_tui.backend.commands.status.overview import Overview, RecentChanges
-from ko_tui.backend.commands.status.timeline import extend_timeline
+from ko_tui.backend.commands.status.overview import Overview
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.facts.members import RaftMember
 from ko_tui.backend.model.finding import Finding, Severity
@@ -33,15 +32,12 @@ from ko_tui.backend.network.services.rows import ServiceRows
 from ko_tui.backend.network.subnets.rows.differences import SubnetBalancers
 from ko_tui.backend.paths.connection.summary import ConnectionSummary
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.ovn.explain.changes.northbound import ObjectChange
-from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.cluster_status import RaftStatus
 from ko_tui.render.glyphs import use_glyphs
 from ko_tui.render.lines import plain
 from ko_tui.render.sparkline import sparkline
 from ko_tui.render.status.banner import STATE_LABELS, Headline, banner_rows
 from ko_tui.render.status.heights import BORDER
-from ko_tui.render.status.last_hour import LABEL, MARGIN
 from ko_tui.render.status.model import StatusModel
 from ko_tui.render.status.tiles import node_map
 
@@ -85,11 +81,6 @@ def model_of(*overviews: Overview, dns_age: str = "") -> StatusModel:
 def signs(model: StatusModel, tile: str) -> str:
     """Return the first character of each row."""
     return "".join(plain(line)[:1] for line in model.tile(tile, 17, 3).lines)
-
-
-def lanes(model: StatusModel) -> list[str]:
-    """Return the cells of problems, changes and elections: one for each minute."""
-    return [plain(line)[LABEL:] for line in model.hour_lines(LABEL + 60 + MARGIN, 3)]
 
 
 def failing(count: int) -> PodConnections:
@@ -164,22 +155,6 @@ def test_nodes_that_were_not_queried_are_not_called_connected() -> None:
     assert plain(model_of(overview(chassis=nodes)).tile("nodes", 17, 3).lines[0]) == "· 1,000 ready"
 
 
-def test_only_observed_time_has_a_line() -> None:
-    model = model_of(overview(590), overview(530), overview(90, findings=[WARNING]), overview(30), overview())
-    problems, changes, elections = lanes(model)
-    assert problems[-11:] == "·━━······▲▲"
-    assert "━" not in changes
-    assert elections[29:] == "·◆" + "━" * 29
-
-
-def test_changes_are_known_as_far_back_as_the_log() -> None:
-    model = model_of(overview())
-    listed = [ObjectChange(1, 1, NOW - ago, ObjectRef("Vpc", "a"), []) for ago in (90, 7200)]
-    model.changes = RecentChanges(listed, [(NOW - 290, NOW)])
-    assert lanes(model)[1][-6:] == "·━━━∆━"
-    assert lanes(model)[1].count("∆") == 1
-
-
 @pytest.mark.parametrize(
     ("before", "since"),
     [
@@ -220,11 +195,6 @@ def test_a_tile_of_one_row_shows_its_worst() -> None:
     assert plain(model.tile("pods", 17, 1).lines[0]) == "? ports"
 
 
-def test_the_timeline_has_one_row_until_it_has_data() -> None:
-    assert model_of(overview()).heights(156, 44, 0).timeline == 1
-    assert model_of(*map(overview, range(600, 0, -60))).heights(156, 44, 0).timeline == 3
-
-
 @pytest.mark.sample(every=6, rest="sweep")
 @pytest.mark.parametrize("state", STATE_LABELS)
 @pytest.mark.parametrize(("width", "height"), [(20, 1), (80, 3), (80, 5), (160, 5)])
@@ -258,10 +228,3 @@ def test_a_difference_counts_in_its_own_row(
 def test_a_critical_problem_that_no_row_counts_marks_its_tile() -> None:
     finding = Finding(Severity.CRITICAL, "drift.policy_not_in_force", "Not in force")
     assert model_of(overview(findings=[finding])).tile("pods", 17, 3).footer.startswith("✖")
-
-
-def test_the_time_of_an_election_stays_while_the_members_are_not_queried_again() -> None:
-    first = overview(600)
-    assert first.health is not None
-    later = overview(plane=first.health.plane, timeline=extend_timeline(None, first.health))
-    assert model_of(later).tile("databases", 17, 3).lines == model_of(first).tile("databases", 17, 3).lines

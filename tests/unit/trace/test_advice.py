@@ -35,7 +35,7 @@ def model() -> Iterator[Cluster]:
 
 
 def with_nat_outgoing(value: bool | None) -> Model:
-    """Return a model whose default Subnet has this ``natOutgoing``; for None, it has exceptions."""
+    """Return a model whose default Subnet has this ``natOutgoing``; for None, rule 1 forwards the packet."""
     cluster = ChangedCluster(MODEL_FILE)
     exceptions = [{"action": "forward", "match": {"dstIPs": "8.8.8.8"}}] if value is None else []
     spec = {"natOutgoing": value is not False, "natOutgoingPolicyRules": exceptions}
@@ -103,7 +103,8 @@ def test_port_security_names_the_annotation_of_the_nic(model: Cluster) -> None:
 
 @pytest.mark.sweep
 @pytest.mark.parametrize(
-    ("masquerades", "words"), [(True, "natOutgoing rules"), (False, "replies need a route"), (None, "when")]
+    ("masquerades", "words"),
+    [(True, "natOutgoing rules"), (False, "replies need a route"), (None, "replies need a route")],
 )
 def test_the_node_is_asked_by_what_the_subnet_does(
     model: Cluster, masquerades: bool | None, words: str
@@ -116,7 +117,7 @@ def test_the_node_is_asked_by_what_the_subnet_does(
 @pytest.mark.sweep
 @pytest.mark.parametrize(
     ("kind", "in_subnet", "in_verdict"),
-    [("pod", True, True), ("pod", False, False), ("pod", None, None), ("node", True, None)],
+    [("pod", True, True), ("pod", False, False), ("pod", None, False), ("node", True, None)],
 )
 def test_the_verdict_states_nat_outgoing_if_it_applies(
     model: Cluster, kind: str, in_subnet: bool | None, in_verdict: bool | None
@@ -129,6 +130,7 @@ def test_the_verdict_states_nat_outgoing_if_it_applies(
     finding = leaves_ovn(packet, with_nat_outgoing(in_subnet))
     assert finding is not None and finding.facts.get("nat_outgoing") is in_verdict
     assert ("natOutgoing" in finding.title) == (in_verdict is not None)
+    assert ("rule 1 of natOutgoingPolicyRules" in finding.title) == (in_subnet is None)
 
 
 def test_a_policy_whose_name_is_not_told_is_not_guessed(model: Cluster) -> None:

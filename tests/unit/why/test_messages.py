@@ -15,8 +15,8 @@ from ko_tui.backend.model.facts.daemon_logs import LogLine, read_log
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.messages.collect import ObjectMessage
 from ko_tui.backend.network.messages.entries import log_entries
+from ko_tui.backend.network.messages.errors import ObjectError
 from ko_tui.backend.network.messages.mentions import is_about_namesake, mention_pattern
-from ko_tui.backend.network.messages.repeated import ObjectError
 from ko_tui.backend.network.nodes.logs import NodeLogs, check_logs
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.explain.logs.summary import explain_log

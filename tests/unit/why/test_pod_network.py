@@ -178,8 +178,9 @@ def test_a_crashing_controller_is_named_beside_another_cause() -> None:
         "Node", "kube-ovn-worker", status={"conditions": [{"type": "Ready", "status": "False"}]}
     )
     for name in ("default/pending", "vpc2/tenant-b"):
-        checks = Why(name).run(cluster.session).checks
-        assert [check.severity for check in checks if check.key == "component.failed"] == ["critical"]
+        result = Why(name).run(cluster.session)
+        others = [*result.checks, *result.view.other_problems]
+        assert [other.severity for other in others if other.key == "component.failed"] == ["critical"]
 
 
 @pytest.mark.sweep

@@ -11,8 +11,8 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.query import to_json
-from ko_tui.backend.commands.trace.path_settings import UNMET_SETTING
 from ko_tui.backend.commands.trace.query import TraceQuery
+from ko_tui.backend.commands.trace.unmet_settings import UNMET_SETTING
 from ko_tui.backend.commands.why.objects import DIFFERING_FIELD, ObjectReport
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.current import current_model

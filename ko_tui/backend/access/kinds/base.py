@@ -5,7 +5,7 @@ A field that is missing or null has its default. Fields that a kind does not dec
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import ClassVar, NamedTuple, TypeVar
 
 from msgspec import Struct, ValidationError, field
@@ -56,7 +56,8 @@ class ReferenceField(NamedTuple):
 
     ``field`` is a path in the spec, or an annotation; one that starts with a dot exists for each provider. The
     reference applies only if the spec has one of the values ``when[1:]`` in the field ``when[0]``, or any value
-    if none is listed. If it ``holds`` its target, the controller does not finish the deletion of that.
+    if none is listed. If it ``holds`` its target, the controller does not finish the deletion of that. Without an
+    ``effect``, the target may be missing. ``parse`` returns the keys in a value of the spec.
     """
 
     field: str
@@ -64,6 +65,7 @@ class ReferenceField(NamedTuple):
     effect: str = N_("kube-ovn-controller cannot apply it.")
     when: Sequence[str] = ()
     holds: bool = False
+    parse: Callable[[str], Sequence[str]] = str.split
 
     @property
     def is_annotation(self) -> bool:
@@ -157,6 +159,15 @@ class TypedObject(Struct, HasMetadata, frozen=True, gc=False):
     def vpc(self) -> str:
         """The Vpc that its spec names, or ""."""
         return ""
+
+    @property
+    def pod_labels(self) -> Mapping[str, str]:
+        """The labels of the pods that do its work; none if it has no pods."""
+        return {}
+
+    def selects(self, pod: TypedObject) -> bool:
+        """Return whether a pod of its namespace does its work."""
+        return bool(self.pod_labels) and self.pod_labels.items() <= pod.labels.items()
 
 
 class AddressOwner(TypedObject, frozen=True):

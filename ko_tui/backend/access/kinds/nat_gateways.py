@@ -41,6 +41,10 @@ class VpcNatGateway(TypedObject, frozen=True):
     def vpc(self) -> str:
         return self.spec.vpc
 
+    @property
+    def pod_labels(self) -> dict[str, str]:
+        return {"app": f"vpc-nat-gw-{self.name}"}
+
 
 class QoSPolicy(TypedObject, frozen=True):
     resource = kube_ovn("qos-policies")

@@ -98,6 +98,7 @@ class Pod(TypedObject, frozen=True):
     resource = PODS
     aliases = ("po",)
     references = (
+        ReferenceField("nodeName", "Node", ""),
         ReferenceField(".kubernetes.io/logical_switch", "Subnet", N_("The pod has no network there.")),
         ReferenceField(
             ".kubernetes.io/security_groups",
@@ -221,6 +222,7 @@ class PluginConfig(Part, frozen=True):
 
     type: str = ""
     provider: str = ""
+    master: str = ""  # the node's interface below a macvlan or ipvlan
     routes: list[JsonObject] | None = None
     ipam: PluginConfig | None = None
     plugins: tuple[PluginConfig, ...] = ()

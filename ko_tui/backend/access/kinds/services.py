@@ -63,6 +63,8 @@ class Service(TypedObject, frozen=True):
     def selector(self) -> Mapping[str, str]:
         return self.spec.selector
 
+    pod_labels = selector
+
     @property
     def cluster_ips(self) -> list[str]:
         """Its cluster IPs; none for a headless Service."""

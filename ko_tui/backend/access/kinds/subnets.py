@@ -16,7 +16,7 @@ from ko_tui.backend.access.kinds.base import (
 )
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.access.source import SUBNETS, JsonObject, kube_ovn
-from ko_tui.ovn.addresses import parse_networks, split_list
+from ko_tui.ovn.addresses import in_networks, parse_networks, split_list
 from ko_tui.texts.i18n import N_, tr
 
 Count = int | float | str | None
@@ -40,6 +40,16 @@ class SubnetAcl(Part, frozen=True):
     action: str = ""
 
 
+class NatOutgoingMatch(Part, frozen=True):
+    sources: str = field(default="", name="srcIPs")
+    destinations: str = field(default="", name="dstIPs")
+
+
+class NatOutgoingRule(Part, frozen=True):
+    action: str = ""  # nat or forward
+    match: NatOutgoingMatch = NatOutgoingMatch()
+
+
 class U2oFeatures(Part, frozen=True):
     overlay_only_routing: bool = False
 
@@ -61,7 +71,7 @@ class SubnetSpec(Part, frozen=True):
     gateway_node_selectors: list[JsonObject] = []
     enable_ecmp: bool = False
     nat_outgoing: bool = False
-    nat_outgoing_policy_rules: list[JsonObject] = []
+    nat_outgoing_policy_rules: list[NatOutgoingRule] = []
     route_table: str = ""
     logical_gateway: bool = False
     disable_gateway_check: bool = False
@@ -97,6 +107,16 @@ class SubnetStatus(Part, frozen=True):
     v6_using_ip_range: str = field(default="", name="v6usingIPrange")
 
 
+def _node_names(gateway_node: str) -> list[str]:
+    return [entry.partition(":")[0].strip() for entry in split_list(gateway_node)]
+
+
+def _attachment_keys(provider: str) -> list[str]:
+    """Return the attachment of a provider ``NAME.NAMESPACE[.ovn]``. The default provider has none."""
+    name, _, namespace = provider.removesuffix(f".{DEFAULT_PROVIDER}").rpartition(".")
+    return [f"{namespace}/{name}"] if name else []
+
+
 class Subnet(AddressOwner, frozen=True):
     resource = SUBNETS
     unready_effect = N_("Its recent changes are not in effect. New pods may get no network.")
@@ -105,6 +125,8 @@ class Subnet(AddressOwner, frozen=True):
     references = (
         ReferenceField("vpc", "Vpc", NO_NEW_PODS, holds=True),
         ReferenceField("vlan", "Vlan", NO_NEW_PODS),
+        ReferenceField("gatewayNode", "Node", "", when=("gatewayType", "centralized"), parse=_node_names),
+        ReferenceField("provider", "NetworkAttachmentDefinition", "", parse=_attachment_keys),
     )
 
     spec: SubnetSpec = SubnetSpec()
@@ -133,11 +155,20 @@ class Subnet(AddressOwner, frozen=True):
     @property
     def gateway_nodes(self) -> list[str]:
         """The names of the nodes in ``spec.gatewayNode``, in that order."""
-        return [entry.partition(":")[0].strip() for entry in split_list(self.spec.gateway_node)]
+        return _node_names(self.spec.gateway_node)
 
-    @property
-    def has_nat_exceptions(self) -> bool:
-        return self.spec.nat_outgoing and bool(self.spec.nat_outgoing_policy_rules)
+    def nat_outgoing_for(self, source: str, destination: str) -> tuple[bool, int]:
+        """Return whether a node masquerades a packet, and the number of the policy rule that decides; 0 for none.
+
+        The first rule counts whose addresses match. Source: Kube-OVN 1.16, pkg/daemon/gateway_linux.go.
+        """
+        for number, rule in enumerate(
+            self.spec.nat_outgoing_policy_rules if self.spec.nat_outgoing else (), 1
+        ):
+            ends = ((source, rule.match.sources), (destination, rule.match.destinations))
+            if (matches := [in_networks(*end) for end in ends if end[1]]) and all(matches):
+                return rule.action.lower() == "nat", number
+        return self.spec.nat_outgoing, 0
 
     @property
     def u2o_interconnection_ips(self) -> list[str]:

@@ -182,5 +182,9 @@ class VpcEgressGateway(TypedObject, frozen=True):
         return self.status.ready
 
     @property
+    def pod_labels(self) -> dict[str, str]:
+        return {"ovn.kubernetes.io/vpc-egress-gateway": self.name}
+
+    @property
     def vpc(self) -> str:
         return self.spec.vpc

@@ -21,6 +21,7 @@ from ko_tui.backend.commands.status.model import (
     PORTS,
     Health,
 )
+from ko_tui.backend.commands.status.onsets import with_onsets
 from ko_tui.backend.commands.status.pingers import count_pings, nodes_losing_pings
 from ko_tui.backend.commands.status.row_evidence import with_evidence
 from ko_tui.backend.commands.status.rules import evaluate_health
@@ -39,7 +40,6 @@ from ko_tui.backend.commands.status.subjects import (
     unread_parts,
 )
 from ko_tui.backend.commands.status.suspects import faulty_nodes, node_versions, pod_versions, suspect_nodes
-from ko_tui.backend.commands.status.timeline import record_timeline
 from ko_tui.backend.model.budget import MAX_GATEWAYS, Budget, choose_pods
 from ko_tui.backend.model.crashes import (
     Crash,
@@ -50,7 +50,6 @@ from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.facts.drop_counters import drop_counters
 from ko_tui.backend.model.facts.nodes import all_node_names
 from ko_tui.backend.model.facts.pods import entered_pods
-from ko_tui.backend.model.finding import causes_first
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.raft_state import are_unknown
@@ -86,7 +85,9 @@ def collect_health(
     _rule_out_outage(cluster, outcome, started)
     health = _with_findings(cluster, outcome)
     schedule.record_trouble(_troubled_nodes(health), central=_central_is_troubled(health))
-    return health if scope.nodes else _with_history(cluster, health)
+    if not scope.nodes:
+        cluster.trends.add(health.plane.counts())
+    return health
 
 
 def _rule_out_outage(cluster: Cluster, health: Health, since: float) -> None:
@@ -188,17 +189,14 @@ def _with_findings(cluster: Cluster, health: Health) -> Health:
     findings = with_examined_path(cluster, findings, health.checked)
     findings = with_gateway_checks(cluster, findings)
     if not health.is_plane_down:
-        findings = causes_first([*findings, *doubts(cluster)])
+        findings += doubts(cluster)
     add_flags = cluster.options.add_cluster_flags_to_advice
     return replace(
         health,
-        findings=[replace(finding, next_step=add_flags(finding.next_step)) for finding in findings],
+        findings=[
+            replace(finding, next_step=add_flags(finding.next_step))
+            for finding in with_onsets(cluster, findings)
+        ],
         crashes=[finding for finding in findings if isinstance(finding, Crash)],
         databases_unknown=CHASSIS in health.unread or are_unknown(health.plane.members),
     )
-
-
-def _with_history(cluster: Cluster, health: Health) -> Health:
-    """Add a state of the whole cluster to the trends and the timeline, and return it with the timeline."""
-    cluster.trends.add(health.plane.counts())
-    return replace(health, timeline=record_timeline(cluster, health) if cluster.live else None)

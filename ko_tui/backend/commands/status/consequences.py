@@ -25,8 +25,6 @@ from ko_tui.backend.model.crashes import (
 from ko_tui.backend.model.finding import RANK, Finding, Severity, caused_by, causes_first, plain_facts
 from ko_tui.backend.model.outcome import LOST_REPLY
 from ko_tui.backend.model.problem import ObservedLoss, Problem
-from ko_tui.backend.network.control_plane.failed_pods import DNS
-from ko_tui.backend.network.control_plane.startup import PodFails
 from ko_tui.backend.network.difference import Difference, differences_in
 from ko_tui.backend.network.endpoint_problems import EndpointProblems
 from ko_tui.backend.network.invalid_matches import InvalidMatch
@@ -44,7 +42,6 @@ from ko_tui.backend.network.services.rows import ServiceRows
 from ko_tui.backend.network.subnets.rows.differences import EgressRows, NatRows
 from ko_tui.backend.paths.connection.summary import LIKE_SAMPLE, ConnectionSummary
 from ko_tui.backend.paths.diagnosis.model import SERVICE_SUMMARY
-from ko_tui.backend.paths.trace.targets import DNS_SERVICE
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.texts.i18n import N_, abbreviate, join, plural, tr
 
@@ -86,18 +83,16 @@ def with_problems(connections: PodConnections, result: CheckResult) -> PodConnec
 
     def explained(failure: PodConnection) -> PodConnection:
         loss = failure.summary
-        if loss.cause is not None:
+        if loss.reason == NoEndpoints.key:  # only its cause has a finding
+            empty = problems.of_object(ObjectRef("Service", loss.request.destination.removeprefix("svc/")))
+            problem = next(filter(None, map(result.causes.get, empty)), None)
+        elif loss.cause is not None:
             problem = _problem_of_rule(loss, problems.of_object(loss.cause))
         else:
             problem = _problem_on_path(failure, problems, by_key.get(loss.reason))
         return replace(failure, summary=replace(loss, problem=problem)) if problem else failure
 
     return connections.with_results(list(map(explained, connections.failures())))
-
-
-def lacks_dns_server(failure: ConnectionSummary) -> bool:
-    """Return whether a connection fails because the cluster's DNS Service has no ready endpoint."""
-    return failure.reason == NoEndpoints.key and failure.request.destination == DNS_SERVICE
 
 
 def _problem_of_rule(failure: ConnectionSummary, problems: Sequence[Problem]) -> Problem | None:
@@ -210,11 +205,11 @@ def _groups(
 ) -> list[tuple[Finding | None, list[PodConnection]]]:
     """Return the failures that nothing intends, grouped by their root or cause, and by their targets."""
     by_pod: dict[tuple[str, Hashable, bool], list[PodConnection]] = {}
-    dns_pods = next(filter(_is_dns_failure, roots.values()), None)
     for failure in connections.failures():
         loss = failure.summary
         if not loss.is_intended:
-            cause = _root_of(loss, roots, dns_pods) or _cause_key(loss)
+            root = roots.get((loss.problem.key, loss.problem.about)) if loss.problem else None
+            cause = root or _cause_key(loss)
             by_pod.setdefault((failure.pod, cause, loss.is_partial), []).append(failure)
     without_gateway = {key[:2] for key, failures in by_pod.items() if failures[0].target == "gateway"}
     own_causes = list(dict.fromkeys(cause for _, cause, _ in by_pod if not isinstance(cause, Finding)))
@@ -228,18 +223,6 @@ def _groups(
         groups.setdefault(key, []).extend(shown)
     largest_first = sorted(groups.items(), key=lambda group: -len(group[1]))
     return [(key[0] if isinstance(key[0], Finding) else None, group) for key, group in largest_first if group]
-
-
-def _is_dns_failure(finding: Finding) -> bool:
-    return finding.key == PodFails.key and finding.facts.get("name") == DNS
-
-
-def _root_of(
-    failure: ConnectionSummary, roots: Mapping[tuple[str, str], Finding], dns_pods: Finding | None
-) -> Finding | None:
-    if dns_pods and lacks_dns_server(failure):
-        return dns_pods
-    return roots.get((failure.problem.key, failure.problem.about)) if failure.problem else None
 
 
 def _cause_key(failure: ConnectionSummary) -> Hashable:

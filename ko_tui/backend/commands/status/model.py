@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 
 from msgspec import Struct, field
 
-from ko_tui.backend.access.replicas.databases import DatabaseName
 from ko_tui.backend.commands.status.connections import PodConnections
 from ko_tui.backend.commands.status.pingers import PingCount
 from ko_tui.backend.model.checks import CheckResult
@@ -28,9 +27,9 @@ from ko_tui.backend.network.control_plane.translation import Untranslated
 from ko_tui.backend.network.difference import Difference, differences_in
 from ko_tui.backend.network.gateways.nat import GATEWAYS
 from ko_tui.backend.network.gateways.pods import NAT_GATEWAY
+from ko_tui.backend.network.messages.errors import KnownError
 from ko_tui.backend.network.nodes.conditions import NotReady
 from ko_tui.backend.network.nodes.foreign_flows import NodeDrops
-from ko_tui.backend.network.nodes.logs import KeepsLogging
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.texts.i18n import N_, english, join, plural, tr
@@ -76,21 +75,8 @@ class ChassisHealth(Struct, frozen=True):
         return self.registered and not self.problem and not self.is_disconnected
 
 
-class LeaderTerm(Struct, frozen=True):
-    """The leader of a database from ``since`` (Unix time) on. ``pod`` is "" for a time without a leader."""
-
-    since: float
-    pod: str
-    term: int
-
-
-class Timeline(Struct, frozen=True):
-    """The leaders of each database, oldest first. Times are Unix times."""
-
-    began: float  # the first query
-    watched_since: float  # the first query after the last gap
-    watched_until: float  # the last query
-    leaders: Mapping[DatabaseName, Sequence[LeaderTerm]] = {}
+def _is_in_log_of_node(problem: Problem) -> bool:
+    return isinstance(problem, KnownError) and bool(problem.subject.node) and not problem.named
 
 
 class Health(Struct, frozen=True):
@@ -115,7 +101,6 @@ class Health(Struct, frozen=True):
     drop_counters: Mapping[str, NodeCounters] = {}  # of the nodes that have any reading
     databases_unknown: bool = False
     connections: PodConnections | None = None  # once they are traced
-    timeline: Timeline | None = None  # only for a live cluster
 
     @property
     def not_ready(self) -> dict[str, str]:
@@ -135,7 +120,7 @@ class Health(Struct, frozen=True):
         return [
             problem
             for problem in self.checked.without_explained_losses
-            if isinstance(problem.subject, NodeSubject | NodeDrops) or isinstance(problem, KeepsLogging)
+            if isinstance(problem.subject, NodeSubject | NodeDrops) or _is_in_log_of_node(problem)
             if problem.severity is not Severity.INFO
         ]
 

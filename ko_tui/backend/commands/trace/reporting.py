@@ -36,7 +36,7 @@ def trace_report(result: Connection, info: SourceInfo | None, taken_at: float) -
     fields["verdict"] = result.diagnosis.verdict
     return TraceReport(
         ok=result.works,
-        findings=[*result.diagnosis.findings, *result.diagnosis.causes],
+        findings=[*result.diagnosis.findings, *result.diagnosis.causes, *result.settings],
         outcome=result.outcome,
         reason=result.diagnosis.reason_key,
         attempt=result.attempt or UNSET,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from itertools import chain
+from operator import attrgetter
 
 from msgspec.structs import asdict, replace
 
@@ -24,29 +25,27 @@ from ko_tui.backend.commands.status.consequences import (
     why_unfinished,
     with_problems,
 )
+from ko_tui.backend.commands.why.dependencies import additions, with_additions
 from ko_tui.backend.commands.why.sources import SourcesResult
-from ko_tui.backend.model.checks import CheckResult, check_subjects
+from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.current import current_model
-from ko_tui.backend.model.facts.logged_errors import quoted
 from ko_tui.backend.model.finding import RANK, Finding, Report, Severity, causes_first
 from ko_tui.backend.model.findings import add_unread, cluster_findings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.syntax import kind_of
 from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
 from ko_tui.backend.model.outcome import Outcome
-from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.row_subjects import ObjectRows
 from ko_tui.backend.model.slow_reads import list_in_parallel
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.network.gateways.nat import NatGatewayPod
-from ko_tui.backend.network.gateways.pods import NAT_GATEWAY, running_gateway_pods
-from ko_tui.backend.network.gateways.routes import LogicalRouter
-from ko_tui.backend.network.messages.repeated import ObjectError
+from ko_tui.backend.network.dependency_checks import RelatedProblems, related_problems
+from ko_tui.backend.network.nodes.pinger import DNS_SERVICE
 from ko_tui.backend.network.object_view import ObjectView, read_view
+from ko_tui.backend.network.objects.deletions import StuckDeletion, deletion_obstacle
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS, ObjectStatus, Outlier
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy
 from ko_tui.backend.network.policies.summary import describe_subject, summarize_rules
-from ko_tui.backend.network.row_checks import topology_rows
+from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.network.settings.fields import MAX_LISTED, FieldEffect
 from ko_tui.errors import UsageError
 from ko_tui.texts.i18n import abbreviate, join, tr
@@ -54,7 +53,8 @@ from ko_tui.util.short_names import is_shortened, matching_names
 
 DIFFERING_FIELD = "setting.differs"
 FAILED_READ = "object.unread"
-VIEW_KEYS = (DIFFERING_FIELD, ObjectError.key, FAILED_READ)
+_SOURCE_FIELDS = {"Vpc": attrgetter("vpc"), "Subnet": attrgetter("switch")}  # of an endpoint
+VIEW_KEYS = (DIFFERING_FIELD, FAILED_READ)
 
 
 class ObjectReport(ReportResult, frozen=True, kw_only=True):
@@ -93,28 +93,25 @@ def find_object(cluster: Cluster, text: str) -> TypedObject | None:
     return next(iter(matches), None)
 
 
-def check_object(model: Model, item: TypedObject, cancel: Cancel) -> Report:
-    """Return the problems that ``status`` finds in an object, and in those that it refers to."""
-    subjects: list[Subject] = [
-        each.of(item) for each in (ObjectStatus, ObjectSubject, ObjectAudit, Outlier, ObjectRows)
-    ]
-    if item.kind == "Vpc":
-        subjects.append(LogicalRouter(item.name, ""))
-    if item.kind == NAT_GATEWAY:
-        subjects += map(NatGatewayPod.of, read_or((), running_gateway_pods, model, item.name))
-    result = check_subjects(model, subjects)
-    rows = _check_single_rows(model, item)
-    checks = [
-        *cluster_findings([*result.problems, *rows.problems], result.causes, model.namespace),
-        *result.crashes,
-        *rows.crashes,
-    ]
-    if item.kind == "Vpc":
-        checks += _connection_checks(model.cluster, item.name, result, checks, cancel)
-    checks = causes_first(checks)
-    for error in (*result.errors, *rows.errors):
+def problems_of_object(model: Model, item: TypedObject) -> RelatedProblems:
+    """Return the problems that ``status`` finds in an object, and in all that it depends on."""
+    own = [each.of(item) for each in (ObjectStatus, ObjectSubject, ObjectAudit, Outlier, ObjectRows)]
+    return related_problems(model, [(item.kind, item.key)], own)
+
+
+def check_object(model: Model, item: TypedObject, related: RelatedProblems, cancel: Cancel) -> Report:
+    """Return the report on an object with its ``related`` problems. Its own come first, each after its cause."""
+    result = related.result
+    problems = sorted(
+        related.problems, key=lambda problem: (item.kind, item.key) not in problem.objects(model)
+    )
+    checks = [*cluster_findings(problems, result.causes, model.namespace), *result.crashes]
+    if item.kind in _SOURCE_FIELDS:
+        checks += _connection_checks(model.cluster, item, result, checks, cancel)
+    checks = causes_first([*checks, *_deletion(model, item, checks)])
+    for error in related.own_errors:
         add_unread(checks, error)
-    if result.passing or result.expected:
+    if any((item.kind, item.key) in each.objects(model) for each in (*result.passing, *result.expected)):
         title = tr("{kind} {name} has just changed", kind=item.kind, name=item.key)
         checks.append(
             Finding(Severity.UNKNOWN, "object.changing", title, next_step=tr("Check again in a few seconds."))
@@ -127,26 +124,23 @@ def check_object(model: Model, item: TypedObject, cancel: Cancel) -> Report:
     return Report(title, [*checks, *_description(item)])
 
 
-def _check_single_rows(model: Model, item: TypedObject) -> CheckResult:
-    """Return the problems of a Vpc or Subnet that only a check of every row finds, such as a leftover route."""
-    if item.kind not in ("Vpc", "Subnet"):
-        return CheckResult()
-    result = check_subjects(model, topology_rows(model))
-    own = [
-        problem
-        for problem in result.problems
-        if problem.owner and (problem.owner.kind, problem.owner.name) == (item.kind, item.name)
-    ]
-    return replace(result, problems=own)
+def _deletion(model: Model, item: TypedObject, checks: Sequence[Finding]) -> Iterator[Finding]:
+    """Yield what an object waits for if it is being deleted, and that has not taken too long yet."""
+    if item.is_terminating and all(check.key != StuckDeletion.key for check in checks):
+        title = tr("{kind} {name} is being deleted", kind=item.kind, name=item.key)
+        yield Finding(Severity.UNKNOWN, StuckDeletion.key, title, deletion_obstacle(model, item)[1])
 
 
 def _connection_checks(
-    cluster: Cluster, vpc: str, result: CheckResult, causes: Sequence[Finding], cancel: Cancel
+    cluster: Cluster, item: TypedObject, result: CheckResult, causes: Sequence[Finding], cancel: Cancel
 ) -> list[Finding]:
-    """Return whether the logical flows let the pods of a VPC reach their gateway, DNS and the API server."""
-    traced = current_traces(cluster, None, is_source=lambda nic: nic.vpc == vpc, cancel=cancel).connections
+    """Return whether the logical flows let the pods of a Vpc or Subnet reach their gateway, DNS and the API server."""
+    field = _SOURCE_FIELDS[item.kind]
+    traced = current_traces(
+        cluster, None, is_source=lambda nic: field(nic) == item.name, cancel=cancel
+    ).connections
     findings = [*connection_findings(with_problems(traced, result), causes), *traced.crashes]
-    findings += blocked_by(traced, "Vpc", vpc)
+    findings += blocked_by(traced, item.kind, item.name)
     for check in (check for check in traced.checks if not check.failures):
         text = tr("{counts}, in the first IP family of each pod", counts=describe_counts(check))
         outcome = Outcome.NOT_CHECKED if check.unchecked else Outcome.ALLOWED
@@ -168,11 +162,32 @@ def _description(item: TypedObject) -> Iterator[Finding]:
         yield Finding(Severity.OK, "object.created", tr("Created"), item.metadata.creation_timestamp)
 
 
-def with_view(
+def with_related(
     model: Model, item: TypedObject, result: ReportResult | SourcesResult
 ) -> ObjectReport | ServiceReport:
-    """Return a result with the view of its object. A field that differs, a lasting error and a failed read count."""
-    view = read_view(model, item)
+    """Return the result for a pod, VM or Service with the problems of all that it depends on, and with its view."""
+    lacks_dns = any(finding.facts.get("reason") == NoEndpoints.key for finding in result.findings)
+    dns = [("Service", DNS_SERVICE)] if lacks_dns and isinstance(item, Pod) else []
+    related = related_problems(model, [(item.kind, item.key), *dns])
+    added = additions(model, item, related, result.findings)
+    if findings := [*added.causes, *added.own]:
+        result = (
+            with_additions(result, item, added)
+            if isinstance(result, ReportResult)
+            else replace(result, ok=False, findings=[*findings, *result.findings])
+        )
+    return with_view(model, item, result, related, added.others)
+
+
+def with_view(
+    model: Model,
+    item: TypedObject,
+    result: ReportResult | SourcesResult,
+    related: RelatedProblems,
+    others: Sequence[Finding] = (),
+) -> ObjectReport | ServiceReport:
+    """Return a result with the view of its object. A field that differs and a failed read count; ``others`` do not."""
+    view = replace(read_view(model, item, related), other_problems=others)
     keys = {finding.key for finding in result.findings}
     findings = [finding for finding in _view_findings(view) if finding.key not in keys]
     if isinstance(result, ReportResult):
@@ -191,9 +206,6 @@ def _view_findings(view: ObjectView) -> Iterator[Finding]:
             setting.owner == shown or "Pod" in (shown.kind, setting.owner.kind)
         ):
             yield Finding(Severity.WARNING, DIFFERING_FIELD, setting.sentence, cause=setting.owner)
-    for message in [message for message in view.messages if message.is_lasting][:1]:
-        title = tr(ObjectError.title, daemon=message.source, kind=shown.kind, path=shown.path)
-        yield Finding(Severity.WARNING, ObjectError.key, title, quoted(message.lines[0]))
     failed = [setting.field for setting in view.settings if setting.effect is FieldEffect.READ_FAILED]
     failed += (source.name for source in view.sources if source.has_failed)
     if failed:
@@ -207,10 +219,8 @@ def _view_findings(view: ObjectView) -> Iterator[Finding]:
 def _with_findings(
     item: TypedObject, result: ReportResult, findings: Sequence[Finding], view: ObjectView
 ) -> ReportResult:
-    """Above a list of steps, the view can only change the headline: it shows the details itself."""
+    """The view can only change the headline: it shows the details itself."""
     both = report_result(Report(result.title, [*findings, *result.checks]))
-    if not result.has_steps:
-        return both
     if RANK[both.worst] < RANK[result.worst]:
         title = findings[0].title
         if isinstance(item, Pod) and not item.is_ready:

@@ -65,12 +65,6 @@ def read_database_log(
     return cluster.cache.get(log_cache_key(database), read, max_age=MAX_AGE if cluster.live else inf).value
 
 
-def unread_seconds(cluster: Cluster, database: DatabaseName) -> float:
-    """Return for how long a live database may have been written since its log was read."""
-    cached = cluster.cache.peek(log_cache_key(database))
-    return cached.age if cached and cluster.live else 0.0
-
-
 def _is_outgrown(cluster: Cluster, database: DatabaseName) -> bool:
     """Return whether the copy in memory has later transactions than the cached log, and is small enough to reread."""
     log = cluster.cache.peek(log_cache_key(database))

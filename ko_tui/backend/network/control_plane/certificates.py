@@ -63,9 +63,6 @@ class CertificateExpired(CertificateExpires, frozen=True):
         message = other.facts().get("message")
         return message in _FAILED_HANDSHAKES or (type(other) is Disconnected and not message)
 
-    def resolves(self, other: Problem) -> bool:
-        return True
-
 
 class SeveralCas(Problem, frozen=True):
     key = "certificate.several_cas"

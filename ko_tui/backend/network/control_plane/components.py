@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator
+from collections.abc import Hashable, Iterable, Iterator
 
 from ko_tui.backend.access.cluster.pods import CENTRAL
 from ko_tui.backend.model.facts.nodes import unready_nodes
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import Capability, ObjectKey, Problem
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.central import central_namespace, known_members
 from ko_tui.backend.network.control_plane.failed_pods import all_failed_pods
@@ -15,7 +15,12 @@ from ko_tui.backend.network.control_plane.outage import ComponentProblem, has_ou
 from ko_tui.backend.network.control_plane.placement import omitted_nodes
 from ko_tui.backend.network.control_plane.raft_state import are_all_down
 from ko_tui.backend.network.control_plane.subject import Components
-from ko_tui.backend.network.control_plane.workloads import ComponentHealth, all_components, versions_of
+from ko_tui.backend.network.control_plane.workloads import (
+    ComponentHealth,
+    all_components,
+    component_pods,
+    versions_of,
+)
 from ko_tui.texts.i18n import N_
 
 
@@ -30,6 +35,8 @@ class Unavailable(ComponentProblem, frozen=True):
     pod: str
     why: str
 
+    requires = Capability.NODE
+
     @property
     def about(self) -> str:
         return self.name
@@ -37,6 +44,10 @@ class Unavailable(ComponentProblem, frozen=True):
     @property
     def group(self) -> Hashable:
         return self
+
+    def objects(self, model: Model) -> Iterable[ObjectKey]:
+        pods = read_or([], component_pods, model.cluster, self.name)
+        return self.objects_of((pod.name, pod.node) for pod in pods if not pod.is_ready)
 
 
 class PodDown(Unavailable, frozen=True):

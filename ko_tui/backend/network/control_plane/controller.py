@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from threading import Lock
 from typing import Self
 
@@ -26,7 +26,7 @@ from ko_tui.backend.model.facts.pod_events import last_network_event, needs_addr
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import DaemonProblem, Problem
+from ko_tui.backend.model.problem import Capability, DaemonProblem, ObjectKey, Problem
 from ko_tui.backend.model.session_state import session_state
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.central import known_members
@@ -63,6 +63,8 @@ class WaitingPod(Struct, frozen=True):
 
 class StaleLease(DaemonProblem, frozen=True):
     key = "controller.blind"
+    stops = Capability.CONTROLLER
+    requires = Capability.CONTROLLER | Capability.DATABASES
     severity = Severity.CRITICAL
     title = N_("{name} has not renewed its lease for {age:.0f} s")
     evidence = N_("held by {holder}")
@@ -98,6 +100,7 @@ class PodWaits(DaemonProblem, frozen=True):
     """The ``pod`` has no address; it is ``NAMESPACE/NAME``. The one that has waited longest comes first."""
 
     key = "controller.pods_wait"
+    requires = StaleLease.requires
     title = N_("1 pod has had no address for {seconds}")
     many = N_("{count} pods without an address, one for {seconds}")
     evidence = "{pods}"
@@ -116,6 +119,9 @@ class PodWaits(DaemonProblem, frozen=True):
     @property
     def label(self) -> str:
         return self.pod
+
+    def objects(self, model: Model) -> Iterable[ObjectKey]:
+        return [("Pod", self.pod)]
 
     @property
     def awaits_address(self) -> str:

@@ -1,4 +1,4 @@
-"""Find errors that the ready leaders of kube-ovn-controller and ovn-central repeat. Each costs one log request."""
+"""Find errors that the ready leaders of kube-ovn-controller and ovn-central log. Each costs one log request."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from ko_tui.backend.network.control_plane.controller import STALE_LEASE_SECONDS,
 from ko_tui.backend.network.control_plane.leaders import leader_labels
 from ko_tui.backend.network.control_plane.subject import Components
 from ko_tui.backend.network.control_plane.workloads import component_pods
-from ko_tui.backend.network.messages.repeated import repeated_errors
+from ko_tui.backend.network.messages.errors import logged_problems
 
 TIMEOUT = 3.0  # seconds; a note is not worth a longer wait
 
@@ -41,7 +41,7 @@ def check_central_errors(model: Model, subject: Components) -> Sequence[Problem]
 
 
 def _logged_problems(model: Model, subject: Components, daemon: str, names: set[str]) -> Iterator[Problem]:
-    """Yield the lasting errors of each named pod that is ready. Logs are optional."""
+    """Yield the errors of each named pod that is ready. Logs are optional."""
     cluster = model.cluster
     if not cluster.options.log_seconds or not names:
         return
@@ -51,7 +51,7 @@ def _logged_problems(model: Model, subject: Components, daemon: str, names: set[
         if pod.is_ready and pod.name in names:
             container = tool_container(pod.raw)
             errors = read_or((), _error_lines, model, pod.node, container, tail)
-            yield from repeated_errors(model, subject, daemon, container, errors)
+            yield from logged_problems(model, subject, daemon, container, errors)
 
 
 @log_fact

@@ -15,6 +15,7 @@ from msgspec import Struct
 from ko_tui.backend.access.cluster.all_nodes import map_parallel
 from ko_tui.backend.access.cluster.components import ADD_ONS
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.pods import SYSTEM_NAMESPACE
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.vpcs import VpcEgressGateway
 from ko_tui.backend.access.progress import current_cancel
@@ -66,7 +67,7 @@ def all_failed_pods(model: Model) -> Sequence[FailedPod]:
         pods[GATEWAY] = list(filter(_is_gateway, candidates.values()))
         pods |= {name: [pod for pod in own if pod.name.startswith(f"{name}-")] for name in ADD_ONS}
     failed = [pod for name in pods for pod in _failed_of_component(model, name, pods[name])]
-    failed += crashed_dns_pods(model, own)
+    failed += _crashed_dns_pods(model, own or read_or([], _dns_pods, cluster))
     known = session_state(cluster, _KnownFailures)
 
     def read(pod: FailedPod) -> _Details:
@@ -79,7 +80,13 @@ def all_failed_pods(model: Model) -> Sequence[FailedPod]:
     return [details[pod].pod if pod in details else pod for pod in failed]
 
 
-def crashed_dns_pods(model: Model, pods: Iterable[Pod]) -> list[FailedPod]:
+def _dns_pods(cluster: Cluster) -> list[Pod]:
+    return list(
+        map(Pod, cluster.source.list(PODS, namespace=SYSTEM_NAMESPACE, label_selector=f"k8s-app={DNS}").items)
+    )
+
+
+def _crashed_dns_pods(model: Model, pods: Iterable[Pod]) -> list[FailedPod]:
     """Return the DNS servers that have exited with an error. Other failures usually follow from the network."""
     servers = [pod for pod in pods if pod.labels.get("k8s-app") == DNS and _has_error_exit(pod)]
     return [pod for pod in _failed_of_component(model, DNS, servers) if pod.failure == "ended"]

@@ -14,7 +14,7 @@ from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.members import RaftMember
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import DaemonProblem, Problem
+from ko_tui.backend.model.problem import Capability, DaemonProblem, Problem
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.central import (
     central_namespace,
@@ -46,6 +46,7 @@ class LeaderEndpoint(Struct, frozen=True):
 
 class LabelOnDeadPod(Problem, frozen=True):
     key = "label.dead_pod"
+    requires = Capability.READY
     title = N_("The leader label of ovn-central is on a pod that is not ready")
     many = N_("Leader labels of ovn-central are on a pod that is not ready")
     evidence = "{pod}: {labels}"
@@ -104,6 +105,7 @@ class LabelOnFollower(DaemonProblem, frozen=True):
 
 class SeveralEndpoints(DaemonProblem, frozen=True):
     key = "endpoint.count"
+    requires = Capability.READY
     delay = _LABEL_DELAY
     title = N_("Service {services} has {addresses} endpoints")
     evidence = "{evidence}"

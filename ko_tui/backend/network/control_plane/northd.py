@@ -2,21 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Self
 
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import DaemonProblem, Problem
+from ko_tui.backend.model.problem import Capability, DaemonProblem, ObjectKey, Problem
 from ko_tui.backend.network.control_plane.central import central_namespace, have_leaders, northd_states
 from ko_tui.backend.network.control_plane.subject import Northd
-from ko_tui.backend.network.control_plane.translation import Untranslated
 from ko_tui.backend.network.daemon_errors import with_log
 from ko_tui.texts.i18n import N_, tr
 
 
 class NoneActive(DaemonProblem, frozen=True):
     key = "northd.none"
+    stops = Capability.NORTHD
+    requires = Capability.RUNNING
     severity = Severity.CRITICAL
     title = N_("No ovn-northd is active")
     evidence = "{states}"
@@ -24,12 +25,10 @@ class NoneActive(DaemonProblem, frozen=True):
     advice = N_("See the ovn-northd logs in the ovn-central pods; it needs both databases.")
     states: str
 
-    def explains(self, other: Problem) -> bool:
-        return isinstance(other, Untranslated) and self.severity is Severity.CRITICAL
-
 
 class Paused(NoneActive, frozen=True):
     key = "northd.paused"
+    requires = Capability.NONE
     title = N_("ovn-northd is paused")
     advice = N_("kubectl exec -n {namespace} {pod} -- ovn-appctl -t ovn-northd resume")
     namespace: str
@@ -38,6 +37,7 @@ class Paused(NoneActive, frozen=True):
 
 class StandbyPaused(Paused, frozen=True):
     severity = Severity.WARNING
+    stops = Capability.NONE
     effect = N_("The active one works, but the paused one cannot take over from it.")
 
 
@@ -53,6 +53,7 @@ class SeveralActive(Problem, frozen=True):
 
 class StandbySilent(DaemonProblem, frozen=True):
     key = "northd.silent"
+    requires = Capability.RUNNING
     title = N_("{count} of {all} ovn-northd does not respond")
     many = N_("{count} of {all} ovn-northd do not respond")
     evidence = "{silent}"
@@ -66,6 +67,9 @@ class StandbySilent(DaemonProblem, frozen=True):
     @property
     def label(self) -> str:
         return self.pod
+
+    def objects(self, model: Model) -> Iterable[ObjectKey]:
+        return [("Pod", f"{self.namespace}/{self.pod}")]
 
     def merged_facts(self, group: Sequence[Self]) -> dict[str, object]:
         return {"silent": "; ".join(problem.silent for problem in group)}

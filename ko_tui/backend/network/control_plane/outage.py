@@ -2,21 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
+
 from ko_tui.backend.access.cluster.components import ADD_ONS, OVS, OVS_DPDK
 from ko_tui.backend.access.cluster.pods import CENTRAL, CNI, CONTROLLER
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import COMPONENT, Capability, ObjectKey, Problem
 from ko_tui.backend.network.control_plane.central import have_leaders
-from ko_tui.backend.network.control_plane.controller import PodWaits, StaleLease
 from ko_tui.backend.network.control_plane.failed_pods import DNS, GATEWAY
 from ko_tui.backend.network.control_plane.workloads import ComponentHealth
 from ko_tui.backend.network.difference import Difference
-from ko_tui.backend.network.nodes.conditions import NoJoinPort, NoNetworkPlugin
-from ko_tui.backend.network.nodes.daemons import Disconnected, OvsPodNotReady, Silent
-from ko_tui.backend.network.nodes.registration import NoChassis
-from ko_tui.backend.network.subnets.counters import Miscounted
-from ko_tui.backend.network.subnets.ip_objects import OrphanedIp
+from ko_tui.backend.network.nodes.daemons import Silent
 from ko_tui.backend.network.subnets.rows.differences import NatRows
 from ko_tui.texts.i18n import N_, tr
 
@@ -39,7 +36,16 @@ _EFFECTS = {
     "kube-ovn-pinger": N_("Its metrics are missing."),
 }
 _OPTIONAL = (OVS_DPDK, "kube-ovn-monitor", "kube-ovn-pinger")
-_CONTROLLER_WORK = (PodWaits, StaleLease, NoJoinPort, OrphanedIp, Miscounted)
+
+
+CAPABILITIES = {
+    CENTRAL: Capability.DATABASES,
+    CONTROLLER: Capability.CONTROLLER,
+    CNI: Capability.CNI,
+    OVS: Capability.SWITCH,
+    OVS_DPDK: Capability.SWITCH,
+}
+NODE_DAEMONS = (CNI, OVS, OVS_DPDK)
 
 
 class ComponentProblem(Problem, frozen=True):
@@ -67,33 +73,27 @@ class ComponentProblem(Problem, frozen=True):
         impact = tr("Reduced redundancy; no impact yet.") if has_spare else tr(_EFFECTS[self.name])
         return super().facts() | {"impact": impact}
 
-    def explains(self, other: Problem) -> bool:
-        if self.name in (OVS, OVS_DPDK):
-            return isinstance(other, OvsPodNotReady)
-        if self.name == CONTROLLER and self.has_outage:
-            return other.is_central if isinstance(other, Difference) else isinstance(other, _CONTROLLER_WORK)
-        return self.name == CENTRAL and self.has_outage and isinstance(other, (PodWaits, StaleLease))
+    @property
+    def stops(self) -> Capability:
+        is_stopped = self.has_outage or self.name in NODE_DAEMONS
+        return CAPABILITIES.get(self.name, Capability.NONE) if is_stopped else Capability.NONE
+
+    def objects_of(self, pods: Iterable[tuple[str, str]]) -> Iterator[ObjectKey]:
+        """Yield its pods, given by name and node. The fault of a daemon is also that of its node."""
+        if self.has_outage or self.name not in NODE_DAEMONS:
+            yield COMPONENT, self.name
+        for pod, node in pods:
+            yield "Pod", f"{self.namespace}/{pod}"
+            if self.name in NODE_DAEMONS:
+                yield "Node", node
 
     def resolves(self, other: Problem) -> bool:
         """A starting controller writes neither NAT rules nor altered values."""
         if isinstance(other, Difference):
             return self.name == CONTROLLER and not isinstance(other, NatRows) and other.type != "different"
-        return self.name == CONTROLLER and isinstance(other, _CONTROLLER_WORK)
+        return self.name == CONTROLLER and Capability.CONTROLLER in other.requires
 
 
 def has_outage(model: Model, component: ComponentHealth) -> bool:
     """Return whether a component does not work at all."""
     return not component.available or (component.name == CENTRAL and not have_leaders(model))
-
-
-def follows_from_daemon(problem: Problem, daemon: str) -> bool:
-    """Return whether a node has a problem because ovs-ovn or kube-ovn-cni, which sets the tunnel address, is down."""
-    if daemon == OVS and isinstance(problem, (Silent, Disconnected)):
-        return True
-    return daemon in (OVS, CNI) and isinstance(problem, (NoChassis, NoNetworkPlugin))
-
-
-def waits_for_databases(problem: Problem) -> bool:
-    """Return whether a pod of kube-ovn-controller fails, and its log shows no other cause than ovn-central."""
-    is_controller = isinstance(problem, ComponentProblem) and problem.name == CONTROLLER
-    return is_controller and problem.facts().get("needs") == (CENTRAL,)

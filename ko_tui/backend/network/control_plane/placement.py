@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from typing import Self
 
 from ko_tui.backend.access.cluster.components import OVS, OVS_DPDK
@@ -18,9 +18,8 @@ from ko_tui.backend.model.facts.daemon_placement import placement_obstacles
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import join_first, summarize
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.network.control_plane.outage import follows_from_daemon
-from ko_tui.backend.network.control_plane.startup import PodFails
+from ko_tui.backend.model.problem import Capability, ObjectKey, Problem
+from ko_tui.backend.network.control_plane.outage import CAPABILITIES
 from ko_tui.backend.network.control_plane.subject import Components
 from ko_tui.backend.network.control_plane.workloads import all_components, component_pods
 from ko_tui.texts.i18n import N_, join
@@ -59,10 +58,12 @@ class OmitsNode(Problem, frozen=True):
         reasons = {problem.node: problem.reason for problem in group}
         return {"where": join_first(list(reasons), ", "), "seen": summarize(list(reasons.items()))}
 
-    def explains(self, other: Problem) -> bool:
-        if isinstance(other, PodFails):
-            return other.node == self.node and self.name in other.needs
-        return other.subject.node == self.node and follows_from_daemon(other, self.name)
+    def objects(self, model: Model) -> Iterable[ObjectKey]:
+        return [("Node", self.node)]
+
+    @property
+    def stops(self) -> Capability:
+        return CAPABILITIES.get(self.name, Capability.NONE)
 
 
 class OmitsAll(OmitsNode, frozen=True):

@@ -9,7 +9,7 @@ from ko_tui.backend.access.replicas.databases import DatabaseName
 from ko_tui.backend.model.facts.members import RaftMember
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import Capability, Problem
 from ko_tui.backend.network.control_plane.central import central_namespace, raft_members
 from ko_tui.backend.network.control_plane.raft_state import (
     DISCONNECTED,
@@ -33,6 +33,7 @@ RAFT_PORTS: dict[DatabaseName, int] = {"nb": 6643, "sb": 6644}  # as Kube-OVN se
 
 class SilentMember(MemberProblem, frozen=True):
     key = "raft.stale_member"
+    requires = Capability.RUNNING
     title = N_("{names} on {pod} does not respond")
     many = N_("{names} on {pod} do not respond")
     evidence = "{seen}"

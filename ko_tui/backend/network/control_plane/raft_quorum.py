@@ -10,10 +10,9 @@ from ko_tui.backend.model.facts.members import RaftMember
 from ko_tui.backend.model.facts.nodes import unready_nodes
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import Capability, Problem
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.central import central_namespace, central_pods, raft_members
-from ko_tui.backend.network.control_plane.outage import waits_for_databases
 from ko_tui.backend.network.control_plane.raft_state import (
     accepts_writes,
     clustered,
@@ -26,7 +25,6 @@ from ko_tui.backend.network.control_plane.raft_state import (
 from ko_tui.backend.network.control_plane.subject import RaftCluster, RaftProblem
 from ko_tui.backend.network.control_plane.workloads import PREVIOUS_LOG
 from ko_tui.backend.network.daemon_errors import with_log
-from ko_tui.backend.network.nodes.daemons import ControllerStopped, Disconnected
 from ko_tui.ovn.output.cluster_status import quorum
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.regex import regex
@@ -37,10 +35,13 @@ _SOCKET_PATH = regex(r': cannot connect to "[^"]*"')
 
 class Outage(RaftProblem, frozen=True):
     severity = Severity.CRITICAL
+    requires = Capability.RUNNING
 
-    def explains(self, other: Problem) -> bool:
-        needs_leader = isinstance(other, Disconnected) and not isinstance(other, ControllerStopped)
-        return (needs_leader and self.subject.database == "sb") or waits_for_databases(other)
+    @property
+    def stops(self) -> Capability:
+        return Capability.DATABASES | (
+            Capability.SOUTHBOUND if self.subject.database == "sb" else Capability.NONE
+        )
 
 
 class NoServer(Outage, frozen=True):

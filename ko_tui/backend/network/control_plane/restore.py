@@ -15,10 +15,9 @@ from ko_tui.backend.model.facts.restore_journal import HELPER_APP, PUT_BACK, is_
 from ko_tui.backend.model.facts.restore_progress import next_steps, progress_text
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import Capability, Problem
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.central import central_namespace
-from ko_tui.backend.network.control_plane.outage import waits_for_databases
 from ko_tui.backend.network.control_plane.subject import Central
 from ko_tui.backend.network.control_plane.workloads import component_named, is_central_stopped
 from ko_tui.texts.i18n import N_, tr
@@ -72,6 +71,7 @@ class InterruptedWithoutDatabases(Interrupted, frozen=True):
 
 class CentralStopped(Problem, frozen=True):
     key = "central.stopped"
+    stops = Capability.DATABASES | Capability.SOUTHBOUND
     severity = Severity.CRITICAL
     title = N_("ovn-central is scaled to 0")
     evidence = N_("the {kind} has 0 replicas")
@@ -83,9 +83,6 @@ class CentralStopped(Problem, frozen=True):
     namespace: str
     kind: str
     resource: str
-
-    def explains(self, other: Problem) -> bool:
-        return waits_for_databases(other)
 
 
 class StoppedByRestore(CentralStopped, frozen=True):

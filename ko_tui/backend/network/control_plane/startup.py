@@ -2,29 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 from typing import Self
 
-from ko_tui.backend.access.cluster.components import OVS
-from ko_tui.backend.access.cluster.pods import CENTRAL, CNI, CONTROLLER, SYSTEM_NAMESPACE
-from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.cluster.pods import CNI
 from ko_tui.backend.model.facts.logged_errors import MAX_QUOTED, describe_pod
-from ko_tui.backend.model.facts.pod_failures import FailedPod, PodFailure, with_details
+from ko_tui.backend.model.facts.pod_failures import FailedPod, PodFailure
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.network.control_plane.failed_pods import GATEWAY, all_failed_pods, crashed_dns_pods
-from ko_tui.backend.network.control_plane.leaders import LabelOnDeadPod, SeveralEndpoints
-from ko_tui.backend.network.control_plane.northd import NoneActive, Paused, StandbySilent
-from ko_tui.backend.network.control_plane.outage import ComponentProblem, follows_from_daemon, has_outage
-from ko_tui.backend.network.control_plane.raft_members import SilentMember
+from ko_tui.backend.model.problem import Capability, ObjectKey, Problem
+from ko_tui.backend.network.control_plane.failed_pods import GATEWAY, all_failed_pods
+from ko_tui.backend.network.control_plane.outage import (
+    CAPABILITIES,
+    ComponentProblem,
+    has_outage,
+)
 from ko_tui.backend.network.control_plane.raft_quorum import NoQuorum, NoServer
 from ko_tui.backend.network.control_plane.subject import Components
 from ko_tui.backend.network.control_plane.workloads import PREVIOUS_LOG, component_named
 from ko_tui.backend.network.difference import Difference
-from ko_tui.backend.network.gateways.bgp import SpeakerStopped
 from ko_tui.backend.network.nodes.daemons import NEED_FLOWS
-from ko_tui.backend.network.subnets.refusals.plugin import SetupFailed
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.texts.i18n import N_, tr
 
 _TITLES = {
@@ -32,9 +30,6 @@ _TITLES = {
     "restarted": N_("{name} keeps restarting on {where}"),
     "not_ready": N_("{name} is not ready on {where}"),
 }
-# The problems that follow if a pod of ovn-central is not ready, and if it is down.
-_CENTRAL_UNREADY = (SeveralEndpoints, LabelOnDeadPod)
-_CENTRAL_DOWN = (*_CENTRAL_UNREADY, NoServer, NoQuorum, SilentMember, StandbySilent, NoneActive)
 _BAD_FILES = ("damaged", "database_file", "left_cluster")  # the messages after which a restore can be needed
 
 
@@ -95,64 +90,44 @@ class PodFails(ComponentProblem, frozen=True):
         where = join_first([other.node or other.pod for other in group], ", ")
         return {"headline": tr(title, name=self.name, namespace=self.namespace, pod=self.pod, where=where)}
 
+    @property
+    def owner(self) -> ObjectRef:
+        return ObjectRef("Pod", self.pod, namespace=self.namespace)
+
+    def objects(self, model: Model) -> Iterable[ObjectKey]:
+        return self.objects_of([(self.pod, self.node)])
+
+    @property
+    def stops(self) -> Capability:
+        if self.failure == "restarted" or not (self.is_down or self.has_cause):
+            return super().stops if self.has_outage or self.name == CNI else Capability.NONE
+        return super().stops | Capability.READY | (Capability.RUNNING if self.is_down else Capability.NONE)
+
+    @property
+    def requires(self) -> Capability:
+        """The pods of ovn-central wait for each other, which :meth:`explains` resolves."""
+        required = Capability.FLOWS if self.message in NEED_FLOWS else Capability.NONE
+        for name in set(self.needs) - {self.name}:
+            required |= CAPABILITIES.get(name, Capability.NONE)
+        return required if self.has_cause else required | Capability.NODE
+
+    def follows_from(self, cause: Problem) -> bool:
+        return super().follows_from(cause) and cause.concerns([self.node])
+
     def explains(self, other: Problem) -> bool:
-        if isinstance(other, SpeakerStopped):
-            return other.subject.name == self.pod
-        if isinstance(other, SetupFailed):
-            return (other.needs, other.subject.node) == (self.name, self.node)
-        if not (self.is_down or self.has_cause):
-            return super().explains(other)
-        if isinstance(other, PodFails):
-            return self._is_needed_by(other)
-        if self.name == CENTRAL and self._is_central_effect(other):
-            return self.failure != "restarted" and (self.has_outage or other.facts().get("pod") == self.pod)
-        return super().explains(other) or (
-            other.subject.node == self.node and follows_from_daemon(other, self.name)
-        )
+        is_awaited = isinstance(other, PodFails) and other.name == self.name and self.name in other.needs
+        return is_awaited and self.has_outage and Capability.READY in self.stops and not self.needs
 
     def resolves(self, other: Problem) -> bool:
         if isinstance(other, (NoServer, NoQuorum)):
             return self.message not in _BAD_FILES
         return not isinstance(other, Difference) or super().resolves(other)
 
-    def _is_central_effect(self, other: Problem) -> bool:
-        return isinstance(other, _CENTRAL_DOWN if self.is_down else _CENTRAL_UNREADY) and not isinstance(
-            other, Paused
-        )
-
-    def _is_needed_by(self, other: PodFails) -> bool:
-        wait_for_each_other = self.name == other.name and self.needs
-        if self.name not in other.needs or wait_for_each_other:
-            return False
-        return self.node == other.node if self.name in (OVS, CNI) else self.has_outage
-
 
 @Components.check
 def check_pods(model: Model, subject: Components) -> Iterator[Problem]:
     """Check that the pods of the components and of gateways start, and keep running."""
-    return _problems(model, subject, all_failed_pods(model))
-
-
-def dns_failures(model: Model) -> list[Problem]:
-    """Return what :func:`check_pods` reports about the DNS servers. Raises KoError."""
-    (subject,) = Components.all(model)
-    pods = crashed_dns_pods(model, model.objects(Pod, SYSTEM_NAMESPACE))
-    return list(_problems(model, subject, [with_details(model.cluster, pod) for pod in pods]))
-
-
-def setup_failures(model: Model, node: str) -> list[PodFails]:
-    """Return what :func:`check_pods` reports about the components that set up the pods of a node. Raises KoError."""
-    (subject,) = Components.all(model)
-    return [
-        problem
-        for problem in _problems(model, subject, all_failed_pods(model))
-        if (problem.name in (CENTRAL, CONTROLLER) and problem.has_outage)
-        or (problem.name in (OVS, CNI) and problem.node == node and problem.is_down)
-    ]
-
-
-def _problems(model: Model, subject: Components, pods: Sequence[FailedPod]) -> Iterator[PodFails]:
-    for pod in pods:
+    for pod in all_failed_pods(model):
         component = component_named(model, pod.component)
         logged = describe_pod(pod)
         yield PodFails(

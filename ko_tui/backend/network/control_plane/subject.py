@@ -9,20 +9,23 @@ from typing import Any, ClassVar, Self
 from ko_tui.backend.access.cluster.pods import CENTRAL
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Check, DaemonProblem, Problem, Subject
+from ko_tui.backend.model.problem import COMPONENT, Check, DaemonProblem, ObjectKey, Problem, Subject
 from ko_tui.backend.model.slow_reads import SlowRead
-from ko_tui.backend.network.control_plane.central import raft_members, require_responses
+from ko_tui.backend.network.control_plane.central import central_namespace, raft_members, require_responses
 
 
 class PlaneSubject(Subject, frozen=True):
     """A part of the control plane. ``names`` are all subjects of its type."""
 
-    is_shared = True
     names: ClassVar[Sequence[str]] = ()
 
     @classmethod
     def all(cls, model: Model) -> Iterable[Self]:
         return [cls(name, "") for name in cls.names]
+
+    @property
+    def object(self) -> ObjectKey:
+        return COMPONENT, CENTRAL
 
     def slow_reads(self, model: Model) -> Iterable[SlowRead]:
         """Return the checks themselves: they only take long for their reads."""
@@ -114,3 +117,6 @@ class MemberProblem(RaftProblem, frozen=True):
     @property
     def group(self) -> Hashable:
         return type(self), self.pod
+
+    def objects(self, model: Model) -> Iterable[ObjectKey]:
+        return [("Pod", f"{central_namespace(model)}/{self.pod}")]

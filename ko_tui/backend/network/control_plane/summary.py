@@ -85,11 +85,6 @@ class ControlPlane(Struct, frozen=True):
     def versions(self) -> list[str]:
         return versions_of(self.components)
 
-    @property
-    def all_members(self) -> list[RaftMember]:
-        """The members of both databases."""
-        return [member for members in self.members.values() for member in members]
-
     def has_leader(self, database: DatabaseName) -> bool:
         """Return whether a database accepts writes; True if that is unknown."""
         return accepts_writes(self.members.get(database, ()))

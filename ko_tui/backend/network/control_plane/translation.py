@@ -19,7 +19,7 @@ from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import DaemonProblem, Problem
+from ko_tui.backend.model.problem import Capability, DaemonProblem, Problem
 from ko_tui.backend.model.rows import compared_northbound
 from ko_tui.backend.model.session_state import session_state
 from ko_tui.backend.model.shared_facts import survey_fact
@@ -64,6 +64,7 @@ class Untranslated(DaemonProblem, frozen=True):
     advice = N_("See the log of the active ovn-northd in its ovn-central pod: /var/log/ovn/ovn-northd.log")
     effect = N_("The nodes do not get these changes: policies, Services and ports keep their old state.")
     is_central = True
+    requires = Capability.NORTHD
     delay = (
         1.0  # the southbound rows can be newer than the northbound copy; its log already covers NORTHD_DELAY
     )

@@ -12,7 +12,7 @@ from ko_tui.backend.model.facts.central import query_daemons
 from ko_tui.backend.model.facts.nodes import NoResponse, bridge, controller_status, flow_count, unready_nodes
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import Capability, ObjectKey, Problem
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.control_plane.central import known_members, northd_states
@@ -49,6 +49,11 @@ class Unreached(Problem, frozen=True):
     node: str
     seen: str
     unreached: str
+
+    requires = Capability.NODE
+
+    def objects(self, model: Model) -> Iterable[ObjectKey]:
+        return [("Node", self.node)]
 
     @property
     def about(self) -> str:

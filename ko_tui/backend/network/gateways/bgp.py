@@ -18,10 +18,9 @@ from ko_tui.backend.model.ages import is_being_applied
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.nodes import TIMEOUT, node_fact
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.problem import Capability, ObjectKey, Problem, Subject
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.errors import KoError
 from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.regex import regex
@@ -58,9 +57,6 @@ class BgpSpeaker(Subject, frozen=True):
                 is_ready = all(status.ready for status in pod.container_statuses if status.name == container)
                 yield cls(pod.name, pod.node, container, is_ready)
 
-    def depends_on(self, model: Model) -> Iterable[Subject]:
-        return [NodeSubject.named(self.node)]
-
     def slow_reads(self, model: Model) -> Iterable[SlowRead]:
         return [SlowRead(partial(_neighbors, model, self.node, self))] if self.is_ready else ()
 
@@ -84,12 +80,16 @@ class FewerBgpSessions(NoBgpSession, frozen=True):
 
 class SpeakerStopped(Problem, frozen=True):
     key = "bgp.stopped"
+    requires = Capability.READY
     title = N_("The BGP speaker of NAT gateway pod {name} is not running")
     many = N_("The BGP speakers of {count} NAT gateways are not running")
     evidence = N_("container {container} is not ready")
     effect = N_("The EIPs of the gateway are not announced.")
     advice = N_("kubectl logs -n {namespace} {name} -c {container} may show why.")
     container: str
+
+    def objects(self, model: Model) -> Iterable[ObjectKey]:
+        return [("Pod", f"{model.namespace}/{self.subject.name}")]
 
 
 @BgpSpeaker.check

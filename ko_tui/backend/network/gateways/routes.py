@@ -22,7 +22,7 @@ from ko_tui.backend.model.facts.static_routes import (
 )
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.problem import ROW, ObjectKey, Problem, Subject
 from ko_tui.backend.model.releases import is_recorded
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.objects.subject import OBJECT_DELAY
@@ -70,6 +70,10 @@ class DeadRoute(Problem, frozen=True):
     @property
     def label(self) -> str:
         return f"{self.subject.name} {self.prefix}"
+
+    @property
+    def waits_for(self) -> Sequence[ObjectKey]:
+        return [(ROW, self.subject.name)]
 
 
 class DeadTransitRoute(DeadRoute, frozen=True):

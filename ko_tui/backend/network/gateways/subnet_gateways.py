@@ -10,7 +10,7 @@ from ko_tui.backend.model.ages import is_being_applied
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import Capability, Problem
 from ko_tui.backend.network.objects.subject import ObjectProblem
 from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import N_, tr
@@ -22,6 +22,7 @@ class SubnetGateway(ObjectSubject, frozen=True):
 
 class NoGatewayNode(ObjectProblem, frozen=True):
     key = "subnet.gateway"
+    requires = Capability.NODE
     verdict = Effect.STOPS
     title = N_("Subnet {name} has no ready gateway node")
     many = N_("{count} subnets have no ready gateway node")

@@ -28,8 +28,7 @@ from ko_tui.backend.model.facts.pod_messages import LOG_LINES
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.messages.entries import LogEntry, count_repeats, log_entries
-from ko_tui.backend.network.messages.mentions import is_about_namesake, mention_pattern, named_object
-from ko_tui.backend.network.messages.repeated import lasting_errors
+from ko_tui.backend.network.messages.mentions import is_about_namesake, mention_pattern
 from ko_tui.errors import KoError
 from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import utc_time
@@ -48,8 +47,7 @@ _BAD_IF_TRUE = regex(
 class ObjectMessage(Struct, frozen=True):
     """The ``lines`` of a condition, event or log entry. It occurred ``count`` times, last at ``time`` (RFC 3339).
 
-    An error ``is_lasting`` if ``status`` would report it for the object. An entry ``is_by_address`` if it does not have
-    the object's name: another VPC may use the same address.
+    An entry ``is_by_address`` if it does not have the object's name: another VPC may use the same address.
     """
 
     time: str
@@ -57,7 +55,6 @@ class ObjectMessage(Struct, frozen=True):
     lines: Sequence[str]
     is_error: bool
     count: int = 1
-    is_lasting: bool = False
     is_by_address: bool = False
 
 
@@ -175,13 +172,8 @@ def _daemons(cluster: Cluster, nodes: Sequence[str]) -> Iterator[tuple[str, Pod]
 
 def _log_messages(model: Model, daemon: str, pod: Pod, items: Sequence[TypedObject]) -> _Read:
     lines = read_log(model.cluster, tool_container(pod.raw), tail=LOG_LINES, timeout=LOG_SECONDS)
-    entries = count_repeats(_entries_about(items, daemon, lines))
-    may_last = model.cluster.options.log_seconds and any(entry.is_error for entry in entries)
-    lasting = {
-        entry.last
-        for entry in (lasting_errors(model.cluster, lines) if may_last else ())
-        if named_object(model, entry.text, pod.node if daemon == CNI else None) in items
-    }
+    is_own_daemon = items[0].key == pod.key or (isinstance(items[0], Node) and daemon != CONTROLLER)
+    entries = count_repeats(_entries_about(items, lines, is_own_daemon))
     names = [mention_pattern(item, by_address=False) for item in items]
     messages = [
         ObjectMessage(
@@ -190,8 +182,7 @@ def _log_messages(model: Model, daemon: str, pod: Pod, items: Sequence[TypedObje
             entry.distinct,
             entry.is_error and WRITE_CONFLICT not in entry.text,
             entry.count,
-            entry.is_error and entry.last in lasting,
-            not isinstance(items[0], Node)
+            not (is_own_daemon or isinstance(items[0], Node))
             and not any(name.search(text) for name in names for text in entry.texts),
         )
         for entry in reversed(entries)
@@ -199,11 +190,12 @@ def _log_messages(model: Model, daemon: str, pod: Pod, items: Sequence[TypedObje
     return messages, ReadSource(pod.name, len(lines), lines[0].time if lines else None)
 
 
-def _entries_about(items: Sequence[TypedObject], daemon: str, lines: Sequence[LogLine]) -> Iterator[LogEntry]:
-    """Yield the entries that name an object since its creation. For a node, all errors of its daemons count."""
+def _entries_about(
+    items: Sequence[TypedObject], lines: Sequence[LogLine], is_own_daemon: bool
+) -> Iterator[LogEntry]:
+    """Yield the entries that name an object since its creation. All errors of its own daemon count."""
     mention = re.compile("|".join(mention_pattern(item).pattern for item in items))
     created = min(item.metadata.creation_timestamp for item in items).rstrip("Z")
-    is_own_daemon = isinstance(items[0], Node) and daemon != CONTROLLER
     for entry in log_entries(line for line in lines if (line.time or created) >= created):
         named = [index for index, text in enumerate(entry.texts) if mention.search(text)]
         if is_own_daemon and entry.is_error:

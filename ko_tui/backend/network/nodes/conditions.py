@@ -8,7 +8,7 @@ from ko_tui.backend.access.kinds.base import StatusCondition
 from ko_tui.backend.model.facts.nodes import node_state
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import Capability, Problem
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import N_
@@ -20,6 +20,8 @@ class ConditionProblem(Problem, frozen=True):
 
 class NotReady(ConditionProblem, frozen=True):
     key = "node.not_ready"
+    stops = Capability.NODE | Capability.RUNNING | Capability.READY
+    requires = Capability.NONE
     verdict = Effect.MAY_STOP
     title = N_("Node {node} is not ready")
     many = N_("{count} nodes are not ready")
@@ -32,11 +34,14 @@ class NotReady(ConditionProblem, frozen=True):
     def affects(self, path: PacketPath) -> bool:
         return self.subject.node == path.end_nodes[1]
 
-    def explains(self, other: Problem) -> bool:
-        return not (other.is_central or isinstance(other, UnderPressure))
+    def resolves(self, other: Problem) -> bool:
+        """The node may never return."""
+        return other.subject.node == self.subject.node
 
 
 class NoNetworkPlugin(NotReady, frozen=True):
+    stops = Capability.CNI
+    requires = Capability.CNI | Capability.SWITCH
     effect = N_("New pods there get no network.")
     advice = N_(
         "Check the CNI configuration on {node}, usually in /etc/cni/net.d. The kube-ovn-cni pod there writes it "
@@ -44,14 +49,10 @@ class NoNetworkPlugin(NotReady, frozen=True):
         "{namespace} -o wide --field-selector spec.nodeName={node}"
     )
 
-    def explains(self, other: Problem) -> bool:
-        from ko_tui.backend.network.ports.binding import NotStarted  # ports depend on nodes, and import them
-
-        return isinstance(other, NotStarted)  # the machine works
-
 
 class UnderPressure(ConditionProblem, frozen=True):
     key = "node.pressure"
+    requires = Capability.NONE
     title = N_("{pressure} on {node}")
     many = N_("{count} nodes are under pressure")
     evidence = N_("its kubelet reports {pressure}")
@@ -74,9 +75,15 @@ class NetworkUnavailable(ConditionProblem, frozen=True):
     advice = N_("Check the node: ko-tui diagnose node {name}")
     message: str
 
+    @property
+    def requires(self) -> Capability:
+        lacks_flows = self.message.startswith("JoinSubnetGatewayUnreachable")
+        return Capability.NODE | (Capability.FLOWS if lacks_flows else Capability.NONE)
+
 
 class NoJoinPort(ConditionProblem, frozen=True):
     key = "node.no_port"
+    requires = Capability.NODE | Capability.CONTROLLER
     title = N_("Node {node} has no port in the join subnet")
     many = N_("{count} nodes have no port in the join subnet")
     effect = N_("Pods cannot reach it or leave the cluster through it.")

@@ -22,18 +22,18 @@ from ko_tui.backend.model.facts.nodes import (
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import DaemonProblem, LogProblem, Problem
+from ko_tui.backend.model.problem import Capability, DaemonProblem, Problem
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.daemon_errors import with_log
-from ko_tui.backend.network.nodes.conditions import NetworkUnavailable
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.backend.network.nodes.tunnels import NoTunnel
 from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import N_
 
 MAX_NB_CFG_LAG = 2
 STUCK_SECONDS = 60.0  # the time that a node may take to apply a configuration that others have
 NEED_FLOWS = ("gateway_silent", "interface_not_ready")  # what kube-ovn-cni logs on a node without them
+NEEDS_FLOWS = Capability.NODE | Capability.SWITCH | Capability.FLOWS
+"""What a problem requires that goes once ovn-controller has installed its flows."""
 _READ_LOG = N_(
     "kubectl logs -n {namespace} {pod} may show why. Also check its CPU and memory limits, and "
     "/var/log/openvswitch on {node}."
@@ -54,6 +54,8 @@ class NotSaved(Problem, frozen=True):
 
 class Silent(DaemonProblem, frozen=True):
     key = "chassis.silent"
+    stops = Capability.SWITCH
+    requires = Capability.NODE | Capability.SWITCH
     verdict = Effect.MAY_STOP
     title = N_("Node {node} does not respond")
     many = N_("{count} nodes do not respond")
@@ -65,9 +67,6 @@ class Silent(DaemonProblem, frozen=True):
     )
     advice = N_("kubectl get pods -n {namespace} -o wide --field-selector spec.nodeName={node}")
     why: str
-
-    def explains(self, other: Problem) -> bool:
-        return isinstance(other, Behind) or (other.delay > 0 and not other.is_central)
 
 
 class OvsPodNotReady(Silent, frozen=True):
@@ -99,6 +98,8 @@ class DatabaseUnreachable(SwitchSilent, frozen=True):
 
 class NoFlows(DaemonProblem, frozen=True):
     key = "chassis.no_flows"
+    stops = Capability.FLOWS
+    requires = NEEDS_FLOWS
     severity = Severity.CRITICAL
     verdict = Effect.STOPS
     title = N_("br-int on {node} has no flows")
@@ -107,17 +108,11 @@ class NoFlows(DaemonProblem, frozen=True):
     effect = N_("All pod traffic there is dropped.")
     advice = N_("Read the log of ovn-controller on {node}: /var/log/ovn/ovn-controller.log")
 
-    def explains(self, other: Problem) -> bool:
-        if isinstance(other, NetworkUnavailable):
-            return other.message.startswith("JoinSubnetGatewayUnreachable")
-        return other.facts().get("message") in NEED_FLOWS
-
-    def resolves(self, other: Problem) -> bool:
-        return True
-
 
 class Disconnected(DaemonProblem, frozen=True):
     key = "chassis.disconnected"
+    stops = Capability.FLOWS
+    requires = Silent.requires | Capability.SOUTHBOUND
     verdict = Effect.MAY_STOP
     title = N_("ovn-controller on {node} is not connected")
     many = N_("ovn-controller on {count} nodes is not connected")
@@ -128,14 +123,6 @@ class Disconnected(DaemonProblem, frozen=True):
     status: str
     pod: str
 
-    def explains(self, other: Problem) -> bool:
-        if self.logged and self.logged.message and isinstance(other, LogProblem):
-            return other.facts()["message"] in (self.logged.message, *NEED_FLOWS)
-        return isinstance(other, (Behind, NoFlows, NoTunnel))
-
-    def resolves(self, other: Problem) -> bool:
-        return True
-
 
 class ControllerSilent(Disconnected, frozen=True):
     title = N_("ovn-controller on {node} does not respond")
@@ -144,6 +131,7 @@ class ControllerSilent(Disconnected, frozen=True):
 
 
 class ControllerStopped(Disconnected, frozen=True):
+    requires = Silent.requires
     title = N_("ovn-controller on {node} is not running")
     many = N_("ovn-controller on {count} nodes is not running")
     advice = _READ_LOG
@@ -151,6 +139,7 @@ class ControllerStopped(Disconnected, frozen=True):
 
 class Paused(Problem, frozen=True):
     key = "chassis.paused"
+    stops = Capability.FLOWS
     verdict = Effect.MAY_STOP
     title = N_("ovn-controller on {node} is paused")
     many = N_("ovn-controller on {count} nodes is paused")
@@ -159,15 +148,11 @@ class Paused(Problem, frozen=True):
     advice = N_("Resume it: kubectl exec -n {namespace} {pod} -- ovn-appctl -t ovn-controller debug/resume")
     pod: str
 
-    def explains(self, other: Problem) -> bool:
-        return isinstance(other, (Behind, NoFlows, Stuck, NoTunnel))
-
-    def resolves(self, other: Problem) -> bool:
-        return True
-
 
 class Stuck(DaemonProblem, frozen=True):
     key = "chassis.stuck"
+    stops = Capability.FLOWS
+    requires = NEEDS_FLOWS
     verdict = Effect.MAY_STOP
     title = N_("ovn-controller on {node} is stuck")
     many = N_("ovn-controller on {count} nodes is stuck")
@@ -181,15 +166,10 @@ class Stuck(DaemonProblem, frozen=True):
     minutes: int
     pod: str
 
-    def explains(self, other: Problem) -> bool:
-        return isinstance(other, NoTunnel)
-
-    def resolves(self, other: Problem) -> bool:
-        return True
-
 
 class Behind(Problem, frozen=True):
     key = "chassis.lag"
+    requires = NEEDS_FLOWS
     title = N_("Node {node} is {lag} configurations behind")
     many = N_("{count} nodes are several configurations behind")
     evidence = N_("nb_cfg lag {lag}")

@@ -10,7 +10,7 @@ from ko_tui.backend.model.facts.ports import all_bindings, networks_needed
 from ko_tui.backend.model.facts.routes import devices_by_address
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import Capability, Problem
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY, NodeSubject
 from ko_tui.ovn.addresses import parse_address
@@ -46,6 +46,7 @@ class JoinDeviceDown(NoJoinAddress, frozen=True):
 
 class NoBridgeMapping(Problem, frozen=True):
     key = "chassis.mapping"
+    requires = Capability.NODE | Capability.UPLINK
     verdict = Effect.STOPS
     title = N_("Node {node} is not connected to physical network {networks}")
     many = N_("{count} nodes are not connected to a physical network")

@@ -24,7 +24,6 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.simulator import reload_southbound
 from ko_tui.backend.model.slow_reads import SlowRead
-from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.ovn.output.dump_flows import OpenFlow
 from ko_tui.texts.i18n import N_
 
@@ -35,9 +34,6 @@ class NodeDrops(Subject, frozen=True):
     @classmethod
     def all(cls, model: Model) -> Iterable[Self]:
         return [cls(name, name) for name in all_node_names(model)]
-
-    def depends_on(self, model: Model) -> Iterable[Subject]:
-        return [NodeSubject.named(self.node)]
 
     def slow_reads(self, model: Model) -> Iterable[SlowRead]:
         if not model.may_query(self.node):

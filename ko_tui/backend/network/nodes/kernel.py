@@ -15,7 +15,6 @@ from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import UnreadError, read_if_available, read_or
-from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.linux.netfilter import Table
@@ -36,9 +35,6 @@ class NodeKernel(Subject, frozen=True):
     def all(cls, model: Model) -> Iterable[Self]:
         names = all_node_names(model)
         return [cls(name, name) for name in names if len(names) <= MAX_NODES]
-
-    def depends_on(self, model: Model) -> Iterable[Subject]:
-        return [NodeSubject.named(self.node)]
 
     def slow_reads(self, model: Model) -> Iterable[SlowRead]:
         stack = Stack(model, self.node, "", 4)

@@ -1,8 +1,8 @@
-"""Find the messages that the daemons of a node keep logging. No trace reads them."""
+"""Find the errors in the logs of a node's daemons. A trace reads them only if its connection is in doubt."""
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Self
@@ -19,22 +19,48 @@ from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.facts.cni_log import cni_messages
 from ko_tui.backend.model.facts.daemon_logs import LogLine, read_daemon_logs, read_log_file
 from ko_tui.backend.model.facts.nodes import all_node_names, bridge, controller_status
+from ko_tui.backend.model.facts.northd import northd_options
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import LogProblem, Problem, Subject
+from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.shared_facts import log_fact
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.network.messages.repeated import MIN_REPEATS, RequestDenied, continues, repeated_errors
-from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.messages.errors import (
+    MIN_REPEATS,
+    KnownError,
+    RequestDenied,
+    continues,
+    has_recovered,
+    logged_problems,
+)
+from ko_tui.backend.network.nodes.daemons import NEED_FLOWS
 from ko_tui.errors import PolicyRefusal
 from ko_tui.ovn.explain.logs.context import without_recovered
-from ko_tui.ovn.explain.logs.messages import MAX_QUOTED, LogMessage, denial_in, group_messages, seconds_of
+from ko_tui.ovn.explain.logs.messages import (
+    MAX_QUOTED,
+    LogMessage,
+    denial_in,
+    group_messages,
+    is_passing,
+    seconds_of,
+)
 from ko_tui.ovn.explain.wording import MAX_NAMED
-from ko_tui.texts.i18n import N_, tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import utc_time
 from ko_tui.util.regex import regex
 
 MIN_SPAN_SECONDS = 1.5  # lines that are closer are one event
+# Other checks read these states from the node, so they also see them end. The message is only their evidence.
+_READ_DIRECTLY = (
+    "address_taken",
+    "controller_paused",
+    "encap_twice",
+    "no_encap",
+    "no_quorum",
+    "no_system_id",
+    "ovn0_down",
+    "switch_database_down",
+)
 _POD_KEY = regex(r"[a-z\d-]+/[a-z\d.-]+")
 
 
@@ -45,30 +71,8 @@ class NodeLogs(Subject, frozen=True):
     def all(cls, model: Model) -> Iterable[Self]:
         return [cls(name, name) for name in all_node_names(model)]
 
-    def depends_on(self, model: Model) -> Iterable[Subject]:
-        return [NodeSubject.named(self.node)]
-
     def slow_reads(self, model: Model) -> Iterable[SlowRead]:
-        return (
-            [SlowRead(partial(_repeated, model, self.node), self.node)] if model.may_query(self.node) else ()
-        )
-
-
-class KeepsLogging(LogProblem, frozen=True):
-    key = "log.repeated"
-    title = N_("Node {node} keeps logging a critical message")
-    many = N_("{count} nodes keep logging a critical message, including {node}")
-    evidence = "{seen}"
-    effect = N_("Usual meaning: {means}")
-    advice = "{step}"
-    message: str  # its key in the catalogue
-    seen: str
-    means: str
-    step: str
-
-    @property
-    def group(self) -> Hashable:
-        return type(self), self.message
+        return [SlowRead(partial(_logged, model, self.node), self.node)] if model.may_query(self.node) else ()
 
 
 def _recent_lines(cluster: Cluster, node: str) -> list[LogLine]:
@@ -113,56 +117,79 @@ def _ready_since(cluster: Cluster, node: str, daemon: str) -> str:
 
 @NodeLogs.check
 def check_logs(model: Model, logs: NodeLogs) -> Sequence[Problem]:
-    """Check that no daemon has repeated a critical message since its pod became ready."""
-    return _repeated(model, logs.node) if model.may_query(logs.node) else ()
+    """Check that no daemon has logged an error with a known effect since its pod became ready."""
+    return _logged(model, logs.node) if model.may_query(logs.node) else ()
 
 
 @fact("logs")
-def _repeated(model: Model, node: str) -> Sequence[Problem]:
+def _logged(model: Model, node: str) -> Sequence[Problem]:
     controller_status(model, node)  # raises if no command runs there, which saves a second timeout
     try:
         messages, errors = _grouped(model, node)
     except (NotInSnapshotError, ComponentNotFoundError, ForbiddenError):
         return []  # logs are optional, and a missing pod is a problem of its own
     critical = [
-        _critical_message(node, message)
-        for message in messages
-        if _keeps_repeating(model.cluster, message) and not read_or(False, _is_repaired, model, node, message)
+        _known_error(model, node, message) for message in messages if _is_current(model, node, message)
     ]
     others = (
-        repeated_errors(model, NodeLogs(node, node), CNI, model.cluster.cni(node), errors) if errors else []
+        logged_problems(model, NodeLogs(node, node), CNI, model.cluster.cni(node), errors) if errors else []
     )
     return [*critical, *(problem for problem in others if not critical or isinstance(problem, RequestDenied))]
 
 
-def _keeps_repeating(cluster: Cluster, message: LogMessage) -> bool:
-    """One event in OVN or Open vSwitch can log a line for each port or flow. kube-ovn-cni's are already merged."""
-    events = message.count if ".go" in message.module else message.bursts
-    is_critical = bool(message.key) and message.weight == "bad" and not denial_in(message.text)
-    if not (is_critical and events >= MIN_REPEATS and message.first):
+def _is_current(model: Model, node: str, message: LogMessage) -> bool:
+    """Return whether a message has a known effect that lasts. Only if no object shows that, its age decides."""
+    if not (message.key and message.weight == "bad" and message.first) or denial_in(message.text):
         return False
     span = seconds_of(message.last) - seconds_of(message.first)
-    return span >= MIN_SPAN_SECONDS and continues(cluster, message.last, span)
-
-
-def _is_repaired(model: Model, node: str, message: LogMessage) -> bool:
-    """Return whether the pods of a message are gone, or a missing tunnel exists. That is named after its chassis."""
-    if "pod" in message.values and 0 < len(message.objects) <= MAX_NAMED:  # a longer list is incomplete
-        return all(_POD_KEY.fullmatch(key) and model.object(Pod, key) is None for key in message.objects)
-    if not message.text.startswith("Failed to locate tunnel"):
+    # One event in OVN or Open vSwitch can log a line for each port or flow. kube-ovn-cni's are already merged.
+    events = message.count if ".go" in message.module else message.bursts
+    may_pass = is_passing(message.key) or message.key in NEED_FLOWS  # one pod that fails has its own problem
+    if may_pass and (events < MIN_REPEATS or span < MIN_SPAN_SECONDS):
         return False
-    prefix = f"ovn-{message.values.get('chassis', '')[:6]}-"
-    return any(port.works and port.name.startswith(prefix) for port in bridge(model, node).ports)
+    lasts = read_or(None, _fault_lasts, model, node, message)
+    return continues(model.cluster, message.last, span) if lasts is None else lasts
 
 
-def _critical_message(node: str, message: LogMessage) -> Problem:
-    seen = tr(
-        "{count} times, last at {time} UTC: {text}",
-        count=message.count,
-        time=message.last[11:],
-        text=message.text[:MAX_QUOTED],
+def _fault_lasts(model: Model, node: str, message: LogMessage) -> bool | None:
+    """Return whether the cluster still has what a message reports; None if that cannot be read from it."""
+    if _names_pods(message):
+        return bool(_affected_pod(model, message))
+    if message.key in _READ_DIRECTLY:
+        return False
+    if message.key == "versions":
+        current = northd_options(model.cluster).get("northd_internal_version")
+        return current != message.values["own"] if current else None
+    if message.key != "no_tunnel":
+        return None
+    prefix = f"ovn-{message.values.get('chassis', '')[:6]}-"  # a tunnel is named after its chassis
+    return (
+        False
+        if any(port.works and port.name.startswith(prefix) for port in bridge(model, node).ports)
+        else None
     )
-    return KeepsLogging(NodeLogs(node, node), message.key, seen, message.meaning, _advice(node, message))
+
+
+def _names_pods(message: LogMessage) -> bool:
+    """A list that is longer than MAX_NAMED is incomplete."""
+    is_whole = "pod" in message.values and 0 < len(message.objects) <= MAX_NAMED
+    return is_whole and all(map(_POD_KEY.fullmatch, message.objects))
+
+
+def _affected_pod(model: Model, message: LogMessage) -> Pod | None:
+    pods = (model.object(Pod, key) for key in (message.values["pod"], *message.objects))
+    return next(
+        (pod for pod in pods if pod and not (pod.ip or has_recovered(model, pod, message.last))), None
+    )
+
+
+def _known_error(model: Model, node: str, message: LogMessage) -> Problem:
+    seen = tr("logged at {time} UTC: {text}", time=message.last[11:], text=message.text[:MAX_QUOTED])
+    pod = read_or(None, _affected_pod, model, message) if _names_pods(message) else None
+    named = (pod.kind, pod.key) if pod else None
+    return KnownError(
+        NodeLogs(node, node), node, message.key, seen, message.cause, _advice(node, message), named
+    )
 
 
 def _advice(node: str, message: LogMessage) -> str:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 
 from ko_tui.backend.access.cluster.label_selectors import selector_matches
 from ko_tui.backend.access.cluster.pods import SYSTEM_NAMESPACE
@@ -14,7 +14,7 @@ from ko_tui.backend.model.facts.pingers import PingerResults, PingTarget, PingTe
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import ObservedLoss, Problem
+from ko_tui.backend.model.problem import ObjectKey, ObservedLoss, Problem
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.ovn.effects import Effect
@@ -35,7 +35,7 @@ class PingerProblem(ObservedLoss, frozen=True):
     advice = N_("Find where they are lost: ko-tui trace {pod} {address} icmp")
     pod: str
     address: str
-    involved: tuple[str, ...]
+    involved: tuple[ObjectKey, ...]
     age: int  # of the last test, in seconds
 
     @property
@@ -44,8 +44,8 @@ class PingerProblem(ObservedLoss, frozen=True):
         return self.pod, self.address, "icmp"
 
     @property
-    def possible_causes(self) -> Iterable[str]:
-        return self.subject.name, self.pod, *self.involved
+    def waits_for(self) -> Sequence[ObjectKey]:
+        return self.subject.object, ("Pod", self.pod), *self.involved
 
     def facts(self) -> dict[str, object]:
         pod_name = self.pod.partition("/")[2]
@@ -54,7 +54,9 @@ class PingerProblem(ObservedLoss, frozen=True):
     def follows_from(self, cause: Problem) -> bool:
         if isinstance(cause, PingerProblem):
             return isinstance(cause, Isolated) and not isinstance(self, Isolated)
-        is_elsewhere = len(cause.nodes) > 1 and not set(cause.nodes) <= set(self.possible_causes)
+        is_elsewhere = len(cause.nodes) > 1 and any(
+            ("Node", node) not in self.waits_for for node in cause.nodes
+        )
         return cause.verdict is not None and cause.severity is not Severity.INFO and not is_elsewhere
 
 
@@ -160,7 +162,7 @@ def check_pinger(model: Model, node: NodeSubject) -> Iterator[Problem]:
         return
     if _is_isolated(results):
         peers = [test for test in failed if test.target.kind == "pod"]
-        nodes = tuple(peer.target.node for peer in peers)
+        nodes = tuple(("Node", peer.target.node) for peer in peers)
         yield Isolated(node, results.pod, peers[0].target.address, nodes, round(min(peers).age))
         failed = [test for test in failed if test not in peers]
     yield from filter(None, (_problem_of(model, node, results.pod, test) for test in failed))
@@ -223,17 +225,19 @@ def _selecting_policy(model: Model, key: str) -> str:
 def _problem_of(model: Model, node: NodeSubject, pod: str, test: PingTest) -> Problem | None:
     target = test.target
     age = round(test.age)
-    own_port = f"node/{node.name}"
     if target.kind == "pod":
-        return PodUnreached(node, pod, target.address, (target.node, target.pod), age, target.node)
+        return PodUnreached(
+            node, pod, target.address, (("Node", target.node), ("Pod", target.pod)), age, target.node
+        )
     if target.kind == "api":
-        return ApiUnreached(node, pod, _cluster_ip(model, API_SERVICE), (own_port, API_SERVICE), age)
+        return ApiUnreached(node, pod, _cluster_ip(model, API_SERVICE), (("Service", API_SERVICE),), age)
     if target.kind == "dns":
-        return DnsFails(node, pod, _cluster_ip(model, DNS_SERVICE), (*_dns_servers(model), DNS_SERVICE), age)
+        return DnsFails(
+            node, pod, _cluster_ip(model, DNS_SERVICE), (*_dns_servers(model), ("Service", DNS_SERVICE)), age
+        )
     if model.object(Node, target.node) is None:
         return None
-    involved = target.node, f"node/{target.node}", own_port
-    return NodeUnreached(node, pod, target.address, involved, age, target.node)
+    return NodeUnreached(node, pod, target.address, (("Node", target.node),), age, target.node)
 
 
 def _cluster_ip(model: Model, key: str) -> str:
@@ -241,8 +245,8 @@ def _cluster_ip(model: Model, key: str) -> str:
     return service.spec.cluster_ip if service else ""
 
 
-def _dns_servers(model: Model) -> Iterator[str]:
+def _dns_servers(model: Model) -> Iterator[ObjectKey]:
     """Yield the DNS pods and their nodes."""
     for pod in model.objects(Pod, SYSTEM_NAMESPACE):
         if pod.labels.get("k8s-app") == "kube-dns":
-            yield from (pod.node, pod.key)
+            yield from (("Node", pod.node), ("Pod", pod.key))

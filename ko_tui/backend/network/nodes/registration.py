@@ -10,7 +10,7 @@ from ko_tui.backend.model.facts.nodes import all_node_names, chassis_table
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import DaemonProblem, Problem, Subject
+from ko_tui.backend.model.problem import Capability, DaemonProblem, Problem, Subject
 from ko_tui.backend.network.daemon_errors import with_log
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY, NodeSubject
 from ko_tui.ovn.effects import Effect
@@ -21,6 +21,8 @@ class NoChassis(DaemonProblem, frozen=True):
     """ovn-controller removes its chassis when it is stopped. The node keeps its flows, but not its tunnels."""
 
     key = "chassis.missing"
+    stops = Capability.FLOWS
+    requires = Capability.NODE | Capability.SWITCH | Capability.CNI
     verdict = Effect.STOPS
     is_in_flows = True
     delay = CONTROLLER_DELAY
@@ -40,11 +42,6 @@ class NoChassis(DaemonProblem, frozen=True):
         if source == destination and not path.exit:
             return None
         return Effect.STOPS if destination else Effect.MAY_STOP
-
-    def explains(self, other: Problem) -> bool:
-        from ko_tui.backend.network.ports.binding import Unbound  # ports depend on nodes, and import them
-
-        return other.key == Unbound.key
 
 
 class NoChassisAtAll(NoChassis, frozen=True):

@@ -25,6 +25,7 @@ from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.nodes.daemons import NEEDS_FLOWS
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY, NodeSubject
 from ko_tui.ovn.addresses import parse_address
 from ko_tui.ovn.effects import Effect
@@ -163,6 +164,7 @@ class OtherZone(TunnelProblem, frozen=True):
 
 class NoTunnel(PeerProblem, frozen=True):
     key = "chassis.tunnel"
+    requires = NEEDS_FLOWS
     severity = Severity.WARNING
     delay = CONTROLLER_DELAY
     title = N_("Node {node} has no tunnel to {other}")

@@ -13,12 +13,12 @@ from ko_tui.backend.access.kinds.registry import KINDS, KUBE_OVN_KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.ages import duration_since, is_within
 from ko_tui.backend.model.findings import join_first
+from ko_tui.backend.model.links import referrers
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.daemon_errors import controller_error
-from ko_tui.backend.network.objects.links import referrers
 from ko_tui.backend.network.objects.readiness import CORRECT_ERROR, SEE_CONTROLLER_LOG
 from ko_tui.backend.network.objects.subject import ObjectProblem, Outlier, describe_holder
 from ko_tui.backend.network.subnets.counters import Miscounted
@@ -71,13 +71,13 @@ def check_deletion(model: Model, subject: ObjectSubject, item: TypedObject) -> I
     """Check that an object has not been terminating for DELETION_SECONDS."""
     since = item.metadata.deletion_timestamp
     if since and not is_within(model, since, DELETION_SECONDS):
-        case, seen = _obstacle(model, item)
+        case, seen = deletion_obstacle(model, item)
         fix = tr(_ADVICE[case], namespace=model.namespace, name=item.key)
         yield StuckDeletion(subject, duration_since(model, since), case, seen, fix)
 
 
-def _obstacle(model: Model, item: TypedObject) -> tuple[str, str]:
-    """Return what holds an object: a key of the advice, and the evidence."""
+def deletion_obstacle(model: Model, item: TypedObject) -> tuple[str, str]:
+    """Return what holds an object that is being deleted: a key of the advice, and the evidence."""
     finalizers = item.metadata.finalizers
     held = tr("held by the finalizer {names}", names=", ".join(finalizers)) if finalizers else ""
     if finalizers and set(finalizers).isdisjoint(_CONTROLLER_FINALIZERS):

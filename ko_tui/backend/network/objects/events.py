@@ -16,9 +16,8 @@ from ko_tui.backend.model.ages import is_within
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.events import REPEAT_SECONDS, last_node_warnings, object_warnings
 from ko_tui.backend.model.model import Index, Model
-from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.problem import ObjectKey, Problem, Subject
 from ko_tui.backend.model.unread import UnreadError, read_or
-from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.objects.readiness import is_unready
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS, kubectl_command
 from ko_tui.texts.i18n import N_, join, tr
@@ -35,12 +34,13 @@ class WarnedObject(Subject, frozen=True):
 
     kind: str
 
+    @property
+    def object(self) -> ObjectKey:
+        return self.kind, self.name
+
     @classmethod
     def all(cls, model: Model) -> Iterable[Self]:
         return [cls(key, key if kind == "Node" else "", kind) for kind, key in _repeating(model)]
-
-    def depends_on(self, model: Model) -> Iterable[Subject]:
-        return [NodeSubject.named(self.node)] if self.node else ()
 
 
 class RepeatedWarning(Problem, frozen=True):

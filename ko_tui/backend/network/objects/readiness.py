@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Iterator
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 from contextlib import suppress
 
 from msgspec.structs import replace
@@ -16,13 +16,13 @@ from ko_tui.backend.access.kinds.services import RouterLBRule
 from ko_tui.backend.access.kinds.subnets import ProviderNetwork, Subnet
 from ko_tui.backend.model.ages import is_being_applied
 from ko_tui.backend.model.facts.controller_flags import disabling_flag
+from ko_tui.backend.model.links import ObjectLink, broken_link, links_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import Capability, ObjectKey, Problem
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.daemon_errors import controller_error
-from ko_tui.backend.network.objects.links import ObjectLink, broken_link, links_of
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS, ObjectProblem, ObjectStatus, kubectl_command
 from ko_tui.backend.network.subnets.claims import why_unassignable
 from ko_tui.backend.network.subnets.held_back import held_back_by
@@ -64,20 +64,27 @@ class Unready(ObjectProblem, frozen=True):
         return facts
 
     @property
-    def related(self) -> Iterable[str]:
-        return self.held
+    def waits_for(self) -> Sequence[ObjectKey]:
+        return [(self.link.kind, self.link.name)] if self.link else ()
 
-    @property
-    def waits_for(self) -> Hashable:
-        return self.link and (self.link.kind, self.link.name)
+    def objects(self, model: Model) -> Iterable[ObjectKey]:
+        return self.subject.object, *(("Pod" if "/" in name else "Node", name) for name in sorted(self.held))
 
     def explains(self, other: Problem) -> bool:
         if isinstance(other, ObjectProblem) and other.waits_for:
-            return other.waits_for == self.subject.identity
+            return self.subject.object in other.waits_for
         return other.awaits_address in self.held
 
-    def resolves(self, other: Problem) -> bool:
-        return self.subject.kind == ProviderNetwork.kind
+
+class NetworkUnready(Unready, frozen=True):
+    """A ProviderNetwork. It is a problem of the pods on its ``failed_nodes`` alone."""
+
+    stops = Capability.UPLINK
+    failed_nodes: tuple[str, ...] = ()
+
+    @property
+    def nodes(self) -> Sequence[str]:
+        return self.failed_nodes
 
 
 class NatUnready(Unready, frozen=True):
@@ -120,6 +127,10 @@ def check_ready(model: Model, subject: ObjectSubject, item: TypedObject) -> Iter
     else:
         command = kubectl_command("describe", item.kind, item.key)
         problem = Unready(subject, reason, tr("Its events may show more: {command}", command=command))
+        if isinstance(item, ProviderNetwork):
+            problem = NetworkUnready(
+                subject, reason, problem.fix, failed_nodes=tuple(item.status.not_ready_nodes)
+            )
     with suppress(UnreadError):  # the problem is certain without them
         problem = _with_cause(model, problem, item)
         if isinstance(item, Subnet):
@@ -145,7 +156,8 @@ def _with_cause(model: Model, problem: Unready, item: TypedObject) -> Unready:
     if item.unready_reason:
         return problem
     for link in links_of(item):
-        if (parent := model.object(KINDS[link.kind], link.name)) and is_unready(model, parent):
+        parent = model.object(KINDS[link.kind], link.name) if link.kind in CHECKED_KINDS else None
+        if parent and is_unready(model, parent):
             return replace(problem, reason=tr(Unready.title, kind=link.kind, name=link.name), link=link)
     reason = why_rejected(model, item) if isinstance(item, RouterLBRule) else why_unassignable(model, item)
     if not reason and (error := controller_error(model, item)):

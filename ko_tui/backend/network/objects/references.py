@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator
+from collections.abc import Hashable, Iterable, Iterator
 
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.model.ages import is_established
 from ko_tui.backend.model.facts.pod_events import awaits_controller
+from ko_tui.backend.model.links import all_targets, broken_link, is_missing, referrers
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import ObjectKey, Problem
 from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.network.objects.links import all_targets, broken_link, is_missing, referrers
 from ko_tui.backend.network.objects.readiness import is_unready
 from ko_tui.backend.network.objects.subject import OBJECT_DELAY, ObjectProblem, Outlier, needs_network
 from ko_tui.texts.i18n import N_, tr
@@ -54,9 +54,12 @@ class BrokenReference(ObjectProblem, frozen=True):
         usual = N_("Create {target} {refers_to}, or correct the reference: {command}")
         return facts | {"fix": tr(_ADVICE.get((self.subject.kind, self.target), usual), **facts)}
 
+    def objects(self, model: Model) -> Iterable[ObjectKey]:
+        return self.subject.object, (self.target, self.refers_to)
+
     def explains(self, other: Problem) -> bool:
-        ends = self.subject.identity, (self.target, self.refers_to)
-        return isinstance(other, ObjectProblem) and other.waits_for in ends
+        ends = {self.subject.object, (self.target, self.refers_to)}
+        return isinstance(other, ObjectProblem) and not ends.isdisjoint(other.waits_for)
 
 
 class BrokenPodReference(BrokenReference, frozen=True):
@@ -75,10 +78,10 @@ def _with_missing_targets(model: Model) -> Iterator[Outlier]:
 
 
 class Referrer(ObjectSubject, frozen=True):
-    """A pod, for the check of its references alone. As an Outlier, it would need all IP objects."""
+    """An object, for the check of its references alone. As an Outlier, it would need all IP objects."""
 
 
-@Referrer.check_kinds(Pod)
+@Referrer.check_kinds(*KINDS.values())
 @Outlier.check_kinds(*KINDS.values())
 def check_references(model: Model, subject: ObjectSubject, item: TypedObject) -> Iterator[Problem]:
     """Check that the objects exist that an object refers to. For one that is not ready, that problem names them."""

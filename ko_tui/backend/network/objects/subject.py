@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Hashable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from typing import ClassVar
 
@@ -11,11 +11,11 @@ from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.ips import IP
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KINDS, KUBE_OVN_KINDS
+from ko_tui.backend.model.links import links_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.network.objects.links import links_of
 
 OBJECT_DELAY = 2.0  # seconds in which kube-ovn-controller updates the objects that depend on a changed one
 CHECKED_KINDS = {name: kind for name, kind in KUBE_OVN_KINDS.items() if kind is not IP}
@@ -60,11 +60,6 @@ class ObjectProblem(Problem, frozen=True):
 
     subject: ObjectSubject
     verb: ClassVar[str] = ""
-
-    @property
-    def waits_for(self) -> Hashable:
-        """The kind and the name of the object that is missing or unusable, if that is its reason."""
-        return None
 
     def facts(self) -> dict[str, object]:
         subject = self.subject

@@ -15,9 +15,10 @@ from ko_tui.backend.model.facts.ports import binding, kubelet_failures, unbound_
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import Capability, Problem
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.model.vms.guest import other_launchers
+from ko_tui.backend.network.nodes.daemons import NEEDS_FLOWS
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
 from ko_tui.backend.network.ports.migration import (
     MigrationProblem,
@@ -33,6 +34,7 @@ from ko_tui.texts.i18n import N_, tr
 
 class Unbound(PortProblem, frozen=True):
     key = "port.unbound"
+    requires = NEEDS_FLOWS
     is_in_flows = True
     delay = CONTROLLER_DELAY
     title = N_("The port of {name} is not bound to any node")
@@ -50,6 +52,7 @@ class Unexplained(Unbound, frozen=True):
 
 
 class Unplugged(Unbound, frozen=True):
+    requires = Capability.NODE | Capability.SWITCH
     title = N_("{name} has no network: no working interface on {node}")
     brief = N_("no interface on the node")
     evidence = "{error}"
@@ -58,6 +61,7 @@ class Unplugged(Unbound, frozen=True):
 
 
 class NeverPlugged(Unplugged, frozen=True):
+    requires = NEEDS_FLOWS | Capability.CNI
     effect = N_("kube-ovn-cni has not connected the pod.")
     advice = N_("The kubelet retries every few seconds. Read the error in the log of kube-ovn-cni on {node}.")
 
@@ -87,6 +91,7 @@ class NodeUnbound(Unbound, frozen=True):
 
 class Reserved(Unbound, frozen=True):
     key = "port.reserved"
+    requires = Capability.NONE
     is_central = True
     title = N_("{name} runs on {node}, but its port is reserved for {requested}")
     many = N_("The ports of {count} pods are reserved for other nodes")
@@ -101,6 +106,7 @@ class Reserved(Unbound, frozen=True):
 
 class NotStarted(Unbound, frozen=True):
     key = "pod.not_started"
+    requires = Capability.NODE | Capability.CNI
     severity = Severity.INFO
     delay = 0.0
     title = N_("{name} is not connected yet: the kubelet has not started it")

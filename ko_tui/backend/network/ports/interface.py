@@ -8,6 +8,7 @@ from ko_tui.backend.model.facts.nodes import bridge
 from ko_tui.backend.model.facts.ports import binding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.nodes.daemons import NEEDS_FLOWS
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
 from ko_tui.backend.network.ports.binding import NodeUnbound, is_bound_to
 from ko_tui.backend.network.ports.inside import InsidePod
@@ -56,6 +57,7 @@ class NotUp(PortProblem, frozen=True):
     """ovn-controller sets Port_Binding.up once all flows of the port are installed (ovn-sb(5))."""
 
     key = "port.not_up"
+    requires = NEEDS_FLOWS
     verdict = Effect.MAY_STOP
     delay = CONTROLLER_DELAY
     title = N_("ovn-controller on {node} has not installed the flows of port {port}")

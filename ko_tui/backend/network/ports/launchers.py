@@ -43,7 +43,7 @@ _NAT_RULES = {
 
 
 class Launcher(ObjectSubject, frozen=True):
-    """The pod of a VM, for the checks that do not decide about a packet. No trace runs them."""
+    """The pod of a VM, for the checks that do not decide about a packet."""
 
     @classmethod
     def all(cls, model: Model) -> Iterator[Self]:

@@ -68,9 +68,6 @@ class TargetNotRequested(PortProblem, frozen=True):
         """kube-ovn-cni waits for the binding before it sets the link up."""
         return isinstance(other, LinkProblem)
 
-    def resolves(self, other: Problem) -> bool:
-        return True
-
 
 class MigrationsIgnored(TargetNotRequested, frozen=True):
     advice = N_(
@@ -168,9 +165,6 @@ class OnTwoNodes(MigrationProblem, frozen=True):
 
     def explains(self, other: Problem) -> bool:
         return isinstance(other, DeadFloatingIp)
-
-    def resolves(self, other: Problem) -> bool:
-        return True
 
 
 class Unpinned(MigrationProblem, frozen=True):

@@ -67,7 +67,7 @@ class RecordsDiffer(PortProblem, frozen=True):
 
 
 class NicRecords(Nic, frozen=True):
-    """A NIC, for the comparison of its records. No trace runs that."""
+    """A NIC, for the comparison of its records. That decides no trace."""
 
     @classmethod
     def all(cls, model: Model) -> Iterable[Self]:

@@ -6,8 +6,9 @@ import shlex
 from collections.abc import Iterable
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import ADDRESS, ObjectKey, Problem
 from ko_tui.backend.network.difference import Difference, nbctl_command
 from ko_tui.backend.network.ports.records import RecordsDiffer
 from ko_tui.backend.network.ports.rows import Missing, SharedAddress, WrongMac
@@ -19,9 +20,8 @@ class PortDifference(Difference, frozen=True, kw_only=True):
 
     nic: Endpoint
 
-    @property
-    def related(self) -> Iterable[str]:
-        return self.nic.key, *self.actual.split()
+    def objects(self, model: Model) -> Iterable[ObjectKey]:
+        return *super().objects(model), *((ADDRESS, word) for word in self.actual.split())
 
     def facts(self) -> dict[str, object]:
         nic = self.nic

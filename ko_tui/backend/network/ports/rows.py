@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from ko_tui.backend.access.cluster.endpoints import logical_port
 from ko_tui.backend.access.kinds.ips import IP
@@ -18,7 +18,7 @@ from ko_tui.backend.model.facts.ports import (
 )
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import ADDRESS, Capability, ObjectKey, Problem
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
 from ko_tui.backend.network.ports.records import RecordsDiffer
@@ -29,6 +29,7 @@ from ko_tui.texts.i18n import N_
 
 class Missing(PortProblem, frozen=True):
     key = "port.missing"
+    requires = Capability.NORTHD
     is_central = True
     is_in_flows = True
     delay = CONTROLLER_DELAY
@@ -122,6 +123,10 @@ class SharedAddress(PortProblem, frozen=True):
     @property
     def label(self) -> str:
         return self.address
+
+    @property
+    def waits_for(self) -> Sequence[ObjectKey]:
+        return [(ADDRESS, self.address)]
 
     def affects(self, path: PacketPath) -> bool:
         return self.address in path.addresses

@@ -21,7 +21,7 @@ from ko_tui.backend.model.facts.ports import (
 )
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.problem import ROW, ObjectKey, Problem, Subject
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.subject import NodeSubject
@@ -48,6 +48,10 @@ class Port(Subject, frozen=True):
         with suppress(UnreadError):
             names.difference_update(nic.lsp for nic in all_endpoints(model) if needs_port(nic))
         return map(cls.named, sorted(names))
+
+    @property
+    def object(self) -> ObjectKey:
+        return self.owner.key if self.owner else (ROW, self.port)
 
 
 class Nic(Port, frozen=True, cache_hash=True):

@@ -17,7 +17,7 @@ from ko_tui.backend.access.source import ENDPOINT_SLICES
 from ko_tui.backend.model.facts.controller import controller_flags
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.names.lookup import pods_of
-from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.problem import Capability, Problem, Subject
 from ko_tui.backend.model.shared_facts import question_fact
 from ko_tui.backend.network.services.backends import (
     SERVICE_NAME_LABEL,
@@ -35,6 +35,7 @@ class NoEndpoints(Problem, frozen=True):
     """That is normal for a Service that is scaled to zero."""
 
     key = "service.empty"
+    requires = Capability.READY
     severity = Severity.INFO
     verdict = Effect.STOPS
     title = N_("Service {name} has no ready endpoints")

@@ -16,12 +16,13 @@ from ko_tui.backend.model.facts.northd import northd_release
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import Capability, Problem
 from ko_tui.backend.model.rows import northbound_rows, read_rows
-from ko_tui.backend.network.services.endpoints import backend_pods, current_endpoints
+from ko_tui.backend.network.services.backends import backends_in
+from ko_tui.backend.network.services.endpoints import backend_pods, current_endpoints, service_slices
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.ovsdb.rows import Row, many
-from ko_tui.ovn.packet import host_of
+from ko_tui.ovn.packet import host_of, with_port
 from ko_tui.texts.i18n import N_
 
 _FIRST_TO_START_OFFLINE = (26, 9)  # in 26.03.1, a new endpoint gets traffic until it fails
@@ -31,6 +32,7 @@ _DEFAULTS = {"interval": 5, "timeout": 3, "success_count": 1}
 
 class Offline(Problem, frozen=True):
     key = "service.offline"
+    requires = Capability.READY
     verdict = Effect.STOPS
     title = N_("OVN's health check has removed endpoints of svc/{name}: {addresses}")
     many = N_("OVN's health checks have removed endpoints of {count} Services")
@@ -40,6 +42,15 @@ class Offline(Problem, frozen=True):
         "Service_Monitor status=offline"
     )
     addresses: tuple[str, ...]
+
+
+class MetricsOffline(Offline, frozen=True):
+    """Only ports with "metrics" in their name fail, so the Service's own traffic passes."""
+
+    severity = Severity.INFO
+    title = N_("OVN's health check has removed the metrics port of svc/{name}: {addresses}")
+    many = N_("OVN's health checks have removed the metrics ports of {count} Services")
+    brief = ""
 
 
 class NotYetOnline(Offline, frozen=True):
@@ -89,12 +100,15 @@ def _offline_endpoints(model: Model, subject: ObjectSubject, service: Endpoint) 
     ]
     if not monitors:
         return ()
-    addresses = tuple(sorted({str(row["ip"]) for row in monitors}))
+    addresses = tuple(sorted({with_port(str(row["ip"]), row["port"]) for row in monitors}))
     if northd_release(cluster) >= _FIRST_TO_START_OFFLINE:
         wait = max(seconds_to_pass(row) - _age(cluster, service, str(row["ip"])) for row in monitors)
         if wait >= 1:
             return [NotYetOnline(subject, addresses, round(wait))]
-    return [Offline(subject, addresses)]
+    backends = backends_in(service_slices(cluster, service.namespace, service.name))
+    metrics = {port for backend in backends for name, port in backend.ports.items() if "metrics" in name}
+    variant = MetricsOffline if all(row["port"] in metrics for row in monitors) else Offline
+    return [variant(subject, addresses)]
 
 
 def _is_of_other_port(model: Model, service: Endpoint, monitor: Row) -> bool:

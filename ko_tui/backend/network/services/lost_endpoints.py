@@ -44,6 +44,7 @@ _FormerBackends = Mapping[str, Mapping[str, float]]
 
 class LostEndpoints(Problem, frozen=True):
     key = "service.lost_endpoints"
+    requires = NoEndpoints.requires
     title = NoEndpoints.title
     many = NoEndpoints.many
     brief = N_("no ready endpoints")

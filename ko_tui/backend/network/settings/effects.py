@@ -8,9 +8,9 @@ from functools import partial
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.base import NatRuleObject, TypedObject
 from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.model.links import broken_link
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import UnreadError, read_or
-from ko_tui.backend.network.objects.links import broken_link
 from ko_tui.backend.network.settings.conditions import why_no_effect
 from ko_tui.backend.network.settings.fields import (
     FieldEffect,

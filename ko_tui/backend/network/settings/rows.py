@@ -15,11 +15,11 @@ from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.links import links_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.row_subjects import ObjectRows
 from ko_tui.backend.model.rows import address_set
 from ko_tui.backend.network.gateways.pods import pod_rules, rules_of, running_gateway_pods
-from ko_tui.backend.network.objects.links import links_of
 from ko_tui.backend.network.policies.acls import AclSpec
 from ko_tui.backend.network.policies.admin_policies import admin_policy_rows
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy

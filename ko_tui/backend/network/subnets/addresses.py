@@ -19,7 +19,7 @@ from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.object_subject import ObjectSubject
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import ADDRESS, ObjectKey, Problem
 from ko_tui.backend.model.unread import read_if_available
 from ko_tui.backend.network.objects.subject import OBJECT_DELAY, ObjectProblem, Outlier
 from ko_tui.backend.network.ports.rows import SharedAddress
@@ -102,9 +102,8 @@ class DuplicateAddress(AddressProblem, frozen=True):
     def label(self) -> str:
         return self.address
 
-    @property
-    def related(self) -> Iterable[str]:
-        return (self.address,)
+    def objects(self, model: Model) -> Iterable[ObjectKey]:
+        return self.subject.object, (ADDRESS, self.address)
 
     def explains(self, other: Problem) -> bool:
         return isinstance(other, SharedAddress) and other.address == self.address

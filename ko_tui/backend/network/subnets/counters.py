@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 
 from ko_tui.backend.access.kinds.ips import IP
 from ko_tui.backend.access.kinds.registry import HOLDER_KINDS
@@ -11,10 +11,10 @@ from ko_tui.backend.model.ages import is_established, is_within
 from ko_tui.backend.model.fact import derived
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import join_first
+from ko_tui.backend.model.links import referrers
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
-from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.network.objects.links import referrers
+from ko_tui.backend.model.problem import Capability, Problem
 from ko_tui.backend.network.objects.subject import OBJECT_DELAY, ObjectProblem, ObjectStatus
 from ko_tui.backend.network.subnets.claims import (
     RESERVED_LABEL,
@@ -80,6 +80,7 @@ class JoinSubnetNearlyFull(JoinSubnetFull, frozen=True):
 
 class Miscounted(ObjectProblem, frozen=True):
     key = "subnet.counter"
+    requires = Capability.CONTROLLER
     severity = Severity.INFO
     delay = OBJECT_DELAY
     title = N_("Subnet {name} has a wrong count of used addresses")
@@ -92,10 +93,6 @@ class Miscounted(ObjectProblem, frozen=True):
     )
     counted: int
     actual: int
-
-    @property
-    def related(self) -> Iterable[str]:
-        return (self.subject.name,)
 
     def explains(self, other: Problem) -> bool:
         return isinstance(other, SubnetFull) and other.about == self.about and self.counted > self.actual

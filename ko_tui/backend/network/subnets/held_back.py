@@ -35,10 +35,6 @@ class NodeInSubnet(ObjectProblem, frozen=True):
     subnet: str
     cidr: str
 
-    @property
-    def related(self) -> Iterable[str]:
-        return (self.subject.name,)
-
     def explains(self, other: Problem) -> bool:
         return other.awaits_address == self.subject.name
 

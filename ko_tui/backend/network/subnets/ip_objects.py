@@ -14,11 +14,11 @@ from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.ages import is_established
 from ko_tui.backend.model.fact import derived
 from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.links import is_missing
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.object_subject import ObjectSubject
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import Capability, Problem
 from ko_tui.backend.model.vms.stopped import is_deleted
-from ko_tui.backend.network.objects.links import is_missing
 from ko_tui.backend.network.objects.subject import OBJECT_DELAY, ObjectProblem, Outlier, needs_network
 from ko_tui.backend.network.ports.records import RecordsDiffer
 from ko_tui.backend.network.subnets.claims import RESERVED_LABEL, SHARDS, Claim, claims_in, shards_of
@@ -29,6 +29,7 @@ from ko_tui.util.sharing import intern
 
 class OrphanedIp(ObjectProblem, frozen=True):
     key = "ip.orphan"
+    requires = Capability.CONTROLLER
     severity = Severity.INFO
     delay = OBJECT_DELAY
     verb = "delete"
@@ -49,10 +50,6 @@ class IpOfDeletedVm(OrphanedIp, frozen=True):
 
 class AddressMismatch(ObjectProblem, frozen=True):
     """A known way in which the records of a pod disagree."""
-
-    @property
-    def related(self) -> Iterable[str]:
-        return (self.subject.name,)
 
     def explains(self, other: Problem) -> bool:
         return isinstance(other, RecordsDiffer)

@@ -124,6 +124,7 @@ class ConnectionData(Struct, frozen=True, dict=True):
     shared: tuple[Hop, ...] = ()  # what all paths depend on, such as the DNS lookup
     attempts: tuple[Hop, ...] = ()  # what real packets did
     notes: tuple[Finding, ...] = ()
+    settings: tuple[Finding, ...] = ()  # behind the steps of the shown request
     offers_probe: bool = False
     datapath: DatapathTrace | None = None  # the shown request in the OpenFlow of the nodes
     attempt: Attempt | None = None

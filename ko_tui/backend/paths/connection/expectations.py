@@ -42,7 +42,11 @@ def check_exit(kernel: Kernel, routed: Routed, client: Endpoint) -> None:
             kernel.place, address=packet.destination, route=routed.route.description, family=packet.family
         )
     keeps_pod_address = client.kind != "node" and packet.source in client.ips
-    if keeps_pod_address and not subnets and has_nat_outgoing(model, client.switch):
+    if (
+        keeps_pod_address
+        and not subnets
+        and has_nat_outgoing(model, client.switch, packet.source, packet.destination)
+    ):
         _require_all_rules(kernel)
         _require_conntrack(kernel, Effect.MAY_STOP)
         raise faults.NO_MASQUERADE.at(kernel.place, address=packet.source, subnet=client.switch)

@@ -16,7 +16,7 @@ from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Basis, Effect, Part
 from ko_tui.ovn.packet import split_port
-from ko_tui.texts.i18n import join, tr
+from ko_tui.texts.i18n import N_, join, tr
 
 
 class PathEnds(Exception):
@@ -73,10 +73,15 @@ class PathRecord:
         """Add a part that cannot be read, and is taken to pass the packet."""
         self.current.append(Hop(part, place, text, basis=Basis.ASSUMED))
 
-    def add_wire(self, ping: PingTest | None = None) -> None:
-        """Add the physical network between two nodes, with the last ``ping`` that has tested it."""
+    def add_wire(self, ping: PingTest | None = None, tunnel: str = "") -> None:
+        """Add the physical network between two nodes, with the last ``ping`` that has tested it.
+
+        ``tunnel`` is the protocol and the port that it must pass.
+        """
         if ping is None:
-            self.assume(Part.WIRE, "", tr("not tested between the nodes; --probe tests it"))
+            text = N_("not tested between the nodes; --probe tests it")
+            text = N_("must pass {tunnel} between the nodes; not tested without --probe") if tunnel else text
+            self.assume(Part.WIRE, "", tr(text, tunnel=tunnel))
         elif ping.failures:
             self.add(
                 Part.WIRE,

@@ -22,7 +22,7 @@ from ko_tui.backend.paths.connection.devices import Direction, pass_device
 from ko_tui.backend.paths.connection.faults import AFTER_SYN
 from ko_tui.backend.paths.connection.legs import ack_plan, delivered_packet, packet_with
 from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, noting, reading
-from ko_tui.backend.paths.connection.tunnels import pass_tunnel, read_tunnel_bridge
+from ko_tui.backend.paths.connection.tunnels import pass_tunnel, read_tunnel_bridge, tunnel_port
 from ko_tui.backend.paths.connection.walk import Diversion, Walk
 from ko_tui.backend.paths.diagnosis.model import unconfirmed_drop
 from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, obstacle
@@ -255,7 +255,8 @@ def _pass_nodes(leg: Leg, trace: DatapathTrace | KoError, record: PathRecord) ->
             pass_tunnel(leg.model, before.sent.tunnel, before.node, after.node, record)
             if (ends := frozenset((before.node, after.node))) not in record.tunnels:  # a ping tests both ways
                 record.tunnels.add(ends)
-                record.add_wire(tunnel_ping(leg.model, before.node, after.node, leg.plan.packet.family))
+                ping = tunnel_ping(leg.model, before.node, after.node, leg.plan.packet.family)
+                record.add_wire(ping, "{} {}".format(*tunnel_port(leg.model, before.node)).upper())
         elif before.node != after.node:
             record.add_wire()
     return trace

@@ -15,6 +15,7 @@ from ko_tui.backend.paths.diagnosis.wording import worded
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.ovn.effects import Basis, Effect, Part
 from ko_tui.ovn.explain.model import ExplainedTrace, PathStep
+from ko_tui.texts.i18n import join
 
 
 def shown_trace(connection: ConnectionData, diagnosis: Diagnosis) -> ExplainedTrace:
@@ -38,6 +39,7 @@ def shown_trace(connection: ConnectionData, diagnosis: Diagnosis) -> ExplainedTr
     client = connection.plan.client
     return replace(
         flows,
+        cause=join("\n", filter(None, (flows.cause, *(setting.title for setting in connection.settings)))),
         steps_before=before,
         steps_after=[row for row in after if row not in before],
         client=client.display_key if before and client.key != connection.plan.source.key else "",

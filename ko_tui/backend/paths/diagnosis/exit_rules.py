@@ -209,18 +209,20 @@ def leaves_ovn(trace: TracedPacket, model: Model) -> Finding | None:
     finding = _direct_request_leaves(trace, model) if misses_destination(trace) else None
     if finding is None or finding.key != "leaves" or not read_or(False, is_up_to_nat_outgoing, trace, model):
         return finding
-    nat_outgoing = has_nat_outgoing(model, trace.source.switch)
-    if nat_outgoing is None:
+    subnet = read_or(None, model.object, Subnet, trace.source.switch)
+    if subnet is None:
         return finding
-    if nat_outgoing:
-        template = N_(
-            "Leaves from {place} for {address} with the node's address: subnet {subnet} has natOutgoing."
-        )
-    else:
-        template = N_(
-            "Leaves from {place} for {address} with the pod's address: subnet {subnet} has no natOutgoing."
-        )
-    title = tr(template, subnet=trace.source.switch, **finding.facts)
+    nat_outgoing, rule = subnet.nat_outgoing_for(trace.packet.ip_src, trace.packet.ip_dst)
+    setting = (
+        N_("subnet {subnet} has natOutgoing") if nat_outgoing else N_("subnet {subnet} has no natOutgoing")
+    )
+    setting = N_("rule {rule} of natOutgoingPolicyRules in subnet {subnet}") if rule else setting
+    template = (
+        N_("Leaves from {place} for {address} with the node's address: {setting}.")
+        if nat_outgoing
+        else N_("Leaves from {place} for {address} with the pod's address: {setting}.")
+    )
+    title = tr(template, setting=tr(setting, subnet=subnet.name, rule=rule), **finding.facts)
     return replace(finding, title=title, facts={**finding.facts, "nat_outgoing": nat_outgoing})
 
 
@@ -239,10 +241,10 @@ def is_up_to_nat_outgoing(trace: TracedPacket, model: Model) -> bool:
     )
 
 
-def has_nat_outgoing(model: Model, name: str) -> bool | None:
-    """Return whether nodes masquerade a subnet's traffic; None if unread, or if the subnet has exceptions."""
+def has_nat_outgoing(model: Model, name: str, source: str, destination: str) -> bool | None:
+    """Return whether nodes masquerade a packet from a subnet; None if that cannot be read."""
     subnet = read_or(None, model.object, Subnet, name)
-    return subnet.spec.nat_outgoing if subnet and not subnet.has_nat_exceptions else None
+    return subnet.nat_outgoing_for(source, destination)[0] if subnet else None
 
 
 def _service_request_leaves(trace: TracedPacket) -> Finding | None:

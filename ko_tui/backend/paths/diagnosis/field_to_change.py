@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.model.facts.controller_flags import SET_FLAG
@@ -23,6 +25,9 @@ from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.texts.i18n import N_, tr
 
+if TYPE_CHECKING:
+    from ko_tui.backend.network.origins import Origin
+
 FIELD = "field"  # the key of the finding, and of its next step
 _DROPPING_CAUSES = frozenset({"router_policy", "discard_route", "subnet_acl", "private_subnet"})
 _WRONG_WAY = frozenset({"own_hop", "unowned_address", "rerouted_out", "routed_out"})
@@ -41,7 +46,8 @@ def field_to_change(
     if key == "no_route" or (decision.is_by_flows and takes_fallback_route(trace, model)):
         return _missing_route(trace, model)
     step = _deciding_stage(trace, key, cause.key if cause else "")
-    return _origin(trace, model, step) if step else None
+    origin = origin_of_stage(trace, model, step) if step else None
+    return _edit(_COMES_FROM, origin.owner, ", ".join(origin.fields)) if origin else None
 
 
 def _deciding_stage(trace: TracedPacket, reason: str, cause: str) -> ExplainedStage | None:
@@ -56,14 +62,15 @@ def _deciding_stage(trace: TracedPacket, reason: str, cause: str) -> ExplainedSt
     return None
 
 
-def _origin(trace: TracedPacket, model: Model, step: ExplainedStage) -> Finding | None:
+def origin_of_stage(trace: TracedPacket, model: Model, step: ExplainedStage) -> Origin | None:
+    """Return the object and the fields behind the flow of a stage; None if it has no field. Raises KoError."""
     from ko_tui.backend.network.origins import origin_of  # loads all writers
 
     cookie = step.stage.uuid
     row = flow_objects(model.cluster, [cookie]).get(cookie) if cookie else None
     pod = trace.source.pod_key if trace.source.kind in WORKLOAD_KINDS else ""
     origin = origin_of(model, row, step.datapath, pod) if row else None
-    return _edit(_COMES_FROM, origin.owner, ", ".join(origin.fields)) if origin and origin.fields else None
+    return origin if origin and origin.fields else None
 
 
 def _missing_route(trace: TracedPacket, model: Model) -> Finding | None:

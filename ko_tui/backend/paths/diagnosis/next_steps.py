@@ -81,7 +81,11 @@ def _at_node(trace: TracedPacket, node: str, model: Model) -> NextStep:
         return next_step("node_itself")
     source = trace.source
     packet = trace.packet
-    nat_outgoing = has_nat_outgoing(model, source.switch) if source.kind != "node" else None
+    nat_outgoing = (
+        has_nat_outgoing(model, source.switch, packet.ip_src, packet.ip_dst)
+        if source.kind != "node"
+        else None
+    )
     return next_step(
         _FORWARDING_STEPS[nat_outgoing],
         node=node,

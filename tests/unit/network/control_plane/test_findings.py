@@ -561,7 +561,7 @@ def test_a_node_that_is_lost_is_the_only_cause() -> None:
 def test_a_part_that_crashes_is_told_once_with_its_log() -> None:
     given = healthy()
     down = ("ovs-ovn-x", "CrashLoopBackOff after 7 restarts, on n2")
-    given.all_components = [ComponentHealth("ovs-ovn", "DaemonSet", 2, 1, 2, 7, down=down)]
+    given.all_components = [ComponentHealth("ovs-ovn", "DaemonSet", 2, 0, 2, 7, down=down)]
     given.others = [OvsPodNotReady(N2, "ovs-ovn-x is not ready.")]
     finding, *others = findings_for(given)
     assert (

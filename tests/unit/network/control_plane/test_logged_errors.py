@@ -157,7 +157,7 @@ def test_a_plugin_that_its_probe_kills(text: str, hangs: bool) -> None:
 
 
 @pytest.mark.parametrize(
-    ("minutes", "keys"), [((3, 2, 0), ["log.error"]), ((0, 0, 0), []), ((40, 30, 20), [])]
+    ("minutes", "keys"), [((3, 2, 0), ["log.object"]), ((0, 0, 0), []), ((40, 30, 20), [])]
 )
 def test_an_error_of_a_ready_controller(
     cluster: ChangedCluster, minutes: tuple[int, ...], keys: list[str]
@@ -217,4 +217,4 @@ def test_a_logged_lack_of_a_tunnel_is_checked(cluster: ChangedCluster, has_tunne
     log = "".join(f"{time} {time[:-1]}.000Z|00001|{text}\n" for time in times)
     cluster.set_log(session.ovs("kube-ovn-worker").name, log)
     problems = check_logs(Model(session), NodeLogs("kube-ovn-worker", "kube-ovn-worker"))
-    assert [problem.key for problem in problems] == ([] if has_tunnel else ["log.repeated"])
+    assert [problem.key for problem in problems] == ([] if has_tunnel else ["log.known"])

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.access.kinds.registry import KINDS, KUBE_OVN_KINDS
 from ko_tui.backend.access.source import Cancel, ForbiddenError, Listing, Resource
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.finding import is_consequence
@@ -91,7 +91,7 @@ def test_every_field_of_a_reference_is_in_the_crds() -> None:
         crd["spec"]["names"]["kind"]: crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
         for crd in load_crds(RELEASES[-1])
     }
-    for kind in KINDS:
+    for kind in KUBE_OVN_KINDS:
         references = KINDS[kind].references
         for reference in (reference for reference in references if not reference.is_annotation):
             schema = schemas[kind]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import ClassVar
 
 from ko_tui.backend.access.kinds.attachments import Attachment, parse_attachments
@@ -12,6 +12,7 @@ from ko_tui.backend.access.kinds.pods import NETWORK_ANNOTATIONS, NetworkAttachm
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.model.problem import ObjectKey
 from ko_tui.backend.network.subnets.refusals.subject import Refusal, find_named
 from ko_tui.ovn.addresses import is_plain_address
 from ko_tui.texts.i18n import N_, tr
@@ -68,8 +69,8 @@ class MissingObject(Refusal, frozen=True):
     annotation: str
 
     @property
-    def waits_for(self) -> Hashable:
-        return self.kind, self.name
+    def waits_for(self) -> Sequence[ObjectKey]:
+        return [(self.kind, self.name)]
 
 
 def _are_addresses(text: str) -> bool:

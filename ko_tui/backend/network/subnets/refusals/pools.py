@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import ClassVar
 
 from ko_tui.backend.access.kinds.ips import IPPool
@@ -11,6 +11,7 @@ from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.model.problem import ObjectKey
 from ko_tui.backend.network.subnets.refusals.annotations import MissingObject
 from ko_tui.backend.network.subnets.refusals.subject import (
     CONFLICT,
@@ -32,8 +33,8 @@ class FullPool(Refusal, frozen=True):
     name: str
 
     @property
-    def waits_for(self) -> Hashable:
-        return "IPPool", self.name
+    def waits_for(self) -> Sequence[ObjectKey]:
+        return [("IPPool", self.name)]
 
 
 class EmptyPool(FullPool, frozen=True):

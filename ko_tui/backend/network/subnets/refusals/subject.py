@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Iterator, Sequence
-from contextlib import suppress
 from itertools import count
 from typing import ClassVar, Self
 
@@ -13,7 +12,6 @@ from msgspec.structs import astuple
 from ko_tui.backend.access.cluster.endpoints import Endpoint, has_port, nics_of_pod
 from ko_tui.backend.access.kinds.attachments import OBJECT_NAME
 from ko_tui.backend.access.kinds.base import ObjectT
-from ko_tui.backend.access.kinds.ips import IPPool
 from ko_tui.backend.access.kinds.pods import Namespace, Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
@@ -23,9 +21,8 @@ from ko_tui.backend.model.facts.pod_events import awaits_controller, awaits_plug
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
-from ko_tui.backend.model.problem import Problem, Subject
-from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.network.objects.subject import ObjectProblem, ObjectStatus, Outlier
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.objects.subject import ObjectProblem
 from ko_tui.ovn.addresses import split_list
 from ko_tui.texts.i18n import N_
 from ko_tui.util.regex import regex
@@ -38,21 +35,11 @@ OUT_OF_RANGE = "AddressOutOfRange"
 
 
 class PendingPod(ObjectSubject, frozen=True):
-    """A pod that should have an address by now. It depends on its namespace, subnets and pool."""
+    """A pod that should have an address by now."""
 
     @classmethod
     def all(cls, model: Model) -> Iterator[Self]:
         return (cls(nic.pod_key, nic.node, Pod.kind) for nic in _overdue_pods(model))
-
-    def depends_on(self, model: Model) -> Iterator[Subject]:
-        with suppress(UnreadError):  # its check reports that
-            if pod := model.object(Pod, self.name):
-                yield Outlier.named(Namespace, pod.namespace)
-                for nic in nics_of_pod(pod):
-                    for name in subnet_names(model, pod, nic.provider):
-                        yield from (ObjectStatus.named(Subnet, name), Outlier.named(Subnet, name))
-                    if pool := find_named(model, IPPool, requested(model, pod, nic.provider, "ip_pool")):
-                        yield ObjectStatus.of(pool)
 
 
 class Refusal(ObjectProblem, frozen=True):
@@ -65,10 +52,6 @@ class Refusal(ObjectProblem, frozen=True):
     @property
     def group(self) -> Hashable:
         return type(self), astuple(self)[1:]  # all but the subject
-
-    @property
-    def related(self) -> Iterable[str]:
-        return (self.subject.name,)
 
     def merged_facts(self, group: Sequence[Self]) -> dict[str, object]:
         return {"pods": join_first([problem.label for problem in group], ", ")}

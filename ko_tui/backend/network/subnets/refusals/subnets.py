@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import ClassVar
 
 from ko_tui.backend.access.kinds.ips import IPPool
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.model.links import is_missing
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
-from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.network.objects.links import is_missing
+from ko_tui.backend.model.problem import ObjectKey, Problem
 from ko_tui.backend.network.objects.subject import ObjectStatus
 from ko_tui.backend.network.subnets.counters import check_free
 from ko_tui.backend.network.subnets.refusals.annotations import MissingObject
@@ -46,8 +46,8 @@ class UnusableSubnet(Refusal, frozen=True):
     subnet: str
 
     @property
-    def waits_for(self) -> Hashable:
-        return "Subnet", self.subnet
+    def waits_for(self) -> Sequence[ObjectKey]:
+        return [("Subnet", self.subnet)]
 
 
 class MissingParent(UnusableSubnet, frozen=True):

@@ -7,8 +7,9 @@ from typing import ClassVar
 
 from ko_tui.backend.model.facts.nat import Translation
 from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import ROW, ObjectKey, Problem
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.gateways.routes import DeadRoute
 from ko_tui.backend.network.ports.rows import Disabled
@@ -34,9 +35,8 @@ class RoutingDifference(Difference, frozen=True, kw_only=True):
 
     advice = "{fix}"
 
-    @property
-    def related(self) -> Iterable[str]:
-        return self.row, self.router
+    def objects(self, model: Model) -> Iterable[ObjectKey]:
+        return *super().objects(model), (ROW, self.row), (ROW, self.router)
 
     def explains(self, other: Problem) -> bool:
         if isinstance(other, DeadRoute):

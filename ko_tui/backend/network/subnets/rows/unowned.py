@@ -17,7 +17,7 @@ from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.facts.static_routes import LEARNED_ROUTE_ID, POD_GATEWAY_PRIORITY
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Index, Model
-from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.problem import ADDRESS, ObjectKey, Problem, Subject
 from ko_tui.backend.model.releases import always_shares_balancers, is_recorded
 from ko_tui.backend.model.row_subjects import TableRow, row_subject
 from ko_tui.backend.network.difference import Difference, last_change, nbctl_command
@@ -90,9 +90,8 @@ class FormerRouter(Difference, frozen=True, kw_only=True):
     vpc: str
     networks: Sequence[str]
 
-    @property
-    def related(self) -> Iterable[str]:
-        return [network.partition("/")[0] for network in self.networks]
+    def objects(self, model: Model) -> Iterable[ObjectKey]:
+        return *super().objects(model), *((ADDRESS, network.partition("/")[0]) for network in self.networks)
 
     def explains(self, other: Problem) -> bool:
         return isinstance(other, SharedAddress) and self.row in other.owners

@@ -1,13 +1,13 @@
 """Follow the ``references`` of the kinds. Source: Kube-OVN 1.14 to 1.16, its CRDs and pkg/controller.
 
-Some fields may name an object before it exists, and are left out: the namespaces of a Subnet, Vpc or IPPool, the
-nodes that a ProviderNetwork excludes, and the attachment in a Subnet's provider.
+The namespaces of a Subnet, Vpc or IPPool and the nodes that a ProviderNetwork excludes are not references.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from functools import lru_cache
+from itertools import chain
 from typing import Any, NamedTuple
 
 from ko_tui.backend.access.kinds.attachments import parse_attachments
@@ -50,7 +50,7 @@ def _fields(kind: str, annotations: tuple[str, ...]) -> Sequence[tuple[Reference
 
 def _names(item: TypedObject, reference: ReferenceField, field: str) -> Iterable[str]:
     if not reference.is_annotation:
-        return _spec_values(item.raw.spec, field, reference.when)
+        return chain.from_iterable(map(reference.parse, _spec_values(item.raw.spec, field, reference.when)))
     if reference.field in NETWORK_ANNOTATIONS:
         return map("/".join, parse_attachments(Pod(item.raw), reference.field) or ())
     return filter(None, map(str.strip, item.annotations[field].split(",")))
@@ -75,12 +75,13 @@ def _has_value(fields: Any, name: str, *values: str) -> bool:
 
 
 def _entries(item: TypedObject) -> Iterator[tuple[Hashable, Any]]:
-    """Yield an object under each of its targets, and these under None."""
+    """Yield an object under each of its targets, and those that must exist under None."""
     for reference, field in _fields(item.kind, tuple(item.metadata.annotations)):
         for name in _names(item, reference, field):
             target = reference.target, name
             yield target, item.key
-            yield None, target
+            if reference.effect:
+                yield None, target
 
 
 _INDEXES = {kind: Index(name, _entries) for name, kind in KINDS.items() if kind.references}
@@ -92,14 +93,15 @@ def referrers(model: Model, kind: type[TypedObject], target: str, name: str) -> 
 
 
 def all_targets(model: Model, kind: type[TypedObject]) -> Collection[tuple[str, str]]:
-    """Return the kind and the name of each object that some object of a kind refers to."""
+    """Return the kind and the name of each object that must exist for some object of a kind."""
     return model.lookup(_INDEXES[kind], None)
 
 
 def broken_link(model: Model, item: TypedObject) -> ObjectLink | None:
     """Return the first reference of an object to one that does not exist, or None."""
     for link in links_of(item):
-        if is_missing(model, link.kind, link.name) and not _is_found_by_multus(model, item, link):
+        is_required = link.reference.effect and not _is_found_by_multus(model, item, link)
+        if is_required and is_missing(model, link.kind, link.name):
             return link
     return None
 

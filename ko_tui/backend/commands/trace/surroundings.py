@@ -1,0 +1,158 @@
+"""Add to a trace the settings on its path, the problems of all that it depends on, and recent changes of these."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from functools import partial
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.access.kinds.services import Service
+from ko_tui.backend.access.replicas.database_size import SMALL_MB
+from ko_tui.backend.model.ages import last_edit
+from ko_tui.backend.model.budget import Budget
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.dependencies import dependencies, object_of
+from ko_tui.backend.model.facts.clock import cluster_now
+from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.names.lookup import find_source
+from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.model.packet_findings import info_note
+from ko_tui.backend.model.problem import ObjectKey
+from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.network.dependency_checks import first_findings, related_problems
+from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.connection.settings import path_settings, physical_network, subnet_with_range
+from ko_tui.backend.paths.diagnosis.model import CHANGE_NOTE
+from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.texts.i18n import N_, format_duration, join, tr
+
+if TYPE_CHECKING:
+    from ko_tui.ovn.explain.changes.northbound import ObjectChange
+
+RECENT_SECONDS = 3600
+MAX_CHANGES = 2
+
+
+def with_surroundings(cluster: Cluster, result: Connection, *, ovn_only: bool = False) -> Connection:
+    """Return a connection with these facts. They do not change its outcome. Raises only when cancelled.
+
+    Logs, rows and the control plane are read only if it fails, is not checked, or has a doubt. The database's log is
+    read unless the connection works from socket to socket.
+    """
+    model = Model(cluster, is_narrow=True, budget=Budget()) if ovn_only else current_model(cluster)
+    keys = list(_path_objects(model, result))
+    stated = [*result.diagnosis.findings, *result.diagnosis.causes]
+    has_doubt = any(note.severity is Severity.WARNING for note in result.diagnosis.notes)
+    is_open = has_doubt or result.outcome in (Outcome.FAILS, Outcome.NOT_CHECKED)
+    problems = problem_notes(model, keys, stated, is_thorough=is_open and not ovn_only)
+    if (service := result.plan.service).kind == "service":
+        keys.append((Service.kind, service.title))
+    changes = change_notes(model, keys, reads_log=not (result.works and result.path.is_read))
+    return replace(result.noting(*problems, *changes), settings=tuple(path_settings(model, result)))
+
+
+def sender_notes(cluster: Cluster, request: TraceRequest, stated: Finding) -> list[Finding]:
+    """Return the same facts for a packet that is not sent. Raises KoError."""
+    model = current_model(cluster)
+    source = find_source(cluster, request.source, request.namespace)
+    keys = list(_end_objects([source]))
+    network = physical_network(model, source.switch, [source.node])
+    return [
+        *problem_notes(model, keys, [stated], is_thorough=True),
+        *([info_note("path.setting", network)] if network else []),
+        *change_notes(model, keys, reads_log=True),
+    ]
+
+
+def _path_objects(model: Model, result: Connection) -> Iterator[ObjectKey]:
+    """Yield the objects that the shown path passes. The Subnets and Vpcs of its pods follow from those."""
+    legs = result.path.all_legs
+    plans = (leg.plan for leg in legs)
+    pods = list(_end_objects(end for plan in plans for end in (plan.client, plan.source, plan.destination)))
+    yield from pods
+    if result.plan.service.kind == "service" and not result.works:
+        yield Service.kind, result.plan.service.title
+    if (cause := result.diagnosis.cause_object) and cause.kind in KINDS:
+        yield cause.key
+    known = dependencies(model, pods)
+    for leg in legs:
+        yield from (("Node", node) for node in leg.flows.nodes)
+        names = dict.fromkeys((stage.stage.name[:2], stage.datapath) for stage in leg.flows.stages)
+        datapaths = (("Vpc" if prefix == "lr" else "Subnet", name) for prefix, name in names)
+        yield from (key for key in datapaths if key not in known)
+        if subnet := read_or(None, subnet_with_range, model, leg.traced):
+            yield subnet.kind, subnet.name
+
+
+def _end_objects(ends: Iterable[Endpoint]) -> Iterator[ObjectKey]:
+    for end in ends:
+        if end.kind == "node":
+            yield "Node", end.node
+        elif end.namespace and end.kind != "service":
+            yield Pod.kind, end.pod_key
+
+
+def problem_notes(
+    model: Model, keys: Collection[ObjectKey], stated: Sequence[Finding], *, is_thorough: bool
+) -> list[Finding]:
+    """Return a note for each first cause among the problems of some objects, unless it is ``stated`` already."""
+    related = related_problems(model, keys, is_thorough=is_thorough)
+    known = {finding.key for finding in stated}
+    deciding = (problem for problem in related.problems if problem.key == stated[0].key)
+    causes = {cause.key for cause in map(related.result.causes.get, deciding) if cause}
+    notes = []
+    for finding in sorted(first_findings(model, related.roots), key=lambda each: each.key not in causes):
+        label = N_("Cause: {text}") if finding.key in causes else N_("Also on this path: {text}")
+        if finding.key not in known:
+            notes.append(replace(finding, severity=Severity.WARNING, title=tr(label, text=finding.title)))
+    return notes
+
+
+def change_notes(model: Model, keys: Collection[ObjectKey], *, reads_log: bool) -> list[Finding]:
+    """Return the latest changes of the last hour to some objects, their namespaces and all that they depend on."""
+    pods = [name for kind, name in keys if kind == Pod.kind]
+    needed = [*dependencies(model, keys), *(("Namespace", pod.partition("/")[0]) for pod in pods)]
+    changes = {key: change for key in needed if (change := _own_change(model, key))}
+    for logged in reversed(read_or([], _logged_changes, model.cluster, needed, pods) if reads_log else []):
+        changes[logged.object.key] = logged.time, join("; ", (*logged.parts[:1], *logged.by[:1]))
+    now = cluster_now(model.cluster)
+    recent = sorted(
+        ((now - time, key, text) for key, (time, text) in changes.items() if now - time < RECENT_SECONDS)
+    )
+    texts = [
+        tr(
+            "Changed {age} ago: {kind} {name}: {text}",
+            age=format_duration(max(age, 0)),
+            kind=kind,
+            name=name,
+            text=text,
+        )
+        for age, (kind, name), text in recent[:MAX_CHANGES]
+    ]
+    if more := len(recent[MAX_CHANGES:]):
+        texts[-1] = tr("{first} (and {count} more)", first=texts[-1], count=more)
+    return [info_note(CHANGE_NOTE, text) for text in texts]
+
+
+def _own_change(model: Model, key: ObjectKey) -> tuple[float, str] | None:
+    """Pods come and go all the time."""
+    item = object_of(model, key) if key[0] != Pod.kind else None
+    return last_edit(item) if item else None
+
+
+def _logged_changes(cluster: Cluster, keys: Collection[ObjectKey], pods: Sequence[str]) -> list[ObjectChange]:
+    """Return the changes of some objects, and of the ports and policies of pods, newest first. Raises KoError."""
+    from ko_tui.backend.model.database_log.changes import changes_since  # few traces need the history
+
+    read = partial(changes_since, cluster, f"{RECENT_SECONDS}s", limit=SMALL_MB)
+    changes = [change for change in read()[0].listed if change.object.key in keys]
+    changes += (change for pod in dict.fromkeys(pods) for change in read(pod)[0].listed)
+    edits = (change for change in changes if change.object.kind != Pod.kind or not change.existence)
+    return sorted(edits, key=lambda change: -change.time)

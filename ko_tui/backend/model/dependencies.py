@@ -1,0 +1,78 @@
+"""The graph of what depends on what. Its edges are the ``references`` and the ``pod_labels`` of the kinds.
+
+Every object also depends on the components of Kube-OVN as a whole. The daemons of one node count as a part of that
+node. An object that cannot be read has no edges.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from ko_tui.backend.access.cluster.components import OVS
+from ko_tui.backend.access.cluster.pods import CENTRAL, CNI, CONTROLLER
+from ko_tui.backend.access.kinds.base import TypedObject
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.model.links import links_of, referrers
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.problem import COMPONENT, ObjectKey
+from ko_tui.backend.model.unread import read_or
+
+SHARED_COMPONENTS = tuple((COMPONENT, name) for name in (CONTROLLER, CENTRAL, CNI, OVS))
+MAX_PODS = 5  # that stand for all pods of a Service or gateway
+
+
+def object_of(model: Model, key: ObjectKey) -> TypedObject | None:
+    """Return the object with a key; None if there is none, or if it cannot be read."""
+    return read_or(None, model.object, KINDS[key[0]], key[1]) if key[0] in KINDS else None
+
+
+def dependencies(model: Model, keys: Iterable[ObjectKey]) -> list[ObjectKey]:
+    """Return some objects and all that they depend on, the nearest first.
+
+    A node counts only as a direct dependency: a pod does not stop with one gateway node of its Subnet. If the Subnet
+    does, it has a problem of its own.
+    """
+    own = list(keys)
+    ordered = list(
+        dict.fromkeys((*own, *(other for key in own for other in direct_dependencies(model, key))))
+    )
+    for key in ordered:  # which grows meanwhile
+        ordered += (
+            other for other in direct_dependencies(model, key) if other[0] != "Node" and other not in ordered
+        )
+    return ordered
+
+
+def direct_dependencies(model: Model, key: ObjectKey, max_pods: int | None = MAX_PODS) -> list[ObjectKey]:
+    """Return what an object refers to, and the pods that do its work with their nodes. These need not exist."""
+    item = object_of(model, key)
+    keys = [(link.kind, link.name) for link in links_of(item)] if item else []
+    if isinstance(item, Pod) and not (item.host_network or item.ovn_annotation("logical_switch")):
+        keys.append(("Namespace", item.namespace))  # its Subnet is still to be chosen
+    for pod in read_or([], _pods_of, model, key, item)[:max_pods]:
+        keys += ((Pod.kind, pod.key), ("Node", pod.node))
+    return [other for other in dict.fromkeys(keys) if other[1]]
+
+
+def _pods_of(model: Model, key: ObjectKey, item: TypedObject | None) -> list[Pod]:
+    """Return the pods of an object, those that are not ready first. Of a component, return only those."""
+    if key in SHARED_COMPONENTS:
+        return [pod for pod in map(Pod, model.cluster.current_pods(key[1])) if not pod.is_ready]
+    if item is None or not item.pod_labels:
+        return []
+    pods = (pod for pod in model.objects(Pod, item.namespace or model.namespace) if item.selects(pod))
+    return sorted(pods, key=lambda pod: (pod.has_ended, pod.is_ready, pod.name))
+
+
+def dependents(model: Model, item: TypedObject) -> Iterator[TypedObject]:
+    """Yield the objects that depend directly on one. Raises KoError."""
+    for kind in KINDS.values():
+        if isinstance(item, Pod) and kind.kind == "Service":
+            yield from (service for service in model.objects(kind, item.namespace) if service.selects(item))
+        elif item.kind == "Node" and kind is Pod:  # without a list of all pods
+            selector = f"spec.nodeName={item.name}"
+            yield from map(Pod, model.cluster.source.list(Pod.resource, field_selector=selector).items)
+        elif any(reference.target == item.kind for reference in kind.references):
+            keys = sorted(referrers(model, kind, item.kind, item.key))
+            yield from filter(None, (model.object(kind, key) for key in keys))

@@ -1,0 +1,60 @@
+"""The subjects of objects whose checks read logs, northbound rows or the control plane. This loads all checks."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+
+from ko_tui.backend.access.cluster.endpoints import node_endpoint
+from ko_tui.backend.access.kinds.base import AddressOwner, TypedObject
+from ko_tui.backend.access.kinds.nodes import Node
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.model.dependencies import object_of
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.object_subject import ObjectAudit
+from ko_tui.backend.model.problem import ObjectKey, Subject
+from ko_tui.backend.model.row_subjects import ObjectRows
+from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.network.gateways.nat import NatGatewayPod
+from ko_tui.backend.network.gateways.pods import NAT_GATEWAY, running_gateway_pods
+from ko_tui.backend.network.gateways.routes import LogicalRouter
+from ko_tui.backend.network.nodes.foreign_flows import NodeDrops
+from ko_tui.backend.network.nodes.kernel import NodeKernel
+from ko_tui.backend.network.nodes.logs import NodeLogs
+from ko_tui.backend.network.objects.subject import Outlier
+from ko_tui.backend.network.ports.launchers import Launcher
+from ko_tui.backend.network.ports.records import NicRecords
+from ko_tui.backend.network.ports.subject import needs_port
+from ko_tui.backend.network.row_checks import topology_rows
+from ko_tui.backend.network.subjects import CENTRAL_SUBJECTS
+from ko_tui.backend.network.subnets.refusals.subject import PendingPod
+
+
+def costly_subjects(
+    model: Model, keys: Collection[ObjectKey], needed: Collection[ObjectKey], *, has_all_rows: bool
+) -> Iterator[Subject]:
+    """Yield those of the objects that are ``needed`` by some others. The rows of pods among the ``keys`` are left out.
+
+    With ``has_all_rows``, each row of the routers and switches is a subject: only that finds a leftover route.
+    """
+    yield from (subject for kind in CENTRAL_SUBJECTS for subject in kind.all(model))
+    if has_all_rows and any(kind == "Vpc" for kind, _ in needed):
+        yield from topology_rows(model)
+    for item in filter(None, (object_of(model, key) for key in needed)):
+        yield from _of_kind(model, item)
+        if not (isinstance(item, Pod) and (item.kind, item.key) in keys):  # the commands compare those
+            yield ObjectRows.of(item)
+        if not isinstance(item, Pod | AddressOwner):  # their checks as an Outlier read all IP objects
+            yield Outlier.of(item)
+
+
+def _of_kind(model: Model, item: TypedObject) -> Iterator[Subject]:
+    if isinstance(item, Node):
+        yield from (kind(item.name, item.name) for kind in (NodeLogs, NodeKernel, NodeDrops))
+        yield from map(NicRecords.of, filter(needs_port, [node_endpoint(item.raw)]))
+    elif isinstance(item, Pod):
+        yield from (pod for pod in read_or((), list, PendingPod.all(model)) if pod.name == item.key)
+        yield from [Launcher.of(item)] if item.vm else ()
+    elif item.kind == "Vpc":
+        yield from (LogicalRouter(item.name, ""), ObjectAudit.of(item))
+    elif item.kind == NAT_GATEWAY:
+        yield from map(NatGatewayPod.of, read_or((), running_gateway_pods, model, item.name))

@@ -1,0 +1,65 @@
+"""The objects that one object depends on, and those that depend on it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from msgspec import Struct
+
+from ko_tui.backend.access.kinds.base import TypedObject
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.model.dependencies import dependencies, dependents, direct_dependencies
+from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.findings import finding_of
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.problem import ObjectKey, Problem
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.texts.i18n import tr
+
+
+class Neighbour(Struct, frozen=True):
+    """An object, with the ``severity`` and the title of its problem; else with the ``state`` that it reports."""
+
+    kind: str
+    name: str
+    is_dependent: bool
+    state: str
+    severity: Severity = Severity.INFO
+
+
+def neighbours(model: Model, item: TypedObject, problems: Sequence[Problem]) -> Iterator[Neighbour]:
+    """Yield the dependencies of an object, then its dependents. Raises KoError if those cannot be listed.
+
+    The Vlan of a Subnet stands for its ProviderNetwork, and so on: an indirect one is listed only with a problem.
+    """
+    own = item.kind, item.key
+    faults = {key: problem for problem in reversed(problems) for key in problem.objects(model)}
+    direct = dict.fromkeys(direct_dependencies(model, own, max_pods=None))
+    for key in sorted({*direct, *dependencies(model, [own])} - {own}):
+        if fault := faults.get(key):
+            yield Neighbour(*key, False, finding_of(fault, model.namespace).title, fault.severity)
+        elif key in direct:
+            yield Neighbour(*key, False, *_state_of(model, key))
+    for other in dependents(model, item):
+        yield Neighbour(other.kind, other.key, True, *_reported_state(other))
+
+
+def _state_of(model: Model, key: ObjectKey) -> tuple[str, Severity]:
+    try:
+        item = model.object(KINDS[key[0]], key[1])
+    except UnreadError:
+        return tr("not read"), Severity.UNKNOWN
+    return _reported_state(item) if item else (tr("does not exist"), Severity.WARNING)
+
+
+def _reported_state(item: TypedObject) -> tuple[str, Severity]:
+    if item.is_terminating:
+        return tr("being deleted"), Severity.WARNING
+    if isinstance(item, Pod) and item.has_ended:
+        return item.status.phase, Severity.INFO
+    return (
+        ("", Severity.INFO)
+        if item.is_ready and not item.failed_condition
+        else (tr("not ready"), Severity.WARNING)
+    )
