@@ -41,7 +41,7 @@ def last_edit(item: TypedObject) -> tuple[float, str]:
     """Return the Unix time at which an object was last created, edited or deleted, and which of these it was."""
     changes = [
         (unix_time(item.metadata.creation_timestamp), tr("created")),
-        (unix_time(item.metadata.deletion_timestamp or ""), tr("being deleted")),
+        (unix_time(item.metadata.deletion_timestamp or ""), tr("deletion requested")),
         *((time, tr("edited by {name}", name=manager)) for time, manager in last_writes(item.raw)),
     ]
     return max(changes, key=lambda change: change[0])

@@ -12,12 +12,14 @@ from ko_tui.backend.model.problem import ObjectKey, ObservedLoss, Problem
 
 def first_causes(model: Model, problems: Sequence[Problem]) -> dict[Problem, Problem]:
     """Return the first cause of each problem that has one. An observed loss is the cause only if no fault is."""
+    if len(problems) < 2:
+        return {}
     by_object = defaultdict(list)
     for problem in problems:
         for key in problem.objects(model):
             by_object[key].append(problem)
     direct: dict[Problem, Problem] = {}
-    for problem in problems if len(problems) > 1 else ():
+    for problem in problems:
         causes = (cause for cause in _causes_of(model, problem, by_object) if _root(direct, cause) != problem)
         if cause := min(causes, key=lambda cause: isinstance(cause, ObservedLoss), default=None):
             direct[problem] = cause

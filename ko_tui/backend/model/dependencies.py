@@ -13,18 +13,29 @@ from ko_tui.backend.access.cluster.pods import CENTRAL, CNI, CONTROLLER
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.model.ages import last_edit
+from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.links import links_of, referrers
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import COMPONENT, ObjectKey
 from ko_tui.backend.model.unread import read_or
 
 SHARED_COMPONENTS = tuple((COMPONENT, name) for name in (CONTROLLER, CENTRAL, CNI, OVS))
+RECENT_SECONDS = 3600
 MAX_PODS = 5  # that stand for all pods of a Service or gateway
 
 
 def object_of(model: Model, key: ObjectKey) -> TypedObject | None:
     """Return the object with a key; None if there is none, or if it cannot be read."""
     return read_or(None, model.object, KINDS[key[0]], key[1]) if key[0] in KINDS else None
+
+
+def recent_edit(model: Model, key: ObjectKey) -> tuple[float, str] | None:
+    """Return the age in seconds and the kind of an object's last change, if that is recent. Pods come and go."""
+    item = object_of(model, key) if key[0] != Pod.kind else None
+    time, text = last_edit(item) if item else (0.0, "")
+    age = cluster_now(model.cluster) - time
+    return (max(age, 0), text) if age < RECENT_SECONDS else None
 
 
 def dependencies(model: Model, keys: Iterable[ObjectKey]) -> list[ObjectKey]:

@@ -30,7 +30,7 @@ class Severity(StrEnum):
 RANK = {severity: rank for rank, severity in enumerate(Severity)}
 NOTES = (Severity.INFO, Severity.SKIPPED)
 PASSED = frozenset({Severity.OK, Severity.SKIPPED})
-NEW_SINCE = "new_since"  # the fact of a new finding: when it began, in RFC 3339
+NEW_SINCE = "new_since"  # the fact of a new finding: the earliest time at which it began, in RFC 3339
 NEW_SECONDS = 900
 
 

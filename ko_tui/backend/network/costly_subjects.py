@@ -14,6 +14,7 @@ from ko_tui.backend.model.object_subject import ObjectAudit
 from ko_tui.backend.model.problem import ObjectKey, Subject
 from ko_tui.backend.model.row_subjects import ObjectRows
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.network.control_plane import summary  # noqa: F401 (registers the checks)
 from ko_tui.backend.network.gateways.nat import NatGatewayPod
 from ko_tui.backend.network.gateways.pods import NAT_GATEWAY, running_gateway_pods
 from ko_tui.backend.network.gateways.routes import LogicalRouter

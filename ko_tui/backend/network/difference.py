@@ -134,7 +134,7 @@ class Difference(Problem, frozen=True, kw_only=True):
 
     @property
     def requires(self) -> Capability:
-        return Capability.CONTROLLER if self.is_central else Capability.NONE
+        return Capability.CONTROLLER | Capability.DATABASES if self.is_central else Capability.NONE
 
     def input_age(self, model: Model) -> float:
         return cluster_now(model.cluster) - unix_time(self.changed_at)

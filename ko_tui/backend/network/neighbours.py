@@ -9,17 +9,16 @@ from msgspec import Struct
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KINDS
-from ko_tui.backend.model.dependencies import dependencies, dependents, direct_dependencies
+from ko_tui.backend.model.dependencies import dependencies, dependents, direct_dependencies, recent_edit
 from ko_tui.backend.model.finding import Severity
-from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import ObjectKey, Problem
 from ko_tui.backend.model.unread import UnreadError
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import format_duration, join, tr
 
 
 class Neighbour(Struct, frozen=True):
-    """An object, with the ``severity`` and the title of its problem; else with the ``state`` that it reports."""
+    """An object, with the ``severity`` of its problem, and its ``state`` in a few words."""
 
     kind: str
     name: str
@@ -31,16 +30,20 @@ class Neighbour(Struct, frozen=True):
 def neighbours(model: Model, item: TypedObject, problems: Sequence[Problem]) -> Iterator[Neighbour]:
     """Yield the dependencies of an object, then its dependents. Raises KoError if those cannot be listed.
 
-    The Vlan of a Subnet stands for its ProviderNetwork, and so on: an indirect one is listed only with a problem.
+    An indirect dependency is listed only if it has a problem, or has changed recently.
     """
     own = item.kind, item.key
     faults = {key: problem for problem in reversed(problems) for key in problem.objects(model)}
     direct = dict.fromkeys(direct_dependencies(model, own, max_pods=None))
     for key in sorted({*direct, *dependencies(model, [own])} - {own}):
-        if fault := faults.get(key):
-            yield Neighbour(*key, False, finding_of(fault, model.namespace).title, fault.severity)
-        elif key in direct:
-            yield Neighbour(*key, False, *_state_of(model, key))
+        state, severity = (
+            (tr("has a problem"), faults[key].severity) if key in faults else _state_of(model, key)
+        )
+        if edit := recent_edit(model, key):
+            change = tr("{text} {age} ago", text=edit[1], age=format_duration(edit[0]))
+            state = join("; ", filter(None, (state, change)))
+        if key in direct or key in faults or edit:
+            yield Neighbour(*key, False, state, severity)
     for other in dependents(model, item):
         yield Neighbour(other.kind, other.key, True, *_reported_state(other))
 

@@ -192,15 +192,20 @@ def entry_chassis(southbound: Southbound, datapath: Datapath, mac: int) -> int:
 
     A distributed floating IP has the MAC of its pod, so the physical network delivers its packets to that pod's node.
     """
-    names = [
-        name
-        for name in southbound.ports_by_mac.get(mac.to_bytes(6).hex(":"), ())
-        if southbound.port_number(datapath, name) is None
-    ]
+    text = mac.to_bytes(6).hex(":")
+    owners = southbound.ports_by_mac.get(text) or (() if mac >> 40 & 1 else _resident_ports(southbound, text))
+    names = [name for name in owners if southbound.port_number(datapath, name) is None]
     for port in datapath.ports.values():
         if port.peer is not None:
             names += [f"cr-{port.peer.name}", port.peer.name, port.name]
     return next(filter(None, map(southbound.chassis_of, chain(names, southbound.ports))), NO_NODE)
+
+
+def _resident_ports(southbound: Southbound, mac: str) -> list[str]:
+    """Return the ports on whose nodes a flow accepts a MAC address. A floating IP keeps that of its first pod."""
+    start = f"eth.dst == {mac} && is_chassis_resident("
+    matches = (row["match"] for row in southbound.database.table("Logical_Flow").containing(start))
+    return [match.partition(start)[2].partition(")")[0].strip('"') for match in matches]
 
 
 def _is_flooded_lookup(state: State) -> bool:

@@ -10,7 +10,6 @@ from msgspec.structs import replace
 from rich.cells import cell_len
 
 from ko_tui.backend.commands.status.model import TUNNELS
-from ko_tui.backend.model.facts.clock import unix_time
 from ko_tui.backend.model.finding import NEW_SINCE, Finding, Severity, is_consequence
 from ko_tui.backend.model.findings import MAX_NAMES
 from ko_tui.render.finding import detail_lines, finding_lines, not_checked_lines, note_lines
@@ -21,7 +20,6 @@ from ko_tui.render.status.connections import connection_lines, connection_summar
 from ko_tui.render.status.databases import database_table, leader_table
 from ko_tui.render.status.summary import age_lines, headline_line, summary_line, with_version
 from ko_tui.render.status.table import FixedColumn, headings, problem_lines, row_cells
-from ko_tui.render.status.times import clock_time
 from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.escaping import one_line
 
@@ -137,8 +135,7 @@ def _finding_lines(health: Health, width: int, cluster: str, current: bool) -> I
 
 
 def _new_mark(finding: Finding) -> str:
-    since = finding.facts.get(NEW_SINCE)
-    return " " + tr("(new at {time})", time=clock_time(unix_time(since))) if since else ""
+    return f" ({tr('new')})" if NEW_SINCE in finding.facts else ""
 
 
 def _unread_lines(text: str, width: int) -> list[Line]:

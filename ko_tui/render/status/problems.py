@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, NamedTuple
 from msgspec.structs import replace
 
 from ko_tui.backend.commands.status.consequences import UNREACHABLE
-from ko_tui.backend.model.facts.clock import unix_time
 from ko_tui.backend.model.finding import NEW_SINCE, Finding, Severity, as_new, causes_first, is_consequence
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.network.messages.errors import ObjectError
@@ -67,9 +66,8 @@ def assess(overview: Overview, observations: StatusObservations, dns_age: str = 
     """Return the problems of an overview, and add them to ``observations``."""
     findings = [_with_age(finding, dns_age) for finding in _findings(overview)]
     seen = {_subject(item): _observed_onset(item, observations, overview) for item in findings}
-    onsets = {_subject(item): seen[_subject(item)] or _own_onset(item) for item in findings}
-    findings = causes_first([as_new(item, onsets[_subject(item)], overview.time) for item in findings])
-    entries = [ListedProblem(item, onsets[_subject(item)], _command(item)) for item in findings]
+    findings = causes_first([as_new(item, seen[_subject(item)], overview.time) for item in findings])
+    entries = [ListedProblem(item, seen[_subject(item)], _command(item)) for item in findings]
     observations.add(overview.time, seen, overview.collected.unread.keys())
     observations.has_traced = not overview.is_checking
     return Assessment(overview, entries, dns_age)
@@ -84,10 +82,6 @@ def _observed_onset(finding: Finding, observations: StatusObservations, overview
     is_found_late = finding.key.startswith(UNREACHABLE) and not observations.has_traced
     unread = overview.collected.unread.keys()
     return 0.0 if is_found_late else observations.onset(_subject(finding), overview.time, unread)
-
-
-def _own_onset(finding: Finding) -> float:
-    return unix_time(finding.facts[NEW_SINCE]) if NEW_SINCE in finding.facts else 0.0
 
 
 def _with_age(finding: Finding, age: str) -> Finding:

@@ -67,7 +67,7 @@ def _unsent_output(report: UnsentReport) -> Iterator[Block]:
     yield [outcome_piece(report.outcome, report.headline)]
     for note in report.findings[1:]:
         yield from text_lines(note.title) if note.severity is Severity.INFO else warnings([note.title], "")
-    yield Unfolded(next_step_lines(finding.next_step for finding in report.findings)[1:])
+    yield Unfolded(next_step_lines([report.findings[0].next_step])[1:])
 
 
 def _raw_output(result: Connection) -> Iterator[Block]:

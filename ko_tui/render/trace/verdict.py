@@ -54,7 +54,7 @@ def _headline_piece(outcome: Outcome, headline: str, explained: ExplainedTrace) 
 def note_lines(explained: ExplainedTrace, *, has_all_endpoints: bool = False) -> list[Line]:
     """Return the cause, the notes, and the flow that dropped the packet. Doubts are warnings, and remarks grey."""
     lines = text_lines(*explained.cause.splitlines(), tone="strong")
-    for note in dict.fromkeys(explained.notes):
+    for note in sorted(dict.fromkeys(explained.notes), key=lambda each: isinstance(each, Remark)):
         lines += warnings([note], "") if _is_doubt(note, has_all_endpoints) else text_lines(note, tone="dim")
     return lines + text_lines(explained.decided, tone="dim")
 

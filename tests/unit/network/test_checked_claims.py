@@ -109,6 +109,7 @@ def test_errors_about_deleted_pods_are_over(cluster: ChangedCluster, last: str, 
     log_errors(cluster, (40,))
     daemon = cluster.session.cni(NODE)
     cluster.patch_object("Pod", f"{daemon.namespace}/{daemon.name}", status={"conditions": []})
+    cluster.patch_object("Pod", POD, status={"podIP": "", "phase": "Pending", "conditions": []})
     line = "{} E0101 06:51:27.000000 1 handler.go:9] no address allocated to pod {} provider ovn"
     events = ((70, "default/gone"), (50, "default/gone"), (30, "default/gone"), (10, last))
     cluster.set_log(daemon.name, "\n".join(line.format(ago(cluster, age), pod) for age, pod in events))
@@ -122,8 +123,9 @@ def test_a_crashing_dns_server_is_quoted(cluster: ChangedCluster) -> None:
     pod = next(pod for pod in Model(cluster.session).objects(Pod) if pod.name.startswith("coredns"))
     cluster.patch_object("Pod", pod.key, status={"containerStatuses": [container]})
     cluster.set_log(pod.name, error)
-    for findings in (status(cluster), why(cluster, "svc/kube-system/kube-dns")):
-        assert error in findings["component.failed"].evidence
+    assert error in status(cluster)["component.failed"].evidence
+    (problem,) = Why("svc/kube-system/kube-dns").run(cluster.session).view.other_problems
+    assert error in problem.evidence
 
 
 @pytest.mark.slow

@@ -155,6 +155,8 @@ def test_a_version_mismatch_counts_from_its_first_line_until_it_ends(
     cluster: ChangedCluster, is_rolled_back: bool
 ) -> None:
     log_errors(cluster, ())
+    ovs = f"kube-system/{cluster.session.ovs(NODE).name}"
+    cluster.edit_object("Pod", ovs, lambda pod: pod["spec"]["containers"][0].update(image="kube-ovn:v1.15.0"))
     current = dict(cluster.south_row("SB_Global", "nb_cfg!=-1")["options"])["northd_internal_version"]
     time = ago(cluster, 1200)
     line = _MISMATCH.format(current if is_rolled_back else "25.03.0-20.41.0-78.1")
@@ -193,6 +195,13 @@ def test_a_known_error_of_the_controller_ends_when_its_object_is_corrected(
 def test_the_first_setting_of_a_trace_is_the_one_that_decides(name: str, line: str, setting: str) -> None:
     cluster = ChangedCluster(str(FIXTURES / f"features/{name}.kosnap"), keeps_connections=True)
     assert setting in trace(cluster, line)["path.setting"].title
+
+
+@pytest.mark.sweep
+def test_a_floating_ip_is_entered_where_its_flow_accepts_the_old_mac_address() -> None:
+    cluster = ChangedCluster(str(FIXTURES / "features/stale-floating-ip.kosnap"), keeps_connections=True)
+    findings = trace(cluster, "203.0.113.1 203.0.113.20 tcp 8080")
+    assert "OvnFip portal" in findings["path.setting"].title
 
 
 @pytest.mark.sweep

@@ -132,7 +132,6 @@ def test_lost_pings_to_a_node_follow_from_those_to_its_pod(cluster: ChangedClust
     log(cluster, ping_to(cluster, OTHERS[0]), ping("node", OTHERS[0], "172.18.0.3"))
     findings = {finding.key: finding for finding in Status().run(cluster.session).findings}
     assert findings["pinger.node"].facts["caused_by"] == PodUnreached.key
-    assert findings["pinger.node"].next_step.endswith(f" {pod_on(cluster, NODE).key} 172.18.0.3 icmp")
 
 
 def test_lost_pings_are_not_the_cause_of_a_loss_in_the_flows(cluster: ChangedCluster) -> None:

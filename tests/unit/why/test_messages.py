@@ -12,6 +12,7 @@ from ko_tui.backend.commands.why.objects import FAILED_READ, ObjectReport
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.facts.daemon_logs import LogLine, read_log
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.messages.collect import ObjectMessage
 from ko_tui.backend.network.messages.entries import log_entries
@@ -43,7 +44,7 @@ def test_an_error_with_only_the_address_of_a_pod() -> None:
     (problem,) = check_logs(Model(cluster.session), NodeLogs("kube-ovn-worker2", "kube-ovn-worker2"))
     assert (problem.key, problem.about) == (ObjectError.key, "tenant-b/checker")
     result = Why("tenant-b/checker").run(cluster.session)
-    assert (result.ok, result.findings[0].key) == (False, ObjectError.key)
+    assert {each.key: each.severity for each in result.findings}[ObjectError.key] is Severity.INFO
 
 
 @pytest.mark.sweep

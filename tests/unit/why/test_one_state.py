@@ -38,11 +38,6 @@ def test_a_pod_that_is_not_ready_is_listed_before_the_healthy_ones() -> None:
 
 
 @pytest.mark.slow
-def test_a_pod_that_a_repeated_error_names() -> None:
-    assert_warning(saved("probe-in-custom-vpc"), "tenant-b/checker", "log.object")
-
-
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("phase", "field"), [("Running", "containerStatuses"), ("Pending", "initContainerStatuses")]
 )

@@ -83,9 +83,10 @@ def with_problems(connections: PodConnections, result: CheckResult) -> PodConnec
 
     def explained(failure: PodConnection) -> PodConnection:
         loss = failure.summary
-        if loss.reason == NoEndpoints.key:  # only its cause has a finding
-            empty = problems.of_object(ObjectRef("Service", loss.request.destination.removeprefix("svc/")))
-            problem = next(filter(None, map(result.causes.get, empty)), None)
+        if loss.reason == NoEndpoints.key:  # that is only a note, so take its cause or a fault of the Service
+            own = problems.of_object(ObjectRef("Service", loss.request.destination.removeprefix("svc/")))
+            candidates = (result.causes.get(item, item) for item in own)
+            problem = next((item for item in candidates if item.severity is not Severity.INFO), None)
         elif loss.cause is not None:
             problem = _problem_of_rule(loss, problems.of_object(loss.cause))
         else:

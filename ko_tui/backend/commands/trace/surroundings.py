@@ -14,15 +14,13 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.replicas.database_size import SMALL_MB
-from ko_tui.backend.model.ages import last_edit
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.current import current_model
-from ko_tui.backend.model.dependencies import dependencies, object_of
+from ko_tui.backend.model.dependencies import RECENT_SECONDS, dependencies, recent_edit
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import find_source
-from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.packet_findings import info_note
 from ko_tui.backend.model.problem import ObjectKey
 from ko_tui.backend.model.unread import read_or
@@ -36,25 +34,23 @@ from ko_tui.texts.i18n import N_, format_duration, join, tr
 if TYPE_CHECKING:
     from ko_tui.ovn.explain.changes.northbound import ObjectChange
 
-RECENT_SECONDS = 3600
 MAX_CHANGES = 2
 
 
 def with_surroundings(cluster: Cluster, result: Connection, *, ovn_only: bool = False) -> Connection:
     """Return a connection with these facts. They do not change its outcome. Raises only when cancelled.
 
-    Logs, rows and the control plane are read only if it fails, is not checked, or has a doubt. The database's log is
-    read unless the connection works from socket to socket.
+    Logs, rows and the control plane are read unless the connection works from socket to socket, without a doubt.
     """
     model = Model(cluster, is_narrow=True, budget=Budget()) if ovn_only else current_model(cluster)
     keys = list(_path_objects(model, result))
     stated = [*result.diagnosis.findings, *result.diagnosis.causes]
     has_doubt = any(note.severity is Severity.WARNING for note in result.diagnosis.notes)
-    is_open = has_doubt or result.outcome in (Outcome.FAILS, Outcome.NOT_CHECKED)
+    is_open = has_doubt or not (result.works and result.path.is_read)
     problems = problem_notes(model, keys, stated, is_thorough=is_open and not ovn_only)
     if (service := result.plan.service).kind == "service":
         keys.append((Service.kind, service.title))
-    changes = change_notes(model, keys, reads_log=not (result.works and result.path.is_read))
+    changes = change_notes(model, keys, reads_log=is_open)
     return replace(result.noting(*problems, *changes), settings=tuple(path_settings(model, result)))
 
 
@@ -105,7 +101,7 @@ def problem_notes(
     """Return a note for each first cause among the problems of some objects, unless it is ``stated`` already."""
     related = related_problems(model, keys, is_thorough=is_thorough)
     known = {finding.key for finding in stated}
-    deciding = (problem for problem in related.problems if problem.key == stated[0].key)
+    deciding = (problem for problem in related.problems if problem.key in known)
     causes = {cause.key for cause in map(related.result.causes.get, deciding) if cause}
     notes = []
     for finding in sorted(first_findings(model, related.roots), key=lambda each: each.key not in causes):
@@ -119,40 +115,37 @@ def change_notes(model: Model, keys: Collection[ObjectKey], *, reads_log: bool) 
     """Return the latest changes of the last hour to some objects, their namespaces and all that they depend on."""
     pods = [name for kind, name in keys if kind == Pod.kind]
     needed = [*dependencies(model, keys), *(("Namespace", pod.partition("/")[0]) for pod in pods)]
-    changes = {key: change for key in needed if (change := _own_change(model, key))}
-    for logged in reversed(read_or([], _logged_changes, model.cluster, needed, pods) if reads_log else []):
-        changes[logged.object.key] = logged.time, join("; ", (*logged.parts[:1], *logged.by[:1]))
-    now = cluster_now(model.cluster)
-    recent = sorted(
-        ((now - time, key, text) for key, (time, text) in changes.items() if now - time < RECENT_SECONDS)
-    )
+    changes = {key: edit for key in needed if (edit := recent_edit(model, key))}
+    logged = read_or([], _logged_changes, model.cluster, needed, pods) if reads_log else []
+    for change in logged:
+        age = cluster_now(model.cluster) - change.time
+        text = join("; ", (*change.parts[:1], *change.commands[:1]))
+        changes[change.object.key] = (
+            max(age, 0),
+            text if change.existence else tr("in OVN, {text}", text=text),
+        )
+    recent = sorted(changes.items(), key=lambda entry: entry[1][0])
     texts = [
         tr(
             "Changed {age} ago: {kind} {name}: {text}",
-            age=format_duration(max(age, 0)),
+            age=format_duration(age),
             kind=kind,
             name=name,
             text=text,
         )
-        for age, (kind, name), text in recent[:MAX_CHANGES]
+        for (kind, name), (age, text) in recent[:MAX_CHANGES]
     ]
     if more := len(recent[MAX_CHANGES:]):
         texts[-1] = tr("{first} (and {count} more)", first=texts[-1], count=more)
     return [info_note(CHANGE_NOTE, text) for text in texts]
 
 
-def _own_change(model: Model, key: ObjectKey) -> tuple[float, str] | None:
-    """Pods come and go all the time."""
-    item = object_of(model, key) if key[0] != Pod.kind else None
-    return last_edit(item) if item else None
-
-
 def _logged_changes(cluster: Cluster, keys: Collection[ObjectKey], pods: Sequence[str]) -> list[ObjectChange]:
-    """Return the changes of some objects, and of the ports and policies of pods, newest first. Raises KoError."""
+    """Return the changes of some objects, and of the ports and policies of pods, oldest first. Raises KoError."""
     from ko_tui.backend.model.database_log.changes import changes_since  # few traces need the history
 
     read = partial(changes_since, cluster, f"{RECENT_SECONDS}s", limit=SMALL_MB)
     changes = [change for change in read()[0].listed if change.object.key in keys]
     changes += (change for pod in dict.fromkeys(pods) for change in read(pod)[0].listed)
     edits = (change for change in changes if change.object.kind != Pod.kind or not change.existence)
-    return sorted(edits, key=lambda change: -change.time)
+    return sorted(edits, key=lambda change: change.time)

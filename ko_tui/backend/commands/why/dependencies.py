@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -34,17 +34,23 @@ def additions(
     """Return the first causes among the ``related`` problems that no ``stated`` finding has."""
     known = {key for finding in stated for key in (finding.key, finding.facts.get("reason"))}
     components = {finding.facts["name"] for finding in stated if finding.key == "pod.component"}
+    roots = [
+        root for root in related.roots if root.key not in known and root.facts()["name"] not in components
+    ]
     own = [problem for problem in related.problems if (item.kind, item.key) in problem.objects(model)]
-    effects = (problem for problem in related.problems if problem in own or problem.key in known)
-    causes = {related.result.causes.get(problem) for problem in effects}
+    effects = [problem for problem in related.problems if problem in own or problem.key in known]
+    causes = [root for root in roots if _affects(root, item, map(related.result.causes.get, effects))]
+    return Additions(
+        first_findings(model, causes),
+        first_findings(model, (root for root in roots if root in own and root not in causes)),
+        first_findings(model, (root for root in roots if root not in (*own, *causes))),
+    )
+
+
+def _affects(root: Problem, item: TypedObject, known_causes: Iterable[Problem | None]) -> bool:
+    """A pod that waits for its network needs all components. Any other needs at least its physical network."""
     is_waiting = isinstance(item, Pod) and needs_network(item) and not item.ip
-    required = _FOR_SETUP if is_waiting else Capability.UPLINK
-    groups: tuple[list[Problem], ...] = [], [], []
-    for root in related.roots:
-        if root.key not in known and root.facts()["name"] not in components:
-            is_cause = root in causes or root.stops & required
-            groups[0 if is_cause else 1 if root in own else 2].append(root)
-    return Additions(*(first_findings(model, group) for group in groups))
+    return root in known_causes or bool(root.stops & (_FOR_SETUP if is_waiting else Capability.UPLINK))
 
 
 def with_additions(result: ReportResult, item: TypedObject, added: Additions) -> ReportResult:

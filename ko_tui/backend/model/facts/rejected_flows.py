@@ -33,19 +33,23 @@ def rejected_flow(cluster: Cluster, node: str) -> RejectedFlow | None:
     The log is read only if the node runs another release than ovn-central. Raises KoError if that read fails.
     """
     try:
-        item = ready_pod(cluster.app_pods(*OVS_LABELS), node)
-        own = set(map(_release, Pod(item).images))
-        central = {_release(image) for pod in cluster.app_pods(CENTRAL) for image in Pod(pod).images}
+        own, others = releases(cluster, node)
+        container = tool_container(ready_pod(cluster.app_pods(*OVS_LABELS), node))
     except KoError:
         return None
-    if central <= own:
+    if not others:
         return None
-    container = tool_container(item)
     read = partial(_last_error, cluster, container)
     error = cluster.cache.get(("rejected flow", container.name), read, max_age=MAX_AGE).value
     if isinstance(error, KoError):
         raise error
-    return RejectedFlow(error, ", ".join(sorted(own)), ", ".join(sorted(central - own))) if error else None
+    return RejectedFlow(error, ", ".join(sorted(own)), ", ".join(sorted(others))) if error else None
+
+
+def releases(cluster: Cluster, node: str) -> tuple[set[str], set[str]]:
+    """Return the releases of ovs-ovn on a node, and the other ones of ovn-central. Raises KoError."""
+    own = set(map(_release, Pod(ready_pod(cluster.app_pods(*OVS_LABELS), node)).images))
+    return own, {_release(image) for pod in cluster.app_pods(CENTRAL) for image in Pod(pod).images} - own
 
 
 def _release(image: str) -> str:

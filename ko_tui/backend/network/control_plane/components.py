@@ -35,7 +35,10 @@ class Unavailable(ComponentProblem, frozen=True):
     pod: str
     why: str
 
-    requires = Capability.NODE
+    @property
+    def requires(self) -> Capability:
+        """The pods of ovn-central are not ready without a quorum."""
+        return Capability.NODE | (Capability.DATABASES if self.name == CENTRAL else Capability.NONE)
 
     @property
     def about(self) -> str:

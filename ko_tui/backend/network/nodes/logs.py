@@ -20,6 +20,7 @@ from ko_tui.backend.model.facts.cni_log import cni_messages
 from ko_tui.backend.model.facts.daemon_logs import LogLine, read_daemon_logs, read_log_file
 from ko_tui.backend.model.facts.nodes import all_node_names, bridge, controller_status
 from ko_tui.backend.model.facts.northd import northd_options
+from ko_tui.backend.model.facts.rejected_flows import releases
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.shared_facts import log_fact
@@ -158,8 +159,9 @@ def _fault_lasts(model: Model, node: str, message: LogMessage) -> bool | None:
     if message.key in _READ_DIRECTLY:
         return False
     if message.key == "versions":
-        current = northd_options(model.cluster).get("northd_internal_version")
-        return current != message.values["own"] if current else None
+        if northd_options(model.cluster).get("northd_internal_version") == message.values["own"]:
+            return False
+        return True if releases(model.cluster, node)[1] else None  # one tag can stand for two builds
     if message.key != "no_tunnel":
         return None
     prefix = f"ovn-{message.values.get('chassis', '')[:6]}-"  # a tunnel is named after its chassis

@@ -73,7 +73,11 @@ def _rule_effect(trace: TracedPacket, step: ExplainedStage) -> str:
     if stage is policy and not is_usual:
         hop = chosen_hop(stage) or tr("one of several next hops")
         return tr("Router policy {priority} sends it to {hop}", priority=stage.priority, hop=hop)
-    return tr("It takes route {route}", route=route_name(stage)) if chosen_hop(stage) and not policy else ""
+    return (
+        tr("The request takes route {route}", route=route_name(stage))
+        if chosen_hop(stage) and not policy
+        else ""
+    )
 
 
 def subnet_with_range(model: Model, trace: TracedPacket) -> Subnet | None:
@@ -85,7 +89,7 @@ def subnet_with_range(model: Model, trace: TracedPacket) -> Subnet | None:
 
 
 def _unused_range(model: Model, trace: TracedPacket) -> str:
-    subnet = subnet_with_range(model, trace)
+    subnet = subnet_with_range(model, trace) if trace.unresolved_hop == trace.packet.ip_dst else None
     text = N_("It stays in the VPC: Subnet {name} has the range {cidr} (spec.cidrBlock).")
     return tr(text, name=subnet.name, cidr=subnet.spec.cidr_block) if subnet and not subnet.spec.vlan else ""
 
@@ -135,8 +139,10 @@ def _attachment(model: Model, hop: Hop) -> str:
     """Return the type of a pod's interface that leads past OVN, from the status that Multus writes."""
     device = hop.text.removeprefix("dev ").partition(" ")[0]
     pod = model.object(Pod, hop.place) if "/" in hop.place and not hop.place.startswith("node/") else None
+    if pod is None:
+        return ""
     with suppress(ValueError, TypeError, KeyError, AttributeError, RecursionError):
-        for status in json.loads(pod.annotations[_NETWORK_STATUS]) if pod else ():
+        for status in json.loads(pod.annotations[_NETWORK_STATUS]):
             is_used = status.get("interface") == device
             item = find_named(model, NetworkAttachmentDefinition, status["name"]) if is_used else None
             if item and (plugin := item.kube_ovn_plugin) and plugin.master:
