@@ -17,6 +17,7 @@ from ko_tui.backend.commands.why.sources import SourcesResult
 from ko_tui.backend.model.finding import PASSED, RANK, Finding, Severity
 from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.render.finding import detail_lines
 from ko_tui.render.lines import BLANK, Line, section, spaced, text_lines
 from ko_tui.render.object_view import (
     other_problem_lines,
@@ -106,9 +107,16 @@ def _steps(result: ReportResult, other_problems: Sequence[Line], page: Page) -> 
         for step in result.checks
         if RANK[step.severity] < RANK[Severity.INFO] and step.key != PATH_NOT_CHECKED
     ]
-    first = [*step_lines(problems, page.text_width), *other_problems]
+    first = [*_problem_lines(problems, result.title, page.text_width), *other_problems]
     others = step_lines([step for step in result.checks if step not in problems], page.text_width)
     return [*first, *spaced(others)] if problems else [*first, *others]
+
+
+def _problem_lines(problems: Sequence[Finding], headline: str, width: int) -> list[Line]:
+    """Return the problems without repeating the title of the first, if the headline has it."""
+    if problems and headline.endswith(problems[0].title) and "records" not in problems[0].facts:
+        return [*detail_lines(problems[0], width), *step_lines(problems[1:], width)]
+    return step_lines(problems, width)
 
 
 def _verdict(result: ReportResult) -> Line:

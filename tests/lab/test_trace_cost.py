@@ -13,6 +13,7 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kube.client import open_live
 from ko_tui.backend.access.source import PODS, SERVICES, PodRef
+from ko_tui.backend.commands.trace import surroundings
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.trace.reports import TraceReport
 from ko_tui.backend.commands.why.query import Why
@@ -55,7 +56,8 @@ def command(lab: RunningLab) -> Iterator[Command]:
 
 @pytest.fixture
 def large(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Make ovn-trace as costly in the lab as in a large cluster."""
+    """Make ovn-trace and the database's log as costly in the lab as in a large cluster."""
+    monkeypatch.setattr(surroundings, "SMALL_MB", 0.001)
     monkeypatch.setattr(engine, "SECONDS_PER_CELL", 1.0)
 
 
@@ -69,8 +71,8 @@ def test_a_dropped_trace_takes_few_round_trips_and_asks_only_its_nodes(running_l
         with command(running_lab) as session:
             report = session.report(DROPPED)
             assert report.ok is False and "network_policy" in keys(report)
-            # The last six confirm the drop in the OpenFlow of both nodes.
-            assert session.delayed.round_trips <= 21, session.delayed.timeline()
+            # Six confirm the drop in the OpenFlow of both nodes. Eleven read the dependencies and the changes.
+            assert session.delayed.round_trips <= 32, session.delayed.timeline()
             (witness,) = session.pods_that_ran("ovn-trace")
             assert witness != session.leader("sb").pod
             nodes = {pod.name: Pod(pod).node for pod in session.app_pods("ovs")}

@@ -7,7 +7,9 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from ko_tui.backend.model.dependencies import SHARED_COMPONENTS, dependencies
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import ObjectKey, ObservedLoss, Problem
+from ko_tui.backend.model.problem import Capability, ObjectKey, ObservedLoss, Problem
+
+_OF_ONE_POD = Capability.RUNNING | Capability.READY
 
 
 def first_causes(model: Model, problems: Sequence[Problem]) -> dict[Problem, Problem]:
@@ -39,6 +41,8 @@ def _causes_of(
     )
     for key in dict.fromkeys((*near, *far)):
         for cause in by_object.get(key, ()):
+            if key in SHARED_COMPONENTS and key not in own and cause.stops & problem.requires & _OF_ONE_POD:
+                continue  # all objects depend on the component, but not on one of its pods
             if problem.follows_from(cause) or (key in near and cause.explains(problem)):
                 yield cause
 

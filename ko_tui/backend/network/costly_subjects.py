@@ -8,6 +8,7 @@ from ko_tui.backend.access.cluster.endpoints import node_endpoint
 from ko_tui.backend.access.kinds.base import AddressOwner, TypedObject
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.registry import OVN_NAT_KINDS
 from ko_tui.backend.model.dependencies import object_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit
@@ -15,12 +16,15 @@ from ko_tui.backend.model.problem import ObjectKey, Subject
 from ko_tui.backend.model.row_subjects import ObjectRows
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane import summary  # noqa: F401 (registers the checks)
+from ko_tui.backend.network.gateways.bgp import BgpSpeaker
 from ko_tui.backend.network.gateways.nat import NatGatewayPod
 from ko_tui.backend.network.gateways.pods import NAT_GATEWAY, running_gateway_pods
 from ko_tui.backend.network.gateways.routes import LogicalRouter
+from ko_tui.backend.network.nodes.devices import nodes_without_mapping
 from ko_tui.backend.network.nodes.foreign_flows import NodeDrops
 from ko_tui.backend.network.nodes.kernel import NodeKernel
 from ko_tui.backend.network.nodes.logs import NodeLogs
+from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.objects.subject import Outlier
 from ko_tui.backend.network.ports.launchers import Launcher
 from ko_tui.backend.network.ports.records import NicRecords
@@ -29,23 +33,35 @@ from ko_tui.backend.network.row_checks import topology_rows
 from ko_tui.backend.network.subjects import CENTRAL_SUBJECTS
 from ko_tui.backend.network.subnets.refusals.subject import PendingPod
 
+MAX_NODES = 5  # that stand for all nodes of a ProviderNetwork
+
 
 def costly_subjects(
-    model: Model, keys: Collection[ObjectKey], needed: Collection[ObjectKey], *, has_all_rows: bool
+    model: Model, keys: Collection[ObjectKey], needed: Collection[ObjectKey]
 ) -> Iterator[Subject]:
-    """Yield those of the objects that are ``needed`` by some others. The rows of pods among the ``keys`` are left out.
-
-    With ``has_all_rows``, each row of the routers and switches is a subject: only that finds a leftover route.
-    """
+    """Yield those of the objects that some others have ``needed``. The rows of pods in ``keys`` are left out."""
     yield from (subject for kind in CENTRAL_SUBJECTS for subject in kind.all(model))
-    if has_all_rows and any(kind == "Vpc" for kind, _ in needed):
-        yield from topology_rows(model)
     for item in filter(None, (object_of(model, key) for key in needed)):
         yield from _of_kind(model, item)
         if not (isinstance(item, Pod) and (item.kind, item.key) in keys):  # the commands compare those
             yield ObjectRows.of(item)
         if not isinstance(item, Pod | AddressOwner):  # their checks as an Outlier read all IP objects
             yield Outlier.of(item)
+
+
+def wider_subjects(
+    model: Model, keys: Collection[ObjectKey], needed: Collection[ObjectKey]
+) -> Iterator[Subject]:
+    """Yield the subjects that only a search of the cluster finds, such as a leftover route or a duplicate address."""
+    if any(kind == "Vpc" for kind, _ in needed):
+        yield from topology_rows(model)
+    if any(kind == "Subnet" for kind, _ in keys):
+        yield from Outlier.all(model)
+    for kind, name in needed:
+        if kind == "ProviderNetwork":
+            yield from map(NodeSubject.named, read_or([], nodes_without_mapping, model, name)[:MAX_NODES])
+        elif kind == "Node" and (kind, name) in keys:
+            yield from (each for each in read_or((), list, BgpSpeaker.all(model)) if each.node == name)
 
 
 def _of_kind(model: Model, item: TypedObject) -> Iterator[Subject]:
@@ -57,5 +73,7 @@ def _of_kind(model: Model, item: TypedObject) -> Iterator[Subject]:
         yield from [Launcher.of(item)] if item.vm else ()
     elif item.kind == "Vpc":
         yield from (LogicalRouter(item.name, ""), ObjectAudit.of(item))
+    elif item.kind in OVN_NAT_KINDS:
+        yield ObjectAudit.of(item)
     elif item.kind == NAT_GATEWAY:
         yield from map(NatGatewayPod.of, read_or((), running_gateway_pods, model, item.name))

@@ -60,9 +60,10 @@ def related_problems(
     needed = dependencies(model, keys)
     subjects = [*own, *_subjects(model, needed)]
     if is_thorough:
-        from ko_tui.backend.network.costly_subjects import costly_subjects  # loads all checks
+        from ko_tui.backend.network.costly_subjects import costly_subjects, wider_subjects  # loads all checks
 
-        subjects += costly_subjects(model, keys, needed, has_all_rows=bool(own))
+        subjects += costly_subjects(model, keys, needed)
+        subjects += wider_subjects(model, keys, needed) if own else ()
     result = check_subjects(model, subjects)
     problems = [
         problem for problem in (*result.problems, *result.expected) if _concerns(model, problem, needed, own)
@@ -82,8 +83,14 @@ def related_problems(
 
 
 def _concerns(model: Model, problem: Problem, needed: Collection[ObjectKey], own: Sequence[Subject]) -> bool:
-    """Return whether a problem is one of the needed objects. Of the control plane, only a critical one counts."""
+    """Return whether a problem is one of the needed objects, or is on the node or in the Subnet that is asked about.
+
+    Of the control plane, only a critical one counts.
+    """
     objects = set(problem.objects(model))
+    named = ("Node", problem.facts().get("node")), ("Subnet", problem.facts().get("subnet"))
+    if any(subject.object in named for subject in own) and problem.severity is not Severity.INFO:
+        return True
     if problem.subject in own or (
         problem.severity is Severity.CRITICAL and objects.intersection(SHARED_COMPONENTS)
     ):

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from ko_tui.backend.network.subnets import addresses, counters, held_back, ip_objects, vpcs
 from tests.support.changed_rows import ChangedCluster
-from tests.support.problem_examples import ESTABLISHED, Example, patched
+from tests.support.problem_examples import ESTABLISHED, LONG_AGO, Example, patched
 
 POD = "default/web-1"
 IP_NAME = "web-1.default"
@@ -36,6 +36,12 @@ def _duplicate(cluster: ChangedCluster) -> None:
 def _delete_pod(cluster: ChangedCluster) -> None:
     patched("IP", IP_NAME, spec={"podType": ""})(cluster)
     cluster.delete_object("Pod", POD)
+
+
+def _add_stale_rule(cluster: ChangedCluster) -> None:
+    metadata = {"name": "old", "creationTimestamp": LONG_AGO}
+    rule = {"metadata": metadata, "spec": {"ipName": IP_NAME}, "status": {"v4Ip": "10.9.0.2", "ready": True}}
+    cluster.add_object("OvnFip", rule)
 
 
 def _delete_ip(cluster: ChangedCluster) -> None:
@@ -69,6 +75,7 @@ EXAMPLES = [
     Example(addresses.DuplicateAddress, IP_NAME, _duplicate),
     Example(addresses.ExcludesUsed, "ovn-default", _duplicate),
     Example(ip_objects.OrphanedIp, IP_NAME, _delete_pod),
+    Example(ip_objects.StaleNatTarget, "old", _add_stale_rule),
     Example(ip_objects.UnrecordedAddress, POD, _delete_ip),
     Example(counters.SubnetFull, "external", _count(v4availableIPs=0, v4usingIPs=3)),
     Example(

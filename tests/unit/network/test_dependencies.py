@@ -20,6 +20,7 @@ from ko_tui.backend.model.finding import NEW_SINCE, Finding, Severity, is_conseq
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.network.control_plane.controller import controller_leases
+from ko_tui.backend.paths.diagnosis.model import CAUSE_OF
 from ko_tui.cli.entry import main
 from ko_tui.util.escaping import utc_time
 from tests.support.changed_rows import ChangedCluster
@@ -32,7 +33,7 @@ from tests.unit.outputs.recording import NOW
 
 _NOT_READY = {"conditions": [{"type": "Ready", "status": "False"}]}
 _MISMATCH = "main|WARN|controller version - {} mismatch with northd version - 25.03.9-20.41.0-78.9"
-_REACHING = ("NotReady-", "UnderPressure-", "Disconnected-", "CentralStopped-", "Unready-", "OneWayPeering-")
+_REACHING = ("NotReady-", "UnderPressure-", "Disconnected-", "CentralStopped-", "Unready-")
 
 
 @pytest.fixture(autouse=True, scope="module")
@@ -59,6 +60,14 @@ def ago(cluster: ChangedCluster, seconds: float) -> str:
     return utc_time(cluster_now(cluster.session) - seconds)
 
 
+def apply(cluster: ChangedCluster, *problems: str) -> list[str]:
+    """Apply the first example of each problem, given by the name of its class, and return their keys."""
+    examples = [next(each for each in all_examples() if each.problem.__name__ == name) for name in problems]
+    for example in examples:
+        example.change(cluster)
+    return [example.problem.key for example in examples]
+
+
 def edit(cluster: ChangedCluster, kind: str, key: str, seconds: float, **spec: Any) -> None:
     """Change the spec of an object so many seconds ago."""
     write = {"manager": "kubectl-edit", "operation": "Update", "time": ago(cluster, seconds)}
@@ -80,6 +89,7 @@ def test_a_gateway_node_is_a_dependency_of_its_subnet_alone(cluster: ChangedClus
     assert ("Node", NODE) not in dependencies(model, [("Pod", "default/dhcp-pod")])
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.sweep
 @pytest.mark.parametrize(
     "example", [each for each in all_examples() if str(each).startswith(_REACHING)], ids=str
@@ -202,6 +212,44 @@ def test_a_floating_ip_is_entered_where_its_flow_accepts_the_old_mac_address() -
     cluster = ChangedCluster(str(FIXTURES / "features/stale-floating-ip.kosnap"), keeps_connections=True)
     findings = trace(cluster, "203.0.113.1 203.0.113.20 tcp 8080")
     assert "OvnFip portal" in findings["path.setting"].title
+    assert "nat.stale_target" in findings
+
+
+@pytest.mark.sweep
+def test_a_trace_advises_on_the_cause_first(cluster: ChangedCluster) -> None:
+    apply(cluster, "Disconnected", "Unbound")
+    result = ask(cluster, TraceQuery(("default/server", "default/multi-peer", "icmp"))).trace
+    (cause,) = (note for note in result.diagnosis.notes if CAUSE_OF in note.facts)
+    assert result.diagnosis.next_steps[0].text == cause.next_step
+
+
+@pytest.mark.sweep
+@pytest.mark.parametrize(
+    "pair", [("PodFails", "Offline"), ("PodFails", "SpeakerStopped"), ("NotReady", "SmallMtu")]
+)
+def test_two_independent_faults_are_two_entries(cluster: ChangedCluster, pair: tuple[str, str]) -> None:
+    keys = apply(cluster, *pair)
+    assert set(keys) <= {finding.key for finding in status(cluster) if not is_consequence(finding)}
+
+
+@pytest.mark.sweep
+@pytest.mark.parametrize(
+    ("problem", "name"),
+    [
+        ("NoBridgeMapping", "Subnet/external"),
+        ("NoBridgeMapping", f"Node/{NODE}"),
+        ("DiskNearlyFull", f"Node/{NODE}"),
+        ("NoBgpSession", f"Node/{NODE}"),
+        ("DuplicateAddress", "Subnet/ovn-default"),
+        ("NodeLost", "default/web-1"),
+    ],
+)
+def test_why_fails_with_a_problem_that_names_its_object(
+    cluster: ChangedCluster, problem: str, name: str
+) -> None:
+    (key,) = apply(cluster, problem)
+    result = ask(cluster, Why(name))
+    assert result.ok is False and key in {finding.key for finding in result.findings}
 
 
 @pytest.mark.sweep

@@ -82,7 +82,7 @@ def test_fault_has_one_root(cluster: ChangedCluster, problem: type[Problem], sev
     ("name", "status", "message", "problems"),
     [
         ("Ready", "False", "container runtime network not ready", [conditions.NoNetworkPlugin]),
-        ("Ready", "Unknown", "Kubelet stopped posting node status.", [conditions.NotReady]),
+        ("Ready", "Unknown", "Kubelet stopped posting node status.", [conditions.NodeLost]),
         ("DiskPressure", "True", "", [conditions.DiskPressure]),
         ("NetworkUnavailable", "False", "", []),
     ],

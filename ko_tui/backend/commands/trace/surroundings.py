@@ -18,16 +18,18 @@ from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.dependencies import RECENT_SECONDS, dependencies, recent_edit
 from ko_tui.backend.model.facts.clock import cluster_now
+from ko_tui.backend.model.facts.rejected_flows import releases
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import find_source
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.packet_findings import info_note
 from ko_tui.backend.model.problem import ObjectKey
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.dependency_checks import first_findings, related_problems
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.settings import path_settings, physical_network, subnet_with_range
-from ko_tui.backend.paths.diagnosis.model import CHANGE_NOTE
+from ko_tui.backend.paths.diagnosis.model import CAUSE_OF, CHANGE_NOTE
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.texts.i18n import N_, format_duration, join, tr
 
@@ -40,18 +42,28 @@ MAX_CHANGES = 2
 def with_surroundings(cluster: Cluster, result: Connection, *, ovn_only: bool = False) -> Connection:
     """Return a connection with these facts. They do not change its outcome. Raises only when cancelled.
 
-    Logs, rows and the control plane are read unless the connection works from socket to socket, without a doubt.
+    Logs, rows and the control plane cost about 15 round trips, so they are read only if the outcome is in doubt. The
+    database's log is read unless the connection works from socket to socket.
     """
     model = Model(cluster, is_narrow=True, budget=Budget()) if ovn_only else current_model(cluster)
-    keys = list(_path_objects(model, result))
+    settings = tuple(path_settings(model, result))
+    keys = [*_path_objects(model, result), *(setting.cause.key for setting in settings if setting.cause)]
     stated = [*result.diagnosis.findings, *result.diagnosis.causes]
-    has_doubt = any(note.severity is Severity.WARNING for note in result.diagnosis.notes)
-    is_open = has_doubt or not (result.works and result.path.is_read)
-    problems = problem_notes(model, keys, stated, is_thorough=is_open and not ovn_only)
+    problems = problem_notes(model, keys, stated, is_thorough=not ovn_only and _is_in_doubt(cluster, result))
     if (service := result.plan.service).kind == "service":
         keys.append((Service.kind, service.title))
-    changes = change_notes(model, keys, reads_log=is_open)
-    return replace(result.noting(*problems, *changes), settings=tuple(path_settings(model, result)))
+    changes = change_notes(model, keys, reads_log=not (result.works and result.path.is_read))
+    return replace(result.noting(*problems, *changes), settings=settings)
+
+
+def _is_in_doubt(cluster: Cluster, result: Connection) -> bool:
+    """Return whether it fails, is not checked, has a warning, or passes a node with another release than the rest."""
+    nodes = {node for leg in result.path.legs for node in leg.flows.nodes}
+    return (
+        result.outcome in (Outcome.FAILS, Outcome.NOT_CHECKED)
+        or any(note.severity is Severity.WARNING for note in result.diagnosis.notes)
+        or any(read_or((set(), set()), releases, cluster, node)[1] for node in nodes)
+    )
 
 
 def sender_notes(cluster: Cluster, request: TraceRequest, stated: Finding) -> list[Finding]:
@@ -102,13 +114,16 @@ def problem_notes(
     related = related_problems(model, keys, is_thorough=is_thorough)
     known = {finding.key for finding in stated}
     deciding = (problem for problem in related.problems if problem.key in known)
-    causes = {cause.key for cause in map(related.result.causes.get, deciding) if cause}
-    notes = []
-    for finding in sorted(first_findings(model, related.roots), key=lambda each: each.key not in causes):
-        label = N_("Cause: {text}") if finding.key in causes else N_("Also on this path: {text}")
-        if finding.key not in known:
-            notes.append(replace(finding, severity=Severity.WARNING, title=tr(label, text=finding.title)))
-    return notes
+    causes = {problem.key: cause.key for problem in deciding if (cause := related.result.causes.get(problem))}
+    findings = (finding for finding in first_findings(model, related.roots) if finding.key not in known)
+    notes = [_as_note(finding, [key for key in causes if causes[key] == finding.key]) for finding in findings]
+    return sorted(notes, key=lambda note: CAUSE_OF not in note.facts)
+
+
+def _as_note(finding: Finding, effects: Sequence[str]) -> Finding:
+    label = N_("Cause: {text}") if effects else N_("Also on this path: {text}")
+    facts = {**finding.facts, CAUSE_OF: effects} if effects else finding.facts
+    return replace(finding, severity=Severity.WARNING, title=tr(label, text=finding.title), facts=facts)
 
 
 def change_notes(model: Model, keys: Collection[ObjectKey], *, reads_log: bool) -> list[Finding]:

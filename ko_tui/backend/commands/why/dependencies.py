@@ -35,7 +35,7 @@ def additions(
     known = {key for finding in stated for key in (finding.key, finding.facts.get("reason"))}
     components = {finding.facts["name"] for finding in stated if finding.key == "pod.component"}
     roots = [
-        root for root in related.roots if root.key not in known and root.facts()["name"] not in components
+        root for root in related.roots if root.key not in known and root.facts().get("name") not in components
     ]
     own = [problem for problem in related.problems if (item.kind, item.key) in problem.objects(model)]
     effects = [problem for problem in related.problems if problem in own or problem.key in known]
@@ -48,9 +48,11 @@ def additions(
 
 
 def _affects(root: Problem, item: TypedObject, known_causes: Iterable[Problem | None]) -> bool:
-    """A pod that waits for its network needs all components. Any other needs at least its physical network."""
-    is_waiting = isinstance(item, Pod) and needs_network(item) and not item.ip
-    return root in known_causes or bool(root.stops & (_FOR_SETUP if is_waiting else Capability.UPLINK))
+    """A pod that waits for its network needs all components. Any other needs its node and its physical network."""
+    needed = Capability.UPLINK
+    if isinstance(item, Pod):
+        needed |= _FOR_SETUP if needs_network(item) and not item.ip else Capability.NODE
+    return root in known_causes or bool(root.stops & needed)
 
 
 def with_additions(result: ReportResult, item: TypedObject, added: Additions) -> ReportResult:

@@ -31,6 +31,7 @@ class OmitsNode(Problem, frozen=True):
     """The DaemonSet ``name`` runs no pod on a ``node``, for a ``reason`` in its template."""
 
     key = "daemonset.omits"
+    requires = Capability.NODE
     title = N_("DaemonSet {name} runs no pod on {where}")
     evidence = "{seen}"
     effect = N_("New pods there get no network.")

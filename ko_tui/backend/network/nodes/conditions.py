@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from ko_tui.backend.access.kinds.base import StatusCondition
 from ko_tui.backend.model.facts.nodes import node_state
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Capability, Problem
@@ -37,6 +38,12 @@ class NotReady(ConditionProblem, frozen=True):
     def resolves(self, other: Problem) -> bool:
         """The node may never return."""
         return other.subject.node == self.subject.node
+
+
+class NodeLost(NotReady, frozen=True):
+    """Its kubelet no longer reports, so Kubernetes takes its pods out of their Services."""
+
+    severity = Severity.CRITICAL
 
 
 class NoNetworkPlugin(NotReady, frozen=True):
@@ -108,6 +115,8 @@ def check_conditions(model: Model, node: NodeSubject) -> Iterator[Problem]:
 def not_ready(node: NodeSubject, ready: StatusCondition | None) -> NotReady:
     """Return the problem of a node whose condition Ready is not true."""
     message = (ready.message or ready.reason).rstrip(".") if ready else ""
+    if ready and ready.status == "Unknown":
+        return NodeLost(node, message)
     # The kubelet reports "container runtime network not ready" until the plugin is installed.
     return NoNetworkPlugin(node, message) if "network" in message.lower() else NotReady(node, message)
 

@@ -42,6 +42,7 @@ _READ_LOG = N_(
 
 class NotSaved(Problem, frozen=True):
     key = "node.not_saved"
+    requires = Capability.NODE
     severity = Severity.UNKNOWN
     title = N_("The snapshot has no output from node {node}")
     many = N_("The snapshot has no output from {count} nodes")

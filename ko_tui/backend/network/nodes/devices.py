@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 
 from ko_tui.backend.model.facts.nat import Translation, gateway_node, gateway_translations, translations
-from ko_tui.backend.model.facts.nodes import bridge, bridge_nics, chassis_of, links, node_state
+from ko_tui.backend.model.facts.nodes import bridge, bridge_nics, chassis_of, chassis_table, links, node_state
 from ko_tui.backend.model.facts.ports import all_bindings, networks_needed
 from ko_tui.backend.model.facts.routes import devices_by_address
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import Capability, Problem
+from ko_tui.backend.model.problem import Capability, ObjectKey, Problem
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY, NodeSubject
 from ko_tui.ovn.addresses import parse_address
@@ -46,6 +46,7 @@ class JoinDeviceDown(NoJoinAddress, frozen=True):
 
 class NoBridgeMapping(Problem, frozen=True):
     key = "chassis.mapping"
+    stops = Capability.UPLINK
     requires = Capability.NODE | Capability.UPLINK
     verdict = Effect.STOPS
     title = N_("Node {node} is not connected to physical network {networks}")
@@ -59,6 +60,9 @@ class NoBridgeMapping(Problem, frozen=True):
     networks: tuple[str, ...]
     rules: Sequence[Translation] = ()
     ports: Sequence[str] = ()
+
+    def objects(self, model: Model) -> Iterable[ObjectKey]:
+        return [("ProviderNetwork", network) for network in self.networks]
 
     def affects(self, path: PacketPath) -> bool:
         return any(path.exit == (self.subject.node, network) for network in self.networks)
@@ -111,6 +115,16 @@ def check_bridge_mappings(model: Model, node: NodeSubject) -> Iterator[Problem]:
     """Check that the node has a bridge to each physical network on which it has a port or a gateway."""
     if chassis := chassis_of(model, node.name):
         yield from missing_mappings(model, node, networks_needed(model).get(chassis.uuid, ()))
+
+
+def nodes_without_mapping(model: Model, network: str) -> list[str]:
+    """Return the nodes that need a physical network, and have no bridge to it. Raises UnreadError."""
+    needed = networks_needed(model)
+    return [
+        node
+        for node, chassis in chassis_table(model).by_node.items()
+        if network in needed.get(chassis.uuid, ()) and network not in (chassis.bridges or ())
+    ]
 
 
 def missing_mappings(model: Model, node: NodeSubject, networks: Iterable[str]) -> Iterator[Problem]:

@@ -14,7 +14,7 @@ from ko_tui.backend.model.facts.pingers import PingerResults, PingTarget, PingTe
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import ObjectKey, ObservedLoss, Problem
+from ko_tui.backend.model.problem import Capability, ObjectKey, ObservedLoss, Problem
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.ovn.effects import Effect
@@ -29,6 +29,7 @@ _READ_LOG = N_("Read its log: kubectl logs -n {namespace} {pod_name} --tail=40")
 class PingerProblem(ObservedLoss, frozen=True):
     """The pinger ``pod`` gets no reply from ``address``. ``involved`` names the subjects on that path."""
 
+    requires = Capability.NODE
     verdict = Effect.MAY_STOP
     evidence = N_("last test {age} s ago")
     effect = N_("Other connections on this path probably fail too.")

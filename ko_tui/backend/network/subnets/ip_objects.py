@@ -9,14 +9,16 @@ from typing import Self
 
 from ko_tui.backend.access.cluster.endpoints import nics_of_pod
 from ko_tui.backend.access.kinds.ips import IP
+from ko_tui.backend.access.kinds.ovn_nat import OvnNatRule
 from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.registry import OVN_NAT_KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.ages import is_established
 from ko_tui.backend.model.fact import derived
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.links import is_missing
 from ko_tui.backend.model.model import Index, Model
-from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
 from ko_tui.backend.model.problem import Capability, Problem
 from ko_tui.backend.model.vms.stopped import is_deleted
 from ko_tui.backend.network.objects.subject import OBJECT_DELAY, ObjectProblem, Outlier, needs_network
@@ -81,6 +83,21 @@ class ReassignedAddress(AddressMismatch, frozen=True):
     address: str
 
 
+class StaleNatTarget(ObjectProblem, frozen=True):
+    """kube-ovn-controller 1.16.2 leaves a rule as it is when the pod that it names is recreated."""
+
+    key = "nat.stale_target"
+    delay = OBJECT_DELAY
+    title = N_("{kind} {name} is for {address}, which pod {pod} no longer has")
+    many = N_("{count} NAT rules are for addresses that their pods no longer have")
+    evidence = N_("ipName: {ip_name}; the pod has {actual}")
+    advice = N_("Create the rule again, for the current address of the pod.")
+    pod: str
+    address: str
+    ip_name: str
+    actual: str
+
+
 def _allocations(pod: Pod) -> Iterator[Claim]:
     """Yield the addresses that the controller has given to each NIC. One that needs no IP object has no ``pod``."""
     annotations = pod.annotations
@@ -134,6 +151,15 @@ def check_pod_exists(model: Model, subject: ObjectSubject, ip: IP) -> Iterator[P
     if any(subject in _unmatched(model, shard) for shard in shards_of(ip.addresses)):
         variant = IpOfDeletedVm if ip.is_of_vm else OrphanedIp
         yield variant(subject, ip.subnet, ip.spec.ip_address, ip.pod)
+
+
+@ObjectAudit.check_kinds(*OVN_NAT_KINDS.values())
+def check_nat_target(model: Model, subject: ObjectSubject, rule: OvnNatRule) -> Iterator[Problem]:
+    """Check that a NAT rule has the address of the IP object that it names. Those of VMs are checked with the VM."""
+    internal = ",".join(rule.status.internal)
+    ip = model.object(IP, rule.spec.ip_name) if internal and rule.spec.ip_name else None
+    if ip and ip.pod and not (ip.is_of_vm or any(in_networks(each, internal) for each in ip.addresses)):
+        yield StaleNatTarget(subject, ip.pod, internal, ip.name, ip.spec.ip_address)
 
 
 def _is_kept(model: Model, ip: IP) -> bool:

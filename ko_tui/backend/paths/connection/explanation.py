@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 
 from msgspec.structs import replace
@@ -18,6 +18,7 @@ from ko_tui.backend.paths.connection.data import ConnectionData, Path
 from ko_tui.backend.paths.connection.judge import deciding_hop, worst_path
 from ko_tui.backend.paths.diagnosis.install_rules import PAST_PROXY, PROXY_NOTE
 from ko_tui.backend.paths.diagnosis.model import (
+    CAUSE_OF,
     ENDPOINT_NOTES,
     KERNEL_ROUTES,
     OFFER_PROBE,
@@ -38,7 +39,7 @@ def diagnosis(connection: ConnectionData) -> Diagnosis:
     """Return the explanation of the hop that decides, with a summary if the endpoints of a Service differ."""
     hop = deciding_hop(connection)
     notes = _notes(connection, hop)
-    steps = _next_steps(connection, hop)
+    steps = _with_advice_on_causes(_next_steps(connection, hop), notes)
     if hop is not worst_path(connection).end or not _needs_summary(connection):
         return Diagnosis(hop, notes, hop.causes, steps)
     if responding := {address: path for address, path in connection.endpoints.items() if path.responds}:
@@ -84,6 +85,14 @@ def _superseded_notes(connection: ConnectionData, deciding: Hop) -> set[str]:
     if any(note.key == SOURCE_HASH for note in connection.notes):
         hidden.add("random_endpoint")
     return hidden
+
+
+def _with_advice_on_causes(steps: Sequence[NextStep], notes: Sequence[Finding]) -> list[NextStep]:
+    """Return the next steps with that of each cause first, in place of those of its effects."""
+    causes = [note for note in notes if CAUSE_OF in note.facts and note.next_step]
+    effects = {key for cause in causes for key in cause.facts[CAUSE_OF]}
+    others = (step for step in steps if step.key not in effects)
+    return [*(NextStep(cause.key, cause.next_step) for cause in causes), *others]
 
 
 def _next_steps(connection: ConnectionData, hop: Hop) -> list[NextStep]:

@@ -6,6 +6,8 @@ import json
 from collections.abc import Sequence
 from contextlib import suppress
 
+from msgspec.structs import replace
+
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import NetworkAttachmentDefinition, Pod
@@ -27,6 +29,7 @@ from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.effects import Part
 from ko_tui.ovn.explain.model import ExplainedStage
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.regex import regex
 
@@ -39,19 +42,21 @@ def path_settings(model: Model, connection: Connection) -> list[Finding]:
     """Return a sentence for each such step of the shown request. One that cannot be read has none."""
     path = connection.path
     legs = () if path.skips_ovn or is_of_problem(path.end.statement) else path.legs
+    rules = {text: owner for leg in legs for text, owner in read_or([], _router_rules, model, leg.traced)}
     texts = [
         *(_target_port(leg) for leg in legs if connection.outcome is Outcome.BLOCKED),
         *(read_or("", _unused_range, model, leg.traced) for leg in legs),
         *(read_or("", _attachment, model, hop) for hop in path.request if hop.part is Part.ROUTE),
-        *(text for leg in legs for text in read_or([], _router_rules, model, leg.traced)),
+        *rules,
         *(read_or("", _exit, model, leg) for leg in legs if not path.end.is_loss),
     ]
-    return [info_note("path.setting", text) for text in dict.fromkeys(texts) if text]
+    notes = (info_note("path.setting", text) for text in dict.fromkeys(texts) if text)
+    return [replace(note, cause=rules.get(note.title)) for note in notes]
 
 
-def _router_rules(model: Model, trace: TracedPacket) -> list[str]:
-    """Return the policies, routes and NAT rules that come from a field. Kube-OVN writes the others for any cluster."""
-    texts = []
+def _router_rules(model: Model, trace: TracedPacket) -> list[tuple[str, ObjectRef]]:
+    """Return the policies, routes and NAT rules that come from a field, each with the object that has it."""
+    rules = []
     for step in trace.flows.stages:
         if (effect := _rule_effect(trace, step)) and (origin := origin_of_stage(trace, model, step)):
             values = {
@@ -59,8 +64,8 @@ def _router_rules(model: Model, trace: TracedPacket) -> list[str]:
                 "kind": origin.owner.kind,
                 "name": origin.owner.path,
             }
-            texts.append(tr("{effect} ({fields} of {kind} {name}).", effect=effect, **values))
-    return texts
+            rules.append((tr("{effect} ({fields} of {kind} {name}).", effect=effect, **values), origin.owner))
+    return rules
 
 
 def _rule_effect(trace: TracedPacket, step: ExplainedStage) -> str:

@@ -22,6 +22,7 @@ TIE = "equal_priority"  # the key of the note that several flows match
 OFFER_PROBE = "probe"  # the key of a next step
 SOURCE_HASH = "source_hash"  # the key of the note that a client always gets the same endpoint
 CHANGE_NOTE = "path.changed"
+CAUSE_OF = "cause_of"  # the fact of a note that has the keys of the findings that follow from it
 BETWEEN_NODES = "between_nodes"
 KERNEL_ROUTES = frozenset({"node_sends", "nic_sends", "nic_answers"})
 """The keys of findings where the routes of a kernel decide: those of ``facts["place"]`` to ``facts["address"]``."""
