@@ -15,11 +15,12 @@ from typing import Any
 
 from ko_tui.ovn.output.mirror_copies import without_logical_copies
 from ko_tui.ovn.output.outcomes import judge
-from ko_tui.ovn.output.trace_model import Block, Output, Stage, Trace, TraceLine, TraceNode
+from ko_tui.ovn.output.trace_model import UNNUMBERED, Block, Output, Stage, Trace, TraceLine, TraceNode
 from ko_tui.util.regex import regex
 
 _STAGE = regex(
-    r"^ *(?P<table>\d+)\. (?P<name>[A-Za-z0-9_]+|\(no name\)|\S+)(?: \((?P<source>[^()]*)\))?: "
+    r"^ *(?:(?P<table>\d+)\. |(?=l[rs]_))"  # the number can be lost in copying
+    r"(?P<name>[A-Za-z0-9_]+|\(no name\)|\S+)(?: \((?P<source>[^()]*)\))?: "
     r"(?P<match>.*), priority (?P<priority>\d+), uuid (?P<uuid>[0-9a-f]{8})$"
 )
 # The same without its uuid, or with another word for it, as people shorten it.
@@ -62,7 +63,7 @@ _ERROR = regex(
 
 _TRACE = regex(
     r"^(?:# \S*[,=]\S*$|error parsing flow|unknown datapath| *\d+\. l[rs]_(?:in|out)_| *output\(\"[^\"\n]*\"\);$)"
-    r"|\b(?:in|e)gress\(dp=",
+    r"|\b(?:in|e)gress\(dp=|^ *l[rs]_(?:in|out)_\w+ \(\S+\.c:\d+\): ",
     re.MULTILINE,
 )
 
@@ -225,7 +226,8 @@ def _is_header(line: str, following: str) -> bool:
 
 def _indent_of_stage(line: str) -> int:
     """Return the indent of a table line, whose number is padded to two characters."""
-    return len(line[: line.index(".")]) - 2
+    text = line.lstrip(" ")
+    return line.index(".") - 2 if text[0].isdigit() else len(line) - len(text)
 
 
 def _stage(line: str) -> Stage | None:
@@ -235,7 +237,7 @@ def _stage(line: str) -> Stage | None:
     if match is None:
         return None
     parts: dict[str, Any] = match.groupdict("")
-    parts |= {name: int(parts[name]) for name in ("table", "priority") if name in parts}
+    parts |= {name: int(parts[name] or UNNUMBERED) for name in ("table", "priority") if name in parts}
     return Stage(**parts, no_match="match" not in parts)
 
 

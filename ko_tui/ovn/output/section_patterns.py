@@ -64,6 +64,7 @@ MARKS = {
     "trace": any_of(
         r" *(?:ingress|egress|multicast)\(dp=",
         r" *\d+\. l[rs]_(?:in|out)_\w+",
+        r" *l[rs]_(?:in|out)_\w+ \(\S+\.c:\d+\): ",  # without its number
     ),
     "ofproto": any_of(
         r"Flow: ",

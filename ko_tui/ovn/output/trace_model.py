@@ -14,6 +14,7 @@ from msgspec import Struct, field
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
+UNNUMBERED = -1  # the table of a pasted stage without its number
 _REDIRECT = regex(r'/\* Replacing type "chassisredirect" outport "([^"]+)"')
 
 
@@ -52,6 +53,11 @@ class Stage(Struct):
     uuid: str = ""  # first 8 hexadecimal digits of the Logical_Flow row
     no_match: bool = False
     lines: list[TraceLine] = field(default_factory=list)
+
+    @property
+    def number(self) -> str:
+        """The table number for display; "-" if it is unknown."""
+        return "-" if self.table == UNNUMBERED else str(self.table)
 
     @property
     def actions(self) -> list[str]:

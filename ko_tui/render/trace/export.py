@@ -89,7 +89,7 @@ def as_markdown(result: Connection, origin: str = "") -> str:
         lines += ["", f"## {_escape_markdown(title)}"] if title else []
         stage = trace.stages[number]
         heading = f"{_escape_markdown(visible(stage.stage.name))}: {_escape_markdown(visible(stage.title))}"
-        lines += ["", f"### {stage.stage.table} {heading}", *_fenced(_plain(stage_lines(trace, number)[1:]))]
+        lines += ["", f"### {stage.stage.number} {heading}", *_fenced(_plain(stage_lines(trace, number)[1:]))]
     if rest := _reply_and_counts(result):
         lines += _fenced(_plain(rest[1:]))
     if result.datapath is not None:

@@ -156,7 +156,7 @@ def _register_line(
         (" " * max(1, 15 - len(name)), ""),
         (f"{_value(register)} ", "change" if is_new else "code"),
     ]
-    origin = f" {tr('table {table}', table=setter.stage.table)}"
+    origin = f" {tr('table {table}', table=setter.stage.number)}"
     room = max(0, width - cell_len(plain(start) + origin))
     meaning = cut(one_line(register.fact or register.title), room)
     return [*start, (padded(meaning, room), "" if is_new else "dim"), (origin, "dim")]

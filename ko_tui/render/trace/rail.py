@@ -101,7 +101,7 @@ def _stage_line(stage: ExplainedStage, width: int, margin: int = 0, note: str = 
     name = stage.stage.name if width >= NAMES_FROM else table_name(stage.stage.name)
     lead: Line = [
         _stage_sign(stage),
-        (f" {stage.stage.table:>2} ", "dim"),
+        (f" {stage.stage.number:>2} ", "dim"),
         (_name_cell(name, width), "dim" if stage.effect.weight is Weight.DETAIL else "name"),
     ]
     room = width - margin - cell_len(plain(lead))

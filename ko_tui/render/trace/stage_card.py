@@ -176,7 +176,7 @@ def _origin(stages: Sequence[ExplainedStage], index: int, name: str) -> str:
     setter = find_setter(stages, index, name)
     if setter is None:
         return tr("not set")
-    table = stages[setter].stage.table
+    table = stages[setter].stage.number
     if stages[setter].block is stages[index].block:
         return tr("set in table {table}", table=table)
     return tr("set in ingress table {table}", table=table)

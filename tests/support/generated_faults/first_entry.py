@@ -25,6 +25,7 @@ from tests.support.generated_faults.connections import PLAIN_PODS
 from tests.support.generated_faults.databases import northbound, pause_northd
 from tests.support.generated_faults.large_services import PingedLab
 from tests.support.generated_faults.objects import edited
+from tests.support.lab import topology, workloads
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NAMESPACE, NODES, PODS, subnet
@@ -41,15 +42,21 @@ def _set_condition(name: str, status: str) -> Callable[[dict[str, Any]], None]:
     return edit
 
 
+def _kill_switch(lab: RunningLab, stack: ExitStack, name: str) -> None:
+    """This also cuts off the Raft member of the node, which can start an election when it returns."""
+    stack.callback(lab.wait_for_raft)
+    stack.callback(workloads.start_controller, lab.cluster, topology.node(name))
+    stack.callback(workloads.restart_switch, lab.cluster, topology.node(name))
+    lab.cluster.stop_switch(name)
+
+
 def _lost_node(random: Random) -> Change:
     """Its switch and its databases stop, the API server cannot reach it, and Kubernetes marks it and its pods."""
     index = random.randrange(len(NODES))
     node = NODES[index].name
 
     def apply(lab: RunningLab, stack: ExitStack) -> None:
-        stack.callback(lab.wait_for_raft)
-        stack.callback(lab.cluster.start_switch, node)
-        lab.cluster.stop_switch(node)
+        _kill_switch(lab, stack, node)
         for database in ("nb", "sb"):
             stack.callback(lab.cluster.start_raft_member, index, database)
             lab.cluster.kill_raft_member(index, database)
@@ -86,11 +93,7 @@ def _lost_quorum(random: Random) -> Change:
 
 def _stopped_switch(random: Random) -> Change:
     node = random.choice(NODES).name
-
-    def apply(lab: RunningLab, stack: ExitStack) -> None:
-        stack.callback(lab.cluster.start_switch, node)
-        lab.cluster.stop_switch(node)
-
+    apply = partial(_kill_switch, name=node)
     return Change(f"Open vSwitch of {node} is killed", apply, (f"ovs-vswitchd on {node}",))
 
 

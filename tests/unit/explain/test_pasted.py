@@ -82,6 +82,21 @@ def test_copying_changes_nothing(version: str, damage: Callable[[str], str], nam
     assert told(explain_trace(parse(as_printed(damage(text))))) == told(explain_trace(parse(text)))
 
 
+@pytest.mark.sweep
+def test_a_stage_without_its_number_is_explained_alike() -> None:
+    lines = traces("25.03.3")["trace-acl-np-ingress-drop"].split("\n")
+    numbered = [index for index, line in enumerate(lines) if re.match(r" *\d+\. ", line)]
+    assert numbered
+    for index in numbered:
+        without = re.sub(r"\d+\.", "", lines[index], count=1)
+        copies = ("\n".join([line, *lines[index + 1 :]]) for line in (lines[index], without))
+        whole, damaged = (explain_text(copy).sections[0].content for copy in copies)
+        assert isinstance(whole, ExplainedTrace)
+        assert isinstance(damaged, ExplainedTrace)
+        assert told(damaged) == told(whole)
+        assert damaged.stages[0].stage.number == "-"
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("version", ["22.03.8", "25.03.3"])
 def test_a_trace_without_its_end_has_no_verdict(version: str) -> None:

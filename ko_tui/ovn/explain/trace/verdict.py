@@ -163,11 +163,7 @@ def _open_headline(outcome: Outcome) -> str:
         return ""
     if outcome.stage is None:
         return text_for("note.partial")
-    return tr(
-        "The trace is incomplete: it ends on {datapath} in {stage}.",
-        datapath=outcome.datapath,
-        stage=outcome.stage.name,
-    )
+    return tr("The trace is incomplete: it ends in {stage}.", stage=outcome.stage.name)
 
 
 def _remote_headline(outcome: Outcome) -> str:
