@@ -23,10 +23,17 @@ from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.objects.references import Referrer
 from ko_tui.backend.network.objects.subject import ObjectStatus
 from ko_tui.backend.network.ports.subject import Nic, needs_port
-from ko_tui.backend.network.services import health_checks
+from ko_tui.backend.network.services import health_check_sources, health_checks
 from ko_tui.backend.network.subnets import counters
 
-__all__ = ["RelatedProblems", "counters", "first_findings", "health_checks", "related_problems"]
+__all__ = [
+    "RelatedProblems",
+    "counters",
+    "first_findings",
+    "health_check_sources",
+    "health_checks",
+    "related_problems",
+]
 
 
 class RelatedProblems(Struct, frozen=True):

@@ -33,7 +33,14 @@ from tests.unit.outputs.recording import NOW
 
 _NOT_READY = {"conditions": [{"type": "Ready", "status": "False"}]}
 _MISMATCH = "main|WARN|controller version - {} mismatch with northd version - 25.03.9-20.41.0-78.9"
-_REACHING = ("NotReady-", "UnderPressure-", "Disconnected-", "CentralStopped-", "Unready-")
+_REACHING = (
+    "NotReady-",
+    "UnderPressure-",
+    "Disconnected-",
+    "CentralStopped-",
+    "Unready-",
+    "GatewayInHealthCheck-",
+)
 
 
 @pytest.fixture(autouse=True, scope="module")

@@ -12,7 +12,7 @@ from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.facts.ports import binding
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
+from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.services.health_checks import service_monitors
 from ko_tui.texts.i18n import N_
@@ -39,7 +39,7 @@ class GatewayInHealthCheck(Problem, frozen=True):
     own: str
 
 
-@ObjectAudit.check_kinds(Subnet)
+@ObjectSubject.check_kinds(Subnet)
 def check_sources(model: Model, subject: ObjectSubject, subnet: Subnet) -> Iterator[Problem]:
     """Check that no health check on a switch uses a gateway address with another MAC address."""
     name = f"{subnet.vpc or model.flags.cluster_router}-{subnet.name}"
