@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
-from ko_tui.backend.access.cluster.endpoints import node_endpoint
+from ko_tui.backend.access.cluster.endpoints import nics_of_pod, node_endpoint
 from ko_tui.backend.access.kinds.base import AddressOwner, TypedObject
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import OVN_NAT_KINDS
-from ko_tui.backend.model.dependencies import object_of
+from ko_tui.backend.model.dependencies import dependents, object_of
+from ko_tui.backend.model.facts.ports import unbound_port
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit
 from ko_tui.backend.model.problem import ObjectKey, Subject
@@ -28,7 +29,7 @@ from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.objects.subject import Outlier
 from ko_tui.backend.network.ports.launchers import Launcher
 from ko_tui.backend.network.ports.records import NicRecords
-from ko_tui.backend.network.ports.subject import needs_port
+from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.network.row_checks import topology_rows
 from ko_tui.backend.network.subjects import CENTRAL_SUBJECTS
 from ko_tui.backend.network.subnets.refusals.subject import PendingPod
@@ -62,6 +63,15 @@ def wider_subjects(
             yield from map(NodeSubject.named, read_or([], nodes_without_mapping, model, name)[:MAX_NODES])
         elif kind == "Node" and (kind, name) in keys:
             yield from (each for each in read_or((), list, BgpSpeaker.all(model)) if each.node == name)
+            yield from read_or((), list, _unbound_nics(model, name))
+
+
+def _unbound_nics(model: Model, name: str) -> Iterator[Nic]:
+    """Yield the NICs of a node's pods that it has not bound. Checking all of them would enter every pod."""
+    node = model.object(Node, name)
+    pods = (item for item in dependents(model, node) if isinstance(item, Pod)) if node else ()
+    nics = (nic for pod in pods for nic in nics_of_pod(pod) if needs_port(nic))
+    yield from (Nic.of(nic) for nic in nics if unbound_port(model, nic.lsp))
 
 
 def _of_kind(model: Model, item: TypedObject) -> Iterator[Subject]:

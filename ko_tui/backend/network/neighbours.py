@@ -33,19 +33,22 @@ def neighbours(model: Model, item: TypedObject, problems: Sequence[Problem]) -> 
     An indirect dependency is listed only if it has a problem, or has changed recently.
     """
     own = item.kind, item.key
-    faults = {key: problem for problem in reversed(problems) for key in problem.objects(model)}
+    faults = {
+        key: (tr("has a problem"), problem.severity)
+        for problem in reversed(problems)
+        for key in problem.objects(model)
+    }
     direct = dict.fromkeys(direct_dependencies(model, own, max_pods=None))
     for key in sorted({*direct, *dependencies(model, [own])} - {own}):
-        state, severity = (
-            (tr("has a problem"), faults[key].severity) if key in faults else _state_of(model, key)
-        )
+        state, severity = faults.get(key) or _state_of(model, key)
         if edit := recent_edit(model, key):
             change = tr("{text} {age} ago", text=edit[1], age=format_duration(edit[0]))
             state = join("; ", filter(None, (state, change)))
         if key in direct or key in faults or edit:
             yield Neighbour(*key, False, state, severity)
     for other in dependents(model, item):
-        yield Neighbour(other.kind, other.key, True, *_reported_state(other))
+        key = other.kind, other.key
+        yield Neighbour(*key, True, *(faults.get(key) or _reported_state(other)))
 
 
 def _state_of(model: Model, key: ObjectKey) -> tuple[str, Severity]:

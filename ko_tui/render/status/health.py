@@ -122,7 +122,7 @@ def _finding_lines(health: Health, width: int, cluster: str, current: bool) -> I
     first = health.findings[0] if has_headline else None
     yield [
         *headline_line(health, cluster=cluster, current=current),
-        (_new_mark(first) if first else "", "warn"),
+        *([(_new_mark(first), "warn")] if first else ()),
     ]
     for finding in health.findings:
         yield from (

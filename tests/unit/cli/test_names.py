@@ -15,6 +15,7 @@ from ko_tui.backend.commands.changes.query import Changes
 from ko_tui.backend.commands.pods.query import Pods
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.whois.query import Whois
+from ko_tui.backend.commands.why.objects import ObjectReport
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.commands.workloads import choose_pod
 from ko_tui.backend.model.names.lookup import find_destination, find_endpoint, find_source
@@ -195,9 +196,11 @@ def test_a_host_name_needs_dns(demo: Cluster, line: str, ok: bool) -> None:
     assert any(finding.key == "dns_lookup" for finding in result.findings) is not ok
 
 
-@pytest.mark.slow
-def test_why_takes_a_node(demo: Cluster) -> None:
-    assert Why("node/kube-ovn-worker2").run(demo).ok is False
+def test_why_of_a_node_has_the_port_that_it_has_not_bound(demo: Cluster) -> None:
+    result = Why("node/kube-ovn-worker2").run(demo)
+    assert isinstance(result, ObjectReport) and result.ok is False
+    assert [each.name for each in result.view.neighbours if each.severity == "critical"] == ["vpc2/tenant-b"]
+    assert Why("node/kube-ovn-worker").run(demo).ok
 
 
 @pytest.mark.slow

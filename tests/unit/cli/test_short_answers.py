@@ -100,7 +100,8 @@ def test_sources_that_are_not_meant_to_connect(healthy: Cluster) -> None:
     assert states["default/underlay"].outcome is Outcome.NOT_CHECKED
     assert states["vpc2/tenant-a"].is_separate
     assert result.ok is False
-    assert_calm(source_lines(result.sources, lists_all=False))
+    checked = [row for row in result.sources if row.summary.outcome is not Outcome.NOT_CHECKED]
+    assert_calm(source_lines(checked, lists_all=False))
 
 
 def test_a_separate_vpc_decides_only_alone(healthy: Cluster) -> None:

@@ -12,7 +12,9 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.ko.diagnose.checks import subnet_summary
 from ko_tui.backend.commands.pod_states.pod_network import passed_step
 from ko_tui.backend.commands.report_result import ReportResult, report_result
 from ko_tui.backend.commands.status.connection_cache import current_traces
@@ -153,7 +155,9 @@ def _connection_checks(
 
 
 def _description(item: TypedObject) -> Iterator[Finding]:
-    """Yield the rules of a policy in words, or else when the object was created."""
+    """Yield the rules of a policy in words, or else when the object was created, after a Subnet's addresses."""
+    if isinstance(item, Subnet):
+        yield subnet_summary(item)
     if item.kind in POLICY_KINDS:
         policy = decode_policy(item.kind, item.raw)
         for text in (describe_subject(policy), *summarize_rules(policy)):

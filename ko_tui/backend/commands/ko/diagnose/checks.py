@@ -72,7 +72,7 @@ def diagnose(
     nodes = find_nodes(cluster, scope, target)
     subnet = target if scope == "subnet" else ""
     if scope == "subnet":
-        add([_subnet_summary(find_subnet(cluster, subnet))])
+        add([subnet_summary(find_subnet(cluster, subnet))])
     not_saved: list[str] = []
     # The status comes first: it finds the nodes that do not respond, which are then skipped.
     for groups in (
@@ -126,7 +126,8 @@ def find_subnet(cluster: Cluster, name: str) -> Subnet:
         ) from error
 
 
-def _subnet_summary(subnet: Subnet) -> Finding:
+def subnet_summary(subnet: Subnet) -> Finding:
+    """Return the CIDR and the VPC of a subnet, and how many addresses it reports as free."""
     counts = (subnet.status.v4_available_ips, subnet.status.v6_available_ips)
     free = next((count for count in counts if count is not None), "?")
     facts = {"name": subnet.name, "cidr": subnet.spec.cidr_block, "vpc": subnet.vpc, "free": free}
