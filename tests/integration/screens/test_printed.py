@@ -60,9 +60,9 @@ async def test_enter_opens_what_a_line_names_and_escape_returns(running: Running
         await driven.press("escape", "down", "enter")
         await driven.sees("Choose an object")
         await driven.press("G", "enter")
-        await driven.sees("No check of Node kube-ovn-worker2", "Related objects")
+        await driven.sees(":why Node/kube-ovn-worker2", "Related objects")
         await driven.press("tab", "enter")
-        await driven.sees(":why Pod/default/multi-peer", "depends on")
+        await driven.sees(":why Pod/vpc2/tenant-b", "depends on")
         await driven.press("escape", "escape", "escape")
         await driven.until(lambda: driven.app.screen is output)
 
