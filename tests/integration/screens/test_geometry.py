@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 from rich.cells import cell_len
 from textual.events import Paste
+from textual.screen import Screen
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import ApiUnavailableError
@@ -22,6 +23,7 @@ from ko_tui.screens.frame.dialogs import Window
 from ko_tui.screens.frame.text import TextScreen
 from ko_tui.widgets.bars import CrumbBar
 from ko_tui.widgets.prompt import PromptLine
+from ko_tui.widgets.side_pane import SidePane
 from tests.integration.screens.conftest import Running
 from tests.integration.screens.recorded import NODES, OPTIONS, Recorded, _pod, kube
 from tests.support.geometry import SMALL, fits
@@ -158,6 +160,15 @@ async def test_hostile_names_are_shown_and_not_obeyed(
         await driven.press("escape", "2", "r")
         await driven.sees("cannot be reached")
         safe("banner")
+
+
+async def test_a_pane_escapes_what_it_is_given(running: Running) -> None:
+    async with running(SMALL) as driven:
+        pane = SidePane(id="hostile")
+        await driven.app.push_screen(Screen())
+        await driven.app.screen.mount(pane)
+        pane.show([[(name, "")] for name in NAMES.values()])
+        assert not set(await driven.sees(NAMES["colour"])) & set(FORBIDDEN)
 
 
 async def test_hostile_flows_are_shown_and_not_obeyed(running: Running) -> None:
