@@ -182,6 +182,8 @@ async def test_shifting_to_the_right_stops_at_the_widest_line(running: Running) 
             if line == "status":  # there the arrow keys choose a tile
                 await driven.sees("northd active")
                 await driven.press("d")
+                await driven.sees("DATABASES")
+                await driven.press("g")
             await driven.sees(shown)
             await driven.settled()
             before = driven.text()

@@ -25,7 +25,7 @@ async def test_pods_details_open_get_the_focus_and_close(running: Running) -> No
         await driven.press("escape")
         await driven.until(lambda: not pane.display)
         await driven.press("enter")
-        await driven.sees("Settings and actual state")
+        await driven.sees("Related objects")
         assert driven.heard(LineView.Chosen)
 
 

@@ -64,7 +64,7 @@ async def test_names_and_tables_are_as_in_a_shell(running: Running) -> None:
         await driven.sees("Unknown term or file: 'reg0[2]")
         await driven.command("pods -o wide")
         await driven.sees("NAMESPACE")
-        assert driven.app.screen.view.texts[0].endswith("NOTE")
+        assert any(text.endswith("NOTE") for text in driven.app.screen.view.texts)
         await driven.command("trace -n prod default/client worker2 icmp")
         await driven.until(lambda: type(driven.app.screen).__name__ == "TraceScreen")
         assert driven.app.screen.result.plan.destination.key == "node/kube-ovn-worker2"

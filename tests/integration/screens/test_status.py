@@ -337,11 +337,16 @@ async def test_another_look_sends_the_cells_that_changed_alone(running: Running)
             moves = re.findall(r"\x1b\[(\d+);\d+H", cells.changes(update.render_segments(driven.app.console)))
             return [line for line in map(int, moves) if line in rows]
 
+        async def look(restarts: int) -> None:
+            components = [replace(looked.health.plane.components[0], restarts=restarts)]
+            looked.health = replace(looked.health, plane=replace(looked.health.plane, components=components))
+            await driven.press("r")
+            await driven.sees(f"{restarts:,}")
+            await driven.settled()
+
+        await look(1234)  # the first layout may show a scroll bar for a moment
         assert {*sent()} == {*rows}
-        components = [replace(looked.health.plane.components[0], restarts=4321)]
-        looked.health = replace(looked.health, plane=replace(looked.health.plane, components=components))
-        await driven.press("r")
-        await driven.sees("4,321")
+        await look(4321)
         assert len({*sent()}) == 1
 
 
