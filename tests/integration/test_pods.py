@@ -38,6 +38,7 @@ def test_the_states_of_the_model(model: Cluster) -> None:
     }
     assert reasons == {
         "default/pending": ("info", "not scheduled to a node"),
+        "default/underlay": ("info", "not checked: DNS, API server"),
         "default/virt-launcher-vm1-x7k2p": ("skipped", "port is up; not checked inside the guest"),
         "default/web-0": ("critical", "a static route sends its traffic to 203.0.113.1"),
         "prod/api-6b9f7": ("info", "ingress limited by prod/np1"),

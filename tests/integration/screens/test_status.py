@@ -329,7 +329,7 @@ async def test_another_look_sends_the_cells_that_changed_alone(running: Running)
     async with running((120, 60), open_session=looked.open) as driven:
         screen = await at_status(driven)
         await driven.settled()  # the last change arrives by itself
-        cells, rows = ShownCells(), range(screen.board.region.y + 1, screen.board.drops.region.y)
+        cells = ShownCells()
 
         def sent() -> list[int]:
             """Return the lines of the terminal to which something is sent, above the drops."""
@@ -345,6 +345,7 @@ async def test_another_look_sends_the_cells_that_changed_alone(running: Running)
             await driven.settled()
 
         await look(1234)  # the first layout may show a scroll bar for a moment
+        rows = range(screen.board.region.y + 1, screen.board.drops.region.y)
         assert {*sent()} == {*rows}
         await look(4321)
         assert len({*sent()}) == 1
