@@ -48,6 +48,8 @@ def test_the_first_missing_step_is_named(
     components = {"stopped_controller": "kube-ovn-controller", "stopped_cni": "kube-ovn-cni"}
     if component := components.get(undo.__name__):
         assert failed.pop(0)["title"] == f"{component} is not ready"
+    if undo.__name__ == "stopped_switch":
+        assert failed.pop(0)["key"] == "chassis.silent"
     assert failed[0]["key"] == key and title in failed[0]["title"]
     if pod.logged:
         assert any(
