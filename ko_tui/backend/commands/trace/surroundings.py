@@ -31,6 +31,7 @@ from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.settings import path_settings, physical_network, subnet_with_range
 from ko_tui.backend.paths.diagnosis.model import CAUSE_OF, CHANGE_NOTE
 from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.backend.paths.trace.simulator_cache import COPY_NOTE
 from ko_tui.texts.i18n import N_, format_duration, join, tr
 
 if TYPE_CHECKING:
@@ -61,7 +62,7 @@ def _is_in_doubt(cluster: Cluster, result: Connection) -> bool:
     nodes = {node for leg in result.path.legs for node in leg.flows.nodes}
     return (
         result.outcome in (Outcome.FAILS, Outcome.NOT_CHECKED)
-        or any(note.severity is Severity.WARNING for note in result.diagnosis.notes)
+        or any(note.severity is Severity.WARNING and note.key != COPY_NOTE for note in result.diagnosis.notes)
         or any(read_or((set(), set()), releases, cluster, node)[1] for node in nodes)
     )
 
