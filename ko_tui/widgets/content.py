@@ -12,6 +12,7 @@ from textual.widgets import Static
 from ko_tui.render.folding import fold, is_paragraph
 from ko_tui.render.glyphs import adapt_glyphs
 from ko_tui.render.lines import Line, Piece, Tone
+from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
     from textual.css.styles import RulesMap
@@ -48,10 +49,10 @@ def content(lines: Sequence[Line]) -> Content:
 
 
 class FoldedText(Visual):
-    """Lines for a ``Static``, folded to its width. A list item or table row gets a hanging indent."""
+    """Lines for a ``Static``, escaped and folded to its width. A list item or table row gets a hanging indent."""
 
     def __init__(self, lines: Sequence[Line]) -> None:
-        self._lines = lines
+        self._lines = [[(visible(text), tone) for text, tone in line] for line in lines]
         self._folded: tuple[int, Content, int] = (0, Content(), 0)
 
     def within(self, width: int) -> tuple[Content, int]:

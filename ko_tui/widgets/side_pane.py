@@ -9,7 +9,6 @@ from textual.containers import VerticalScroll
 from textual.widgets import Static
 
 from ko_tui.render.lines import Line, plain
-from ko_tui.util.escaping import visible
 from ko_tui.widgets.commands import Command, bindings
 from ko_tui.widgets.content import show_folded
 from ko_tui.widgets.line_view import MOVES
@@ -37,8 +36,8 @@ class SidePane(VerticalScroll, inherit_bindings=False):
         self.show(lines[1:], stay=stay)
 
     def show(self, lines: Sequence[Line], *, stay: bool = False) -> None:
-        """Show new lines from the top. With ``stay``, keep the scroll position. Control characters are escaped."""
-        show_folded(self._text, [[(visible(text), tone) for text, tone in line] for line in lines])
+        """Show new lines from the top. With ``stay``, keep the scroll position."""
+        show_folded(self._text, lines)
         if not stay:
             self.scroll_home(animate=False)
 

@@ -15,7 +15,6 @@ from textual.widgets import Static
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line
 from ko_tui.texts.i18n import tr
-from ko_tui.util.escaping import visible
 from ko_tui.widgets.content import FoldedText
 from ko_tui.widgets.panel import Panel
 
@@ -48,7 +47,7 @@ class Window(Modal[bool]):
 
     def __init__(self, lines: Sequence[Line]) -> None:
         super().__init__()
-        self.lines = [[(visible(text), tone) for text, tone in line] for line in lines]
+        self.lines = lines
 
     def compose(self) -> ComposeResult:
         with Panel(title=tr("Confirm"), classes="window"):

@@ -155,7 +155,7 @@ def _connection_checks(
 
 
 def _description(item: TypedObject) -> Iterator[Finding]:
-    """Yield the rules of a policy in words, or else when the object was created, after a Subnet's addresses."""
+    """Yield the addresses of a Subnet. Then yield the rules of a policy, or when any other object was created."""
     if isinstance(item, Subnet):
         yield subnet_summary(item)
     if item.kind in POLICY_KINDS:

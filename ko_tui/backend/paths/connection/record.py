@@ -80,7 +80,7 @@ class PathRecord:
         """
         if ping is None:
             text = N_("not tested between the nodes; --probe tests it")
-            text = N_("must pass {tunnel}; not tested without --probe") if tunnel else text
+            text = N_("must pass {tunnel} (untested); --probe tests it") if tunnel else text
             self.assume(Part.WIRE, "", tr(text, tunnel=tunnel))
         elif ping.failures:
             self.add(
