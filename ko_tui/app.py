@@ -110,7 +110,7 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
         self.reopen = reopen
         self.completion_names: dict[str, list[str]] = {}  # by kind, such as endpoint, node or datapath
         self.requested_names: set[str] = set()  # the kinds that are loaded or being loaded
-        self.demo_faults_seen: set[int] = set()  # by their numbers in the guide
+        self.demo_step = 0  # the number of the last hint of its guide
         self.command_history = InputHistory("commands", most=self.settings.history_lines)
         self.trace_history = InputHistory("traces", most=self.settings.history_lines)
         self.save_folder = Path.home()  # where the last file was saved

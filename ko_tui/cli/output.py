@@ -28,15 +28,17 @@ STYLES: dict[Tone, str] = {
     "change": "36",
 }
 """The SGR parameters (ECMA-48) of each tone. Every terminal with colours supports them."""
+MIN_COLUMNS = 40  # no table fits in fewer
 
 
 def terminal_size() -> tuple[int, int]:
     """Return the columns and rows of the terminal; 0 and 0 if another program reads the output.
 
-    COLUMNS and LINES are ignored, because a shell may have exported stale values.
+    COLUMNS sets the width of such output. A terminal's own size wins, because a shell may have exported a stale value.
     """
     if not sys.stdout.isatty():
-        return 0, 0
+        columns = os.environ.get("COLUMNS", "")
+        return int(columns) if columns.isdecimal() and int(columns) >= MIN_COLUMNS else 0, 0
     size = os.get_terminal_size(sys.stdout.fileno())
     return size.columns, size.lines
 

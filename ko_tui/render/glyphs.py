@@ -34,8 +34,6 @@ class Glyphs(NamedTuple):
     corner: str = "└"
     tee: str = "├"
     heavy: str = "━"
-    read: str = "◀"
-    tested: str = "◁"
     alike: str = "═"
     head: str = "▶"
     ellipsis: str = "…"
@@ -47,7 +45,7 @@ ASCII = Glyphs(
     square="o", diamond="#", allowed=">", blocked="/",
     ok="+", bad="X", warn="!", unknown="?", changed="*", dot="-", arrow="->", crumb=">", open="v", closed=">",
     bullet="*", line="-", down="|", corner="`", tee="|",
-    read="<", tested="(", alike="=", left="<-", filled="@", hollow="o", dashed=":",
+    alike="=", left="<-", filled="@", hollow="o", dashed=":",
     heavy="=", head=">", ellipsis="..", spark="_.-=+*#@",
 )  # fmt: skip
 ASCII_SIGNS = str.maketrans(

@@ -84,7 +84,6 @@ def every_command() -> Iterator[tuple[str, Command]]:
     groups = [
         ("everywhere", EVERYWHERE),
         ("lists", (*MOVES, *SORTING)),
-        ("trace result", resolve_name("ko_tui.widgets.rail_view:STEPPING")),
     ]
     # ``vars`` leaves out inherited commands.
     groups += [(name, vars(_screen_class(name)).get("commands", ())) for name in _SCREENS]

@@ -13,12 +13,10 @@ from ko_tui.widgets.line_view import LineView
 class ForkView(LineView):
     """The pairs of stages that differ; all of them once it is unfolded."""
 
-    def __init__(self, comparison: TraceComparison, chosen: str | None) -> None:
-        """``chosen`` is the UUID of the flow that the second packet was made for."""
+    def __init__(self, comparison: TraceComparison) -> None:
         super().__init__(id="fork")
         self.comparison = comparison
         self._rows: list[ForkRow] = []
-        self._chosen = chosen
         self._is_unfolded = comparison.same
 
     @property
@@ -26,22 +24,16 @@ class ForkView(LineView):
         """The pair under the cursor."""
         return self._rows[self.cursor].pair if self._rows else None
 
-    def show(self, comparison: TraceComparison) -> None:
-        """Show a comparison. The cursor stays on its pair if that is listed, and else goes to the fork."""
-        wanted = filter(None, (self.current, comparison.pair_of(self._chosen), comparison.fork))
-        self.comparison = comparison
-        self._rows = list(
-            fork_rows(comparison, self.size.width, is_unfolded=self._is_unfolded, chosen=self._chosen)
-        )
+    def on_resize(self, _: events.Resize | None = None) -> None:
+        """List the rows. The cursor stays on its pair if that is listed, and else goes to the fork."""
+        wanted = filter(None, (self.current, self.comparison.fork))
+        self._rows = list(fork_rows(self.comparison, self.size.width, is_unfolded=self._is_unfolded))
         pairs = [row.pair for row in self._rows]
         self.lines_changed(cursor=next((pairs.index(pair) for pair in wanted if pair in pairs), 0))
 
     def toggle_folding(self) -> None:
         self._is_unfolded = not self._is_unfolded
-        self.show(self.comparison)
-
-    def on_resize(self, _: events.Resize) -> None:
-        self.show(self.comparison)
+        self.on_resize()
 
     def line_count(self) -> int:
         return len(self._rows)

@@ -1,94 +1,114 @@
-"""The rail of a trace as a list with a cursor, and with a column for each watched register or field."""
+"""The rail of a trace as a list with a cursor, in which the selected row can open."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Mapping, Sequence
-from dataclasses import dataclass
-from functools import partial
+from bisect import bisect_right
+from collections.abc import Callable, Mapping, Sequence
 from itertools import chain
 from typing import TYPE_CHECKING, ClassVar
 
+from msgspec.structs import replace
 from rich.cells import cell_len
 from textual import events
 from textual.message import Message
+from textual.strip import Strip
 
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.trace.rail import RailRow
-from ko_tui.ovn.output.trace_model import Stage
-from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import Line, plain, sized_line
+from ko_tui.render.lines import Line, cut, plain, sized_line
+from ko_tui.render.trace.fork import fork_line
 from ko_tui.render.trace.rail import table_name
-from ko_tui.render.trace.watches import Watch, watch_cells, watch_legend
+from ko_tui.render.trace.watches import Watch
 from ko_tui.render.trace.whole_path import path_line
-from ko_tui.texts.i18n import N_
 from ko_tui.widgets.commands import Command, bindings
-from ko_tui.widgets.line_view import MOVES, LineView
-from ko_tui.widgets.shortcuts import Shortcut
+from ko_tui.widgets.line_view import MOVES, LineView, paint_line
 
 if TYPE_CHECKING:
     from ko_tui.backend.paths.connection.rows import WholePath
     from ko_tui.ovn.explain.model import ExplainedStage, PathStep
+    from ko_tui.ovn.explain.trace.comparison import StagePair, TraceComparison
     from ko_tui.util.filters import Filter
 
-STEPPING: tuple[Command, ...] = (
-    Command("stages.unfold", Shortcut.UNFOLD, N_("Unfold or fold the bookkeeping stages"), N_("unfold")),
-    Command(
-        "stages.left", Shortcut.LEFT, N_("Show the previous endpoint of the Service"), action="endpoint(-1)"
-    ),
-    Command(
-        "stages.right", Shortcut.RIGHT, N_("Show the next endpoint of the Service"), action="endpoint(1)"
-    ),
-)
 _SIDEWAYS = ("list.left", "list.right")
-_KEYS = (*STEPPING, *(move for move in MOVES if move.id not in _SIDEWAYS))
-MIN_ROW_CELLS = 36  # that watches leave
+_KEYS = tuple(move for move in MOVES if move.id not in _SIDEWAYS)
+CARD_ROWS = 3  # of an open stage
+RULE_CARD_ROWS = 7  # the same with its rivals
 UNCUT = 1000  # cells of a row that is searched or copied
 
 
 class RailView(LineView, inherit_bindings=False):
-    """The rows of a rail. It shows as many stages as fit, until the user folds or unfolds it."""
+    """The rows of a rail. It shows as many stages as fit, until the user unfolds it.
+
+    The lines of a card follow the row under the cursor. They are not rows: the cursor and searches skip them.
+    """
 
     commands: ClassVar[tuple[Command, ...]] = _KEYS
     BINDINGS = bindings(_KEYS)
 
-    @dataclass
-    class EndpointWanted(Message):
-        """The previous (-1) or next (1) endpoint of the Service is wanted."""
-
-        step: int
-
     class Refitted(Message):
         """The rows were fitted to a new size, so other stages may be folded now."""
 
-    def __init__(self, rail: WholePath, *, id: str | None = None) -> None:
+    def __init__(
+        self, rail: WholePath, step_in_card: Callable[[int], bool], *, id: str | None = None
+    ) -> None:
+        """``step_in_card`` gets each step of the cursor first, and returns whether it has taken it."""
         super().__init__(id=id)
         self.rail = rail
         self.rows: list[RailRow] = []
-        self.watches: Sequence[Watch] = ()
-        self.fork: Stage | None = None  # where it diverges from the previous trace
+        self.followed: Watch | None = None
+        self.is_unfolded = False
         self.keys: Mapping[str, str] = {}  # of the screen's shortcuts, by their ids
-        self._unfolded: bool | None = None  # None: as the height allows
-        self._revealed: set[int] = set()  # folded stages that are shown anyway
-        self._watched: set[int] = set()  # the same, for the pinned watches
+        self._step_in_card = step_in_card
+        self._card: Sequence[Line] = ()
+        self._fork: dict[int, StagePair] = {}  # from the previous trace, by the stage that its row precedes
+        self._first = -1  # the stage that the cursor started on
+        self._card_rows = CARD_ROWS  # that the folded rows leave free
 
-    def show(self, rail: WholePath) -> None:
-        """Show a rail with the cursor on its deciding stage."""
+    def show(self, rail: WholePath, comparison: TraceComparison | None = None, flow: str = "") -> None:
+        """Show a rail, with its fork from the first trace of a ``comparison``.
+
+        The cursor goes to the ``flow`` with this UUID, or else to what decides the trace.
+        """
         self.rail = rail
-        forks = (index for index, stage in enumerate(rail.stages) if stage.stage is self.fork)
-        self._revealed = {rail.deciding_stage(), *forks}
-        self.watches = ()
-        self._watched = set()
-        self._list_rows(rail.deciding_row())
+        self.followed = None
+        self._fork = {}
+        if comparison and comparison.fork:
+            arrivals = [stage.stage for stage in comparison.arrivals(comparison.fork)]
+            flows = (
+                index
+                for index, stage in enumerate(rail.stages)
+                if any(stage.stage is each for each in arrivals)
+            )
+            self._fork = dict.fromkeys(flows, comparison.fork)
+        chosen = (index for index, stage in enumerate(rail.stages) if flow and stage.stage.uuid == flow)
+        row = next((RailRow("stage", index) for index in chosen), rail.deciding_row())
+        self._first = row.stage
+        self._card_rows = RULE_CARD_ROWS if rail.stages and rail.is_decided_by_rule(row.stage) else CARD_ROWS
+        self._list_rows(row)
 
     def extend(self, rail: WholePath, row: RailRow | None = None) -> None:
         """Show the same stages with other rows. The cursor goes to ``row``, to a new place of loss, or else stays."""
         deciding = rail.deciding_row()
         row = row or (self.current_row if deciding == self.rail.deciding_row() else deciding)
         self.rail = rail
-        self._revealed |= {row.stage} if row.kind == "stage" else set()
-        with self.prevent(self.Moved):  # it would clear the message of a running task
-            self._list_rows(row)
-        self.post_message(self.Refitted())
+        self._refit(row)
+
+    @property
+    def opens_rows(self) -> bool:
+        """Whether the card of the selected row is below that row, and not in a panel."""
+        return not self.screen.has_class("-wide")
+
+    def show_card(self, card: Sequence[Line]) -> None:
+        """Show lines below the row under the cursor. If they leave room, more stages fill it, and stay."""
+        awaits_rivals = self._card_rows == RULE_CARD_ROWS and self.current_number == self._first
+        if self.opens_rows and self.size and len(card) < self._card_rows and not awaits_rivals:
+            self._card_rows = len(card)
+            self._refit(self.current_row)
+        if card or self._card:
+            self._card = card
+            self._set_height(len(self.rows))
+            self.keep_cursor_in_sight()
+            self.refresh()
 
     @property
     def current_row(self) -> RailRow:
@@ -110,12 +130,14 @@ class RailView(LineView, inherit_bindings=False):
         return self.rail.stages[self.current_number] if self.rows else None
 
     @property
+    def stage_count(self) -> int:
+        """The number of stages that have a row when it is unfolded. A loop over the tiers of ACLs counts once."""
+        return sum(not stage.is_idle_tier for stage in self.rail.stages)
+
+    @property
     def folded_count(self) -> int:
         """The number of stages that unfolding would add."""
-        shown = {row.stage for row in self.rows if row.kind == "stage"}
-        return sum(
-            not stage.is_idle_tier for index, stage in enumerate(self.rail.stages) if index not in shown
-        )
+        return self.stage_count - sum(row.kind == "stage" for row in self.rows)
 
     def line_count(self) -> int:
         return len(self.rows)
@@ -123,48 +145,95 @@ class RailView(LineView, inherit_bindings=False):
     def selectable(self, index: int) -> bool:
         return self.rows[index].kind in ("stage", "step", "checks", "table")
 
-    def header(self, row: int) -> Line:
-        return self._with_watches(None, lambda _: watch_legend())
-
     def line(self, index: int) -> Line:
         row = self.rows[index]
-        line = self._with_watches(
-            row, partial(path_line, self.rail, row, self.scrollable_content_region.width, self.keys)
-        )
-        is_fork = row.kind == "stage" and self.rail.stages[row.stage].stage is self.fork
-        return [(glyphs().diamond, "accent"), *line[1:]] if is_fork else line
-
-    def _with_watches(self, row: RailRow | None, line_with_margin: Callable[[int], Line]) -> Line:
         width = self.scrollable_content_region.width
-        cells = watch_cells(self.watches, row, width - MIN_ROW_CELLS)
-        margin = cell_len(plain(cells))
-        return [*sized_line(line_with_margin(margin), width - margin), *cells]
+        if row.kind == "fork":
+            return fork_line(self._fork[row.stage], self.keys.get("fork", ""), width)
+        if self.followed and row.kind == "stage" and (use := self.followed.uses.get(row.stage)):
+            use = cut(use, width // 2)
+            margin = cell_len(use) + 2
+            line = path_line(self.rail, row, width, self.keys, margin)
+            return [*sized_line(line, width - margin), ("  ", ""), (use, "marked")]
+        is_open = self.opens_rows and index == self.cursor  # its card has the registers
+        return path_line(self.rail, row, width, self.keys, registers=not (is_open or self.followed))
+
+    def row_at(self, y: int) -> int | None:
+        below = y + round(self.scroll_y) - self.cursor - 1
+        if 0 <= below < len(self._card):
+            return None
+        index = self.cursor + 1 + below - (len(self._card) if below >= 0 else 0)
+        return index if index < len(self.rows) else None
+
+    def render_line(self, y: int) -> Strip:
+        if (index := self.row_at(y)) is not None:
+            return self.row_strip(index, self.line(index))
+        below = y + round(self.scroll_y) - self.cursor - 1
+        return paint_line(
+            self, self._card[below] if below < len(self._card) else (), self.visual_style.rich_style
+        )
+
+    def _set_height(self, height: int) -> None:
+        super()._set_height(height + len(self._card))
 
     def plain(self, index: int) -> str:
         """Return a row in full, with the title of its table, for searching."""
         row = self.rows[index]
+        if row.kind == "fork":
+            return super().plain(index)
         stage = self.rail.stages[row.stage]
         hidden = [table_name(stage.stage.name)] if row.kind == "stage" else []
         return " ".join([*plain(path_line(self.rail, row, UNCUT, self.keys)).split(), *hidden, ""])
 
     def set_filter(self, text: str) -> Filter:
         """Search all stages, also the folded ones."""
-        if text and self.folded_count:
-            self.action_unfold()
-        return super().set_filter(text)
+        was_searching = bool(self.filter.text)
+        found = super().set_filter(text)
+        if was_searching != bool(text):
+            self._refit(self.current_row)
+            self.search()
+        return found
 
     def on_resize(self, _: events.Resize) -> None:
         if self.rows:
-            self._refit()
+            self._refit(self.current_row)
 
     def keep_cursor_in_sight(self) -> None:
-        """Scroll to the cursor; on the first and last stage, also to the sender and the receiver."""
-        super().keep_cursor_in_sight()
+        """Scroll to the cursor and its card; on the first and last stage, also to the sender and the receiver."""
+        if not self.size.height:
+            return
+        room = max(1, self.page - len(self._card))
+        top = round(self.scroll_y)
         stages = list(filter(self.selectable, range(len(self.rows))))
         if self.cursor in stages[:1]:
-            self.scroll_to(y=max(0, self.cursor + 1 - self.page), animate=False, force=True)
+            top = self.cursor + 1 - room
         elif self.cursor in stages[-1:]:
-            self.scroll_to(y=min(self.cursor, max(0, len(self.rows) - self.page)), animate=False, force=True)
+            top = self.cursor
+        elif not top <= self.cursor < top + room:
+            top = self.cursor - room // 2
+        self.scroll_to(y=max(0, min(top, len(self.rows) - room)), animate=False, force=True)
+
+    def action_step(self, step: int) -> None:
+        if not self._step_in_card(step):
+            super().action_step(step)
+
+    def action_match(self, step: int) -> None:
+        """Go to the next or the previous stage that uses the followed register; without one, to the next match."""
+        if self.followed is None:
+            super().action_match(step)
+            return
+        uses = [
+            index
+            for index, row in enumerate(self.rows)
+            if row.kind == "stage" and row.stage in self.followed.uses
+        ]
+        self.move_to(
+            min(
+                uses,
+                key=lambda index: ((index - self.cursor) * step - 1) % len(self.rows),
+                default=self.cursor,
+            )
+        )
 
     def action_page(self, pages: float) -> None:
         """Move by pages, and stop at the first or last stage."""
@@ -173,37 +242,35 @@ class RailView(LineView, inherit_bindings=False):
         if self.cursor == before:
             self.action_edge(1 if pages > 0 else -1)
 
-    def action_unfold(self) -> None:
-        self._unfolded = len(self.rows) < len(
-            self.rail.rows(Weight.IDLE, self._revealed | self._watched, is_unfolded=True)
-        )
-        self._revealed = {self.rail.deciding_stage()}
-        self._list_rows(self.current_row)
+    def toggle_folding(self) -> None:
+        self.is_unfolded = not self.is_unfolded
+        self._refit(self.current_row)
 
-    def action_endpoint(self, step: int) -> None:
-        self.post_message(self.EndpointWanted(step))
+    def follow(self, watch: Watch | None) -> None:
+        """Mark the stages that use a register or field, and unfold them."""
+        self.followed = watch
+        self._refit(self.current_row)
 
-    def go_to(self, stage: int) -> None:
-        """Put the cursor on a stage, even if it is folded."""
-        self._revealed.add(stage)
-        self._list_rows(RailRow("stage", stage))
-
-    def show_watches(self, watches: Sequence[Watch], pinned: Container[str]) -> None:
-        """Show these columns, and unfold the stages that use the ``pinned`` names."""
-        self.watches = watches
-        self.header_rows = 1 if watches else 0
-        self._watched = {index for watch in watches if watch.name in pinned for index in watch.key_stages}
-        self._refit()
-
-    def _refit(self) -> None:
-        self._revealed |= {self.current_number} if self.current_row.kind == "stage" else set()
-        with self.prevent(self.Moved):  # it would clear the message whose lines changed the height
-            self._list_rows(self.current_row)
+    def _refit(self, wanted: RailRow) -> None:
+        with self.prevent(self.Moved):  # it would clear the message of a running task
+            self._list_rows(wanted)
         self.post_message(self.Refitted())
 
     def _list_rows(self, wanted: RailRow) -> None:
-        """List the rows, with the cursor on the ``wanted`` one, or on the next stage if that is folded."""
-        self.rows = self._fitting_rows()
+        """List the rows, with the cursor on the ``wanted`` one, or else on the next stage."""
+        needed = {
+            self._first,
+            self.rail.deciding_stage(),
+            *self._fork,
+            *(self.followed.uses if self.followed else ()),
+        }
+        self.rows = [
+            each
+            for row in self._fitting_rows(needed, wanted)
+            for each in (
+                [replace(row, kind="fork"), row] if row.kind == "stage" and row.stage in self._fork else [row]
+            )
+        ]
         rows = [(index, row) for index, row in enumerate(self.rows) if self.selectable(index)]
         same = (
             index for index, row in rows if row.step and (row.step, row.table) == (wanted.step, wanted.table)
@@ -213,18 +280,18 @@ class RailView(LineView, inherit_bindings=False):
         self.lines_changed(cursor=next(chain(same, later), stages[-1][0] if stages else 0))
         self.post_message(self.Moved(self, self.cursor))
 
-    def _fitting_rows(self) -> list[RailRow]:
-        if self._unfolded:
-            return self.rail.rows(Weight.IDLE, self._revealed | self._watched, is_unfolded=True)
-        weights = [weight for weight in Weight if self._unfolded is None or weight >= Weight.MINOR]
-        opening = {self.rail.deciding_stage(), *self._watched}
-        fitting = (weight for weight in weights if len(self.rail.rows(weight, opening)) <= self.page)
-        least = next(fitting, Weight.CRUCIAL)
-        free = self.page - len(self.rail.rows(least, opening))
-        fills = self._unfolded is None and least is Weight.MINOR
-        return self.rail.rows(
-            least,
-            self._revealed
-            | self._watched
-            | set(self.rail.request.register_setters()[:free] if fills else ()),
+    def _fitting_rows(self, needed: set[int], wanted: RailRow) -> list[RailRow]:
+        """Return all rows, or else the ``needed`` stages and the ``wanted`` one, and the weightiest that fit."""
+        rail = self.rail
+        room = self.page - len(self._fork) - (self._card_rows if self.opens_rows else 0)
+        rows = rail.rows(Weight.IDLE, is_unfolded=True)
+        if self.is_unfolded or self.filter.text or len(rows) <= room:
+            return rows
+        least = next((weight for weight in Weight if len(rail.rows(weight, needed)) <= room), Weight.CRUCIAL)
+        others = rail.by_weight()
+        count = bisect_right(
+            range(len(others)), room, key=lambda last: len(rail.rows(least, {*needed, *others[: last + 1]}))
+        )
+        return rail.rows(
+            least, {*needed, *others[:count], *([wanted.stage] if wanted.kind == "stage" else ())}
         )

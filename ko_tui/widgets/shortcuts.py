@@ -57,7 +57,9 @@ class Shortcut(Enum):
 
     TRACE = "t", N_("Trace from here")
     TRACE_TO = "T", N_("Trace to here")
-    REPLY = "b", N_("Trace the reply")
+    SWAP = "b,ctrl+t", N_("Swap the source and the destination")  # a field takes b as text
+    NEXT_ENDPOINT = "right_square_bracket", N_("Next endpoint of the Service")
+    PREVIOUS_ENDPOINT = "left_square_bracket", N_("Previous endpoint of the Service")
     WHY = "w", N_("Show why it fails")
     HISTORY = "J", N_("Show its history")
     DROPS = "D", N_("List all drops")

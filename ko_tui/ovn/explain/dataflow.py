@@ -6,7 +6,7 @@ ingress to the egress pipeline of a datapath (ovn-sb(5), "Logical_Flow"). Stages
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from functools import lru_cache
 
 from msgspec.structs import replace
@@ -123,21 +123,15 @@ def find_setter(stages: Sequence[ExplainedStage], index: int, name: str) -> int 
     return None
 
 
-def find_next_reader(
-    stages: Sequence[ExplainedStage], index: int, name: str, tested: Container[int] = ()
-) -> int | None:
-    """Return the next stage that reads the register or is ``tested``, before OVN clears it; None if there is none."""
-    reached = {index}
-    for later in range(index + 1, len(stages)):
-        stage = stages[later]
-        previous = later - stage.distance
-        if previous in reached and _share_register(stages[previous], stage, name):
-            if not stage.is_idle_tier and (
-                later in tested or is_read(name, stage.stage.match, stage.stage.actions)
-            ):
-                return later
-            reached.add(later)
-    return None
+def find_uses(stages: Sequence[ExplainedStage], index: int, name: str) -> list[int]:
+    """Return the stages that set or read a register or field of stage ``index``, while OVN keeps its value."""
+    return [
+        other
+        for other, stage in enumerate(stages)
+        if not stage.is_idle_tier
+        and _share_register(stages[min(index, other)], stages[max(index, other)], name)
+        and (values_set(stage, name) or is_read(name, stage.stage.match, stage.stage.actions))
+    ]
 
 
 def _share_register(earlier: ExplainedStage, later: ExplainedStage, name: str) -> bool:

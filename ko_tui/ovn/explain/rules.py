@@ -26,6 +26,7 @@ from ko_tui.ovn.language.actions import (
 )
 from ko_tui.ovn.language.match import StringConstant
 from ko_tui.ovn.output.lflow_list import Flow, parse_flow
+from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.versions import OvnVersion
 from ko_tui.util.regex import regex
 
@@ -169,3 +170,9 @@ def _any_family(text: str, names: ObjectNames) -> str:
         return describe_object(reference) if reference else address[0]
 
     return _FAMILY.sub("", _ADDRESS.sub(owner, text))
+
+
+def is_from_acl(flow: Stage) -> bool:
+    """Return whether a northbound ACL gives a flow. A stateless one also has a flow before conntrack."""
+    is_acl_table = holds_acls(flow.name) or flow.name.endswith("_pre_acl")
+    return is_acl_table and ACL_OFFSET <= (flow.priority or 0) < NORTHD_PRIORITY

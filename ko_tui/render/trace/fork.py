@@ -84,20 +84,23 @@ def fork_text(comparison: TraceComparison) -> str:
     )
 
 
-def fork_rows(
-    comparison: TraceComparison, width: int, *, is_unfolded: bool = False, chosen: str | None = None
-) -> Iterator[ForkRow]:
-    """Yield the fork and the later decisions that differ, each below its pipeline, and count the stages between.
+def fork_line(fork: StagePair, key: str, width: int) -> Line:
+    """Return the row of a trace that tells what the previous packet did at the fork. ``key`` shows both traces."""
+    text = tr("the last trace took another flow here")
+    if fork.a and not (fork.b and fork.b.effect.text == fork.a.effect.text):
+        text = tr("last trace: {effect}", effect=fork.a.effect.text)
+    line: Line = [(f"{glyphs().diamond}    {adapt_glyphs(one_line(text))}", "accent")]
+    return spread(line, (tr("[{key}] show both", key=key), "dim"), width)
 
-    ``chosen`` is the UUID of a flow to mark.
-    """
+
+def fork_rows(comparison: TraceComparison, width: int, *, is_unfolded: bool = False) -> Iterator[ForkRow]:
+    """Yield the fork and the later decisions that differ, each below its pipeline, and count the stages between."""
 
     def is_shown(item: tuple[PipelinePair, StagePair]) -> bool:
         pair = item[1]
         return is_unfolded or pair in signs or not (pair.same or pair.is_bookkeeping)
 
     signs: dict[StagePair | None, Piece] = {
-        comparison.pair_of(chosen): (glyphs().head, "accent"),
         comparison.loss: (glyphs().bad, "warn"),
         comparison.fork: (glyphs().diamond, "accent"),
     }

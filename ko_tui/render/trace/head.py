@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from rich.cells import cell_len
 
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.paths.connection.rows import WholePath
 from ko_tui.ovn.effects import Basis, Effect
 from ko_tui.ovn.explain.model import EndpointRemark, Remark
 from ko_tui.ovn.object_ref import ObjectRef
@@ -41,7 +42,7 @@ def head_lines(
     """
     lines = [
         *_verdict_lines(result, is_provisional),
-        *_endpoint_lines(result, width),
+        *_endpoint_lines(result, width, keys),
         *_doubt_lines(result, keys),
     ]
     shown = [row for line in lines for row in fold(line, width, hanging=INDENT)]
@@ -82,6 +83,8 @@ def _optional_lines(result: Connection, keys: Mapping[str, str]) -> Iterator[Lin
 def _advice(result: Connection, keys: Mapping[str, str]) -> str:
     """Return what to do next; "" where a named pod or Service gets the packet, since OVN has done its part."""
     explained = result.explained
+    if WholePath(result).deciding_row().step:  # the card of that row has it
+        return ""
     if result.works is False and explained.cause_object is not None and "object" in keys:
         return _advice_to_open(explained.cause_object, keys)
     is_named = result.plan.destination.kind not in ("address", "node")
@@ -103,12 +106,12 @@ def _advice_to_open(cause: ObjectRef, keys: Mapping[str, str]) -> str:
     return tr("[{press}] open {name}", press=key, name=f"{cause.kind} {cause.path}".strip())
 
 
-def _endpoint_lines(result: Connection, width: int) -> list[Line]:
+def _endpoint_lines(result: Connection, width: int, keys: Mapping[str, str]) -> list[Line]:
     """Return the endpoints of a Service in one line, the shown one in brackets and always visible."""
     if not result.endpoints:
         return []
     place = f"{result.shown + 1}/{len(result.paths)} "
-    hint = f"  {place}{glyphs().left}/{glyphs().arrow} {tr('endpoint')}"
+    hint = f"  {place}{keys.get('next-endpoint', '')} {tr('next')}"
     room = width - cell_len(hint) - 3
     items = [_endpoint_pieces(result, path, path.endpoint) for path in result.paths if path.endpoint]
     pieces = _window(items, result.shown, room)

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from itertools import takewhile
 from typing import TYPE_CHECKING
 
-from msgspec.structs import replace
 from rich.cells import cell_len
 
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.ovn.effects import PASSING, STOPPING, Effect
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import earlier_stages, values_first
@@ -18,6 +18,7 @@ from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace.symbolic_packet import RunningPacket
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.lines import Line, Piece, Tone, cut, cut_line, padded, plain
+from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.trace.stage_card import printed_card
 from ko_tui.render.trace.steps import step_pieces
 from ko_tui.texts.i18n import N_, plural, tr
@@ -33,17 +34,14 @@ NAMES_FROM = 70  # cells of a row that has room for OVN's names
 MAX_CELLS = 120  # of a printed row
 CARD_INDENT = 7
 MAX_RESERVED_CELLS = 16  # that a long effect leaves to the registers
-MIN_NOTE_CELLS = 8
-_EFFECT_TONES: dict[str, Tone] = {"rewrite": "change", "drop": "bad", "doubt": "warn"}
+MIN_NOTE_CELLS = 20  # of a note that is cut
+_EFFECT_TONES: dict[str, Tone] = {"rewrite": "strong", "doubt": "warn"}
 
 
-def row_line(rail: Rail, row: RailRow, width: int, margin: int = 0) -> Line:
+def row_line(rail: Rail, row: RailRow, width: int, margin: int = 0, *, registers: bool = True) -> Line:
     """Return a row in ``width`` cells, less a ``margin`` for further columns. These replace the registers."""
     if row.kind == "stage":
-        stage = rail.stages[row.stage]
-        return _stage_line(
-            replace(stage, registers=[]) if margin else stage, width, margin, _tier_note(rail, row.stage)
-        )
+        return _stage_line(rail, row.stage, width, margin, registers=registers and not margin)
     if row.step is not None:
         return step_line(row.step, width, margin)
     left, right = _LANDMARKS[row.kind](rail, row.stage)
@@ -51,11 +49,12 @@ def row_line(rail: Rail, row: RailRow, width: int, margin: int = 0) -> Line:
 
 
 def _tier_note(rail: Rail, index: int) -> str:
-    """Return how many tiers were tried, for the last turn of a loop over them."""
+    """Return how many tiers were tried, for the last turn of a loop in which no rule matches."""
     stages = rail.stages
     idle = takewhile(lambda earlier: stages[earlier].is_idle_tier, earlier_stages(stages, index))
     count = sum(stages[earlier].effect.key == "next_tier" for earlier in idle)
-    return tr(" ({count} tiers)", count=count + 1) if count and not stages[index].is_idle_tier else ""
+    is_default = not (stages[index].is_idle_tier or rail.is_decided_by_rule(index))
+    return tr(" ({count} tiers)", count=count + 1) if count and is_default else ""
 
 
 def verbose_rail_lines(rail: Rail, width: int) -> list[Line]:
@@ -66,16 +65,25 @@ def verbose_rail_lines(rail: Rail, width: int) -> list[Line]:
         if row.kind != "stage":
             lines.append(row_line(rail, row, width))
         else:
-            lines += _verbose_stage_lines(rail.stages[row.stage], width)
+            lines += _verbose_stage_lines(rail, row.stage, width)
     return lines
 
 
-def _verbose_stage_lines(stage: ExplainedStage, width: int) -> list[Line]:
-    row = _stage_line(replace(stage, registers=[]), width)
-    is_cut = _effect_text(stage) not in plain(row)
-    indent: Piece = (padded(glyphs().down, CARD_INDENT), "dim")
-    card = printed_card(stage, width - CARD_INDENT, with_effect=is_cut)
-    return [row, *([indent, *line] for line in card)]
+def _verbose_stage_lines(rail: Rail, index: int, width: int) -> list[Line]:
+    stage = rail.stages[index]
+    row = _stage_line(rail, index, width, registers=False)
+    card = printed_card(stage, width - CARD_INDENT, with_effect=is_effect_cut(stage, row))
+    return [row, *indented(card)]
+
+
+def is_effect_cut(stage: ExplainedStage, row: Line) -> bool:
+    """Return whether the row of a stage lacks a part of what the stage did."""
+    return _effect_text(stage) not in plain(row)
+
+
+def indented(card: Iterable[Line]) -> list[Line]:
+    """Return the lines of a card beside the rail, below their row."""
+    return [[(padded(glyphs().down, CARD_INDENT), "dim"), *line] for line in card]
 
 
 def table_name(stage: str) -> str:
@@ -97,19 +105,23 @@ def _name_cell(name: str, width: int) -> str:
     return padded(f"{one_line(name)} ", 2 + (NAME_CELLS if width >= NAMES_FROM else TABLE_CELLS))
 
 
-def _stage_line(stage: ExplainedStage, width: int, margin: int = 0, note: str = "") -> Line:
+def _stage_line(rail: Rail, index: int, width: int, margin: int = 0, *, registers: bool) -> Line:
+    stage = rail.stages[index]
     name = stage.stage.name if width >= NAMES_FROM else table_name(stage.stage.name)
+    sign, tone = _stage_sign(rail, index)
     lead: Line = [
-        _stage_sign(stage),
+        (sign, tone),
         (f" {stage.stage.number:>2} ", "dim"),
         (_name_cell(name, width), "dim" if stage.effect.weight is Weight.DETAIL else "name"),
     ]
     room = width - margin - cell_len(plain(lead))
     effect = _effect_text(stage)
-    sets = _sets_column(stage, room, cell_len(effect + note))
+    note = _tier_note(rail, index)
+    sets = _sets_column(stage, room, cell_len(effect + note)) if registers else ""
     room = max(0, room - cell_len(sets))
     effect += note if cell_len(effect + note) <= room else ""
-    return [*lead, (padded(cut(effect, room), room if sets else 0), effect_tone(stage)), (sets, "dim")]
+    text = padded(cut(effect, room), room if sets else 0)
+    return [*lead, (text, tone if index == rail.culprit else effect_tone(stage)), (sets, "dim")]
 
 
 def step_line(step: PathStep, width: int, margin: int = 0) -> Line:
@@ -120,22 +132,23 @@ def step_line(step: PathStep, width: int, margin: int = 0) -> Line:
     )
 
 
-def _stage_sign(stage: ExplainedStage) -> Piece:
+def _stage_sign(rail: Rail, index: int) -> Piece:
+    """Return the sign of a stage. Only the one that decides a loss has that of the verdict."""
+    if index == rail.culprit:
+        return outcome_sign(Outcome.BLOCKED if rail.ending.effect is Effect.BLOCKS else Outcome.FAILS)
     signs = glyphs()
-    by_kind: dict[str, Piece] = {
-        "rewrite": (signs.changed, "change"),
-        "drop": (signs.bad, "bad"),
-        "doubt": (signs.unknown, "warn"),
-    }
+    stage = rail.stages[index]
+    by_kind: dict[str, Piece] = {"rewrite": (signs.changed, "dim"), "doubt": (signs.unknown, "warn")}
     return by_kind.get(stage.effect.kind, (signs.dashed if stage.assumed else signs.down, "dim"))
 
 
 def _sets_column(stage: ExplainedStage, room: int, effect_cells: int) -> str:
-    """Return the values that a stage set, in what the effect leaves of ``room``. A rewrite is not cut for them."""
+    """Return the values that a stage set, in what the effect leaves of ``room``. A decision is not cut for them."""
     values = assigned_values(stage)
     if not values:
         return ""
-    least = 0 if stage.effect.kind != "plain" else min(MAX_RESERVED_CELLS, cell_len(values[0]) + len(" +9"))
+    is_decision = stage.effect.kind != "plain" or stage.effect.weight >= Weight.MAJOR
+    least = 0 if is_decision else min(MAX_RESERVED_CELLS, cell_len(values[0]) + len(" +9"))
     return f"  {first_items(values, max(least, room - effect_cells - 2))}"
 
 
@@ -156,7 +169,8 @@ def first_items(names: Sequence[str], cells: int) -> str:
 def spread(left: Line, right: Piece, width: int) -> Line:
     """Return ``left`` at the left edge and ``right`` at the right edge, as much of it as fits."""
     room = width - cell_len(plain(left)) - 2
-    note = cut(adapt_glyphs(one_line(right[0])), room, middle=True) if room >= MIN_NOTE_CELLS else ""
+    note = adapt_glyphs(one_line(right[0]))
+    note = cut(note, room, middle=True) if room >= min(MIN_NOTE_CELLS, cell_len(note)) else ""
     return (
         [*left, (" " * (room + 2 - cell_len(note)), ""), (note, right[1])] if note else cut_line(left, width)
     )
@@ -189,7 +203,7 @@ def _receiver(rail: Rail, index: int) -> tuple[Line, Piece]:
         return _reached_receiver(rail, stage, address)
     name = rail.ending.target or tr("receiver")
     if rail.effect in STOPPING:
-        return _endpoint((glyphs().hollow, "dim"), name, address, "dim"), (tr("not reached"), "dim")
+        return _endpoint((glyphs().dashed, "dim"), name, address, "dim"), (tr("not reached"), "dim")
     return _endpoint((glyphs().unknown, "warn"), name, address, ""), (tr("not checked"), "warn")
 
 
@@ -199,7 +213,7 @@ def _reached_receiver(rail: Rail, stage: ExplainedStage, address: str) -> tuple[
     port = ending.hops[-1].label if ending.hops else ""
     if rail.effect is Effect.LEAVES:
         note = tr("leaves OVN via {port}", port=port)
-        return _endpoint((signs.head, "accent"), ending.target or port, address, "strong"), (note, "dim")
+        return _endpoint((signs.filled, "accent"), ending.target or port, address, "strong"), (note, "dim")
     if ending.is_answered:
         return _endpoint((signs.filled, "good"), port, address, "strong"), (tr("gets the reply"), "dim")
     note = (ending.hops[-1].note if port else "") or _on_node(stage)

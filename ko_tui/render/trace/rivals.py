@@ -1,18 +1,20 @@
-"""The flow that won a stage and its nearest rivals: a row for each, and a card for the selected one."""
+"""The flow that won a stage and its nearest rivals, each with the whole reason why it lost."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from rich.cells import cell_len
 
 from ko_tui.ovn.explain.rules import rule_match
-from ko_tui.render.flows.traffic import packets_text, rate_text
+from ko_tui.render.flows.traffic import node_packets_text, nodes_read_text, rate_text
 from ko_tui.render.folding import fold
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
-from ko_tui.render.lines import Line, Piece, cut, padded, plain, section, sized_line, text_lines
-from ko_tui.render.trace.stage_card import CardEntry, rule_card
+from ko_tui.render.highlight import highlight
+from ko_tui.render.lines import Line, Tone, padded, plain, section
+from ko_tui.render.trace.rail import spread
+from ko_tui.render.trace.stage_card import LABEL_CELLS, squeezed
 from ko_tui.texts.i18n import N_, join, plural, tr
 from ko_tui.util.escaping import one_line
 
@@ -20,104 +22,114 @@ if TYPE_CHECKING:
     from ko_tui.backend.model.flows.counts import FlowCounts
     from ko_tui.backend.paths.debugger.rivals import ListedFlow, TableFlows
 
-_VERDICTS: dict[str, Piece] = {
-    "allow": (N_("allow"), "good"),
-    "drop": (N_("drop"), "bad"),
-    "reject": (N_("reject"), "bad"),
-}
-_SHARE = 5  # the action and the owner each take at most one fifth of a row
+_VERDICTS = {"allow": N_("allow"), "drop": N_("drop"), "reject": N_("reject")}
+_STANDINGS = {"wins": N_("Won"), "ties": N_("Tied")}
+MAX_UNASKED = 3  # rivals
+NEAR = 0.5  # by how much more a further rival may miss than the first
 
 
-def rival_lines(
-    table: TableFlows, width: int, counts: FlowCounts | None = None, *, wraps: bool = False
-) -> Iterator[Line]:
-    """Yield a row for each flow: priority, action, owner, why it lost, and its packets if they were counted."""
-    most = width // _SHARE
-    leads = _aligned(
-        [
-            [_sign(flow), (str(flow.stage.stage.priority), "dim"), _action(flow), _owner(flow, most)]
-            for flow in table.flows
-        ],
-        most,
-    )
-    tails = _aligned([_traffic(flow, counts) for flow in table.flows], most, is_numeric=True)
-    for flow, lead, tail in zip(table.flows, leads, tails, strict=True):
-        if wraps:
-            yield from fold([*lead, _why(flow)], width, hanging=cell_len(plain(lead)))
-        else:
-            yield [*sized_line([*lead, _why(flow)], width - cell_len(plain(tail))), *tail]
+class ShownRivals(NamedTuple):
+    """The flows of a stage's table, and of those before it that the trace omits. ``selected`` counts the losers."""
+
+    tables: Sequence[TableFlows]
+    counts: FlowCounts | None = None
+    selected: int | None = None
+
+    @property
+    def losers(self) -> list[ListedFlow]:
+        """The flows that lost, the nearest first."""
+        return [flow for table in self.tables for flow in table.flows if flow.reasons]
+
+    @property
+    def current(self) -> ListedFlow | None:
+        """The selected flow."""
+        return None if self.selected is None else self.losers[self.selected]
+
+    def lines(self, width: int, height: int, *, is_brief: bool) -> list[Line]:
+        """Return the winner, the losers that fit whole, and the number of the others.
+
+        Without a selection, only the nearest losers are listed. ``is_brief`` is for a card that lacks the flow: it has
+        the match of the winner, and one such loser.
+        """
+        winners = [flow for flow in self.tables[0].flows if not flow.reasons]
+        head = [row for flow in winners for row in self.block(flow, width, with_match=is_brief)]
+        room = height - len(head) - 1
+        page = self._page(width, room, 1 if is_brief else MAX_UNASKED)
+        rest = sum(table.count for table in self.tables) + len(winners)
+        rest -= sum(len(flow.rival.uuids) for flow in (*winners, *(flow for flow, _ in page)))
+        text = plural(rest, "1 more flow", "{count:,} more flows", none="no other flow")
+        last = spread([(" " * LABEL_CELLS + text, "dim")], (nodes_read_text(self.counts), "dim"), width)
+        return [*head, *squeezed([block for _, block in page], width, max(1, room)), last]
+
+    def _page(self, width: int, room: int, unasked: int) -> list[tuple[ListedFlow, list[Line]]]:
+        """Return the losers with their lines, as many as fit in ``room`` rows with the selected one."""
+        losers = self.losers
+        if self.selected is None:
+            near = losers[:unasked]
+            losers = [flow for flow in near if abs(flow.rival.distance - near[0].rival.distance) <= NEAR]
+        page: list[tuple[ListedFlow, list[Line]]] = []
+        for number, flow in enumerate(losers):
+            block = self.block(flow, width, with_match=number == self.selected)
+            if page and sum(len(lines) for _, lines in page) + len(block) > room:
+                if number > (self.selected or 0):
+                    break
+                page = []
+            page.append((flow, block))
+        return page
+
+    def block(self, flow: ListedFlow, width: int, *, with_match: bool) -> list[Line]:
+        """Return the lines of one flow: its priority, action, owner and packets, and why it lost."""
+        is_own = flow.stage.stage.name == self.tables[0].name  # only these are counted
+        title = _title(flow, "" if is_own else flow.stage.stage.name, is_selected=flow is self.current)
+        traffic = _traffic(flow, self.counts) if is_own else ""
+        first, *rows = fold(title, width - cell_len(traffic) - 2, hanging=LABEL_CELLS)
+        details: list[Line] = [[(one_line(join("; ", flow.reasons)), "")]] if flow.reasons else []
+        if with_match and plain(match := _match(flow)) not in "".join(flow.reasons):
+            details.append(match)
+        for detail in details:
+            rows += fold([(" " * LABEL_CELLS, ""), *detail], width, hanging=LABEL_CELLS)
+        return [spread(first, (traffic, "dim"), width), *rows]
 
 
 def why_not_lines(tables: Sequence[TableFlows], width: int) -> Iterator[Line]:
     """Yield each table below its name, for the shell."""
     for table in tables:
-        yield from section(
-            one_line(table.name), rival_lines(table, width, wraps=True), (f"  {lost_text(table)}", "dim")
+        shown = ShownRivals([table])
+        rows = (row for flow in table.flows for row in shown.block(flow, width, with_match=not flow.reasons))
+        count = plural(
+            table.count, "1 other flow", "{count:,} other flows; the nearest:", none="no other flow"
         )
+        yield from section(one_line(table.name), rows, (f"  {count}", "dim"))
 
 
-def lost_text(table: TableFlows) -> str:
-    """Return how many flows of a table lost."""
-    return plural(table.count, "1 other flow", "{count:,} other flows; the nearest:", none="no other flows")
-
-
-def rival_card(flow: ListedFlow, width: int, height: int) -> list[Line]:
-    """Return all clauses that a flow failed, followed by the flow."""
-    return rule_card(flow.stage, width, height, CardEntry(tr("Lost"), text_lines(*flow.reasons, tone="warn")))
-
-
-def _aligned(rows: Sequence[Line], most: int, *, is_numeric: bool = False) -> list[Line]:
-    """Return rows whose cells are as wide as their columns, up to ``most``. An empty column takes no room."""
-    widths = [min(most, max(cell_len(text) for text, _ in column)) for column in zip(*rows, strict=True)]
+def _title(flow: ListedFlow, table: str, *, is_selected: bool) -> Line:
+    """Return ``Lost   3001 allow  prod/np1``, with the name of a ``table`` before the priority."""
+    label = glyphs().crumb if is_selected else tr(_STANDINGS.get(flow.rival.standing, N_("Lost")))
+    action = tr("next") if flow.stage.quiet else flow.stage.effect.text
+    action = tr(_VERDICTS[flow.verdict]) if flow.verdict else adapt_glyphs(one_line(action))
+    owners = [each.owner or each for each in flow.stage.objects[:1]]
+    tone: Tone = "marked" if is_selected else "" if flow.reasons else "strong"
     return [
-        [
-            (text.rjust(width + 1) if is_numeric else padded(cut(text, width), width + 1), tone)
-            for (text, tone), width in zip(row, widths, strict=True)
-            if width
-        ]
-        for row in rows
+        (padded(label, LABEL_CELLS), "accent" if is_selected else "dim"),
+        (f"{one_line(table)} {flow.stage.stage.priority} {action}".lstrip(), tone),
+        *(
+            (f"  {one_line(owner.path or owner.kind)}", "name")
+            for owner in owners
+            if owner.path not in action
+        ),
     ]
 
 
-def _sign(flow: ListedFlow) -> Piece:
-    signs = glyphs()
-    by_standing: dict[str, Piece] = {
-        "wins": (signs.head, "accent"),
-        "ties": (signs.alike, "warn"),
-        "outranked": (signs.hollow, "dim"),
-        "ignored": (signs.warn, "warn"),
-    }
-    return by_standing.get(flow.rival.standing, (signs.bad, "dim"))
+def _match(flow: ListedFlow) -> Line:
+    stage = flow.stage.stage
+    if stage.match == "1":
+        return [(tr("any packet"), "")]
+    return highlight(one_line(rule_match(stage.name, stage.match)), "match")
 
 
-def _action(flow: ListedFlow) -> Piece:
-    if flow.verdict is None:
-        return adapt_glyphs(one_line(tr("next") if flow.stage.quiet else flow.stage.effect.text)), ""
-    text, tone = _VERDICTS[flow.verdict]
-    return tr(text), tone
-
-
-def _owner(flow: ListedFlow, cells: int) -> Piece:
-    if not flow.stage.objects:
-        return "", ""
-    owner = flow.stage.objects[0].owner or flow.stage.objects[0]
-    name = owner.path if cell_len(owner.path) <= cells else owner.name
-    return cut(one_line(name or owner.kind), cells, middle=True), "name"
-
-
-def _why(flow: ListedFlow) -> Piece:
-    if flow.reasons:
-        return one_line(join("; ", flow.reasons)), ""
-    match = flow.stage.stage.match
-    return tr(
-        "wins: {match}",
-        match=tr("any packet") if match == "1" else one_line(rule_match(flow.stage.stage.name, match)),
-    ), "strong"
-
-
-def _traffic(flow: ListedFlow, counts: FlowCounts | None) -> Line:
+def _traffic(flow: ListedFlow, counts: FlowCounts | None) -> str:
     if counts is None or not counts.nodes:
-        return []
+        return ""
     traffic = counts.of(flow.rival.uuids)
-    rate = rate_text(traffic.per_second) if traffic and traffic.per_second else ""
-    return [(packets_text(traffic), "strong" if traffic and traffic.packets else "dim"), (rate, "change")]
+    rate = f", {rate_text(traffic.per_second)}" if traffic and traffic.per_second else ""
+    return node_packets_text(traffic.packets if traffic else None) + rate

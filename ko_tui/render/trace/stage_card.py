@@ -7,6 +7,7 @@ from itertools import chain, repeat
 from typing import TYPE_CHECKING, NamedTuple
 
 from msgspec.structs import replace
+from rich.cells import cell_len
 
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import OUTPORT, find_setter, values_first
@@ -18,7 +19,7 @@ from ko_tui.render.flows.logical import priority_label
 from ko_tui.render.folding import fold, with_ellipsis
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.highlight import highlight
-from ko_tui.render.lines import Line, Piece, padded, text_lines
+from ko_tui.render.lines import Line, Piece, padded, plain, text_lines
 from ko_tui.render.trace.packet import changed_fields
 from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import one_line
@@ -26,9 +27,7 @@ from ko_tui.util.escaping import one_line
 if TYPE_CHECKING:
     from ko_tui.ovn.explain.model import ExplainedStage, RegisterValue
 
-LABEL_CELLS = 7
-TALL_LABEL_CELLS = 10
-TALL = 9  # rows from which a card has the notes on its table
+LABEL_CELLS = 9
 
 
 class CardEntry(NamedTuple):
@@ -38,10 +37,19 @@ class CardEntry(NamedTuple):
     items: Sequence[Line]
 
 
-class _Columns(NamedTuple):
-    """The cells of the labels, and of a whole row."""
+class StageEntries(NamedTuple):
+    """The entries of a traced stage, by what they are about. ``notes`` are on the table in general."""
 
-    label_cells: int
+    table: CardEntry
+    flow: Sequence[CardEntry]
+    reads: CardEntry
+    writes: Sequence[CardEntry]
+    notes: Sequence[CardEntry]
+
+
+class _Columns(NamedTuple):
+    """Labels beside their items, in rows of ``width`` cells."""
+
     width: int
 
     def listed(self, entry: CardEntry) -> list[Line]:
@@ -52,50 +60,44 @@ class _Columns(NamedTuple):
         ]
 
     def joined(self, entry: CardEntry) -> list[Line]:
-        """Return an entry with its items one after the other."""
+        """Return an entry with as many whole items on each row as fit."""
         separator: Piece = (f" {glyphs().dot} ", "dim")
-        pieces = [piece for item in entry.items for piece in (separator, *item)][1:]
-        return list(self._rows(entry.label, pieces)) if pieces else []
+        rows: list[Line] = []
+        for item in entry.items:
+            if rows and cell_len(plain(both := [*rows[-1], separator, *item])) <= self.width - LABEL_CELLS:
+                rows[-1] = both
+            else:
+                rows.append(item)
+        return self.listed(CardEntry(entry.label, rows))
 
     def _rows(self, label: str, item: Line) -> Sequence[Line]:
         pieces: list[Piece] = [(adapt_glyphs(text), tone) for text, tone in item]
-        return fold([(padded(label, self.label_cells), "dim"), *pieces], self.width, hanging=self.label_cells)
+        return fold([(padded(label, LABEL_CELLS), "dim"), *pieces], self.width, hanging=LABEL_CELLS)
 
 
 def stage_title(stage: ExplainedStage) -> str:
-    """Return ``ls_out_acl · receiver's ACLs · table 4 · priority 3000``."""
+    """Return ``ls_out_acl · receiver's ACLs · table 4``."""
     flow = stage.stage
     meaning = meaning_of("stages", flow.name)
-    parts = (
-        flow.name,
-        meaning.title if meaning else "",
-        tr("table {table}", table=flow.table),
-        priority_label(flow.priority),
-    )
+    parts = (flow.name, meaning.title if meaning else "", tr("table {table}", table=flow.table))
     return f" {glyphs().dot} ".join(filter(None, parts))
 
 
-def stage_card(
-    stages: Sequence[ExplainedStage], index: int, width: int, height: int, selected: str = ""
-) -> list[Line]:
-    """Return the card of stage ``index`` in ``width`` cells and ``height`` rows; the ``selected`` register is marked.
-
-    With enough room each register has a row, and the actions, the owner and the notes on the table follow.
-    """
+def stage_entries(stages: Sequence[ExplainedStage], index: int, selected: str = "") -> StageEntries:
+    """Return what a card can show of stage ``index``. The ``selected`` register or field is marked."""
     stage = stages[index]
-    columns = _Columns(TALL_LABEL_CELLS if height >= TALL else LABEL_CELLS, width)
-    entries = _main_entries(stages, index, selected, brief=False)
-    packet = CardEntry(tr("Packet"), changed_fields(stage))
-    roomy = [row for entry in (*entries, packet) for row in columns.listed(entry)]
-    if len(roomy) <= height:
-        extras = [*_flow_entries(stage), *(_table_notes(stage) if height >= TALL else ())]
-        return _filled(roomy, map(columns.listed, extras), height)
-    if sum(len(columns.joined(entry)) for entry in (*entries, packet)) > height:
-        entries = _main_entries(stages, index, selected, brief=True)
-    if len(entries) > height:
-        del entries[1]  # the row of the winner has the match too
-    rows = squeezed([columns.joined(entry) for entry in entries], width, height)
-    return _filled(rows, [columns.joined(packet)], height)  # the packet strip has the same changes
+    *action, owner = _flow_entries(stage)
+    priority: Piece = (f"  {priority_label(stage.stage.priority)}", "dim")
+    return StageEntries(
+        table=_table_entry(stage),
+        flow=[CardEntry(tr("Match"), [[*_match(stage), priority]]), *action, owner],
+        reads=CardEntry(tr("Reads"), read_items(stages, index, selected)),
+        writes=[
+            CardEntry(tr("Sets"), [register_pieces(register, selected) for register in values_first(stage)]),
+            CardEntry(tr("Packet"), changed_fields(stage, selected)),
+        ],
+        notes=list(_table_notes(stage)),
+    )
 
 
 def printed_card(stage: ExplainedStage, width: int, *, with_effect: bool) -> list[Line]:
@@ -110,7 +112,7 @@ def printed_card(stage: ExplainedStage, width: int, *, with_effect: bool) -> lis
         entries.append(CardEntry(tr("Note"), text_lines(*stage.assumptions, tone="dim")))
     entries.append(CardEntry(tr("Sets"), [register_pieces(register, "") for register in values_first(stage)]))
     entries += [CardEntry(tr("Packet"), changed_fields(stage)), _owner_entry(stage)]
-    return [row for entry in entries for row in _Columns(LABEL_CELLS, width).joined(entry)]
+    return [row for entry in entries for row in _Columns(width).joined(entry)]
 
 
 def flow_card(stage: ExplainedStage, width: int, height: int, selected: str, nodes: list[Line]) -> list[Line]:
@@ -130,7 +132,7 @@ def flow_card(stage: ExplainedStage, width: int, height: int, selected: str, nod
     return fitted_card(entries, [*owner, _table_entry(stage)], width, height)
 
 
-def rule_card(stage: ExplainedStage, width: int, height: int, *first: CardEntry) -> list[Line]:
+def rule_card(stage: ExplainedStage, width: int, height: int) -> list[Line]:
     """Return the card of a flow that is compared with others. An ACL's own match comes before ovn-northd's terms."""
     flow = replace(stage.stage, match=rule_match(stage.stage.name, stage.stage.match))
     *action, owner = _flow_entries(stage)
@@ -141,14 +143,32 @@ def rule_card(stage: ExplainedStage, width: int, height: int, *first: CardEntry)
         if each.name in stage.stage.match and each.name not in flow.match
     )
     match = CardEntry(tr("Match"), [_match(replace(stage, stage=flow)), *omitted])
-    return fitted_card([*first, match], [owner, *action, sets, _table_entry(stage)], width, height)
+    return fitted_card([match], [owner, *action, sets, _table_entry(stage)], width, height)
+
+
+def brief_card(stages: Sequence[ExplainedStage], index: int, selected: str, width: int) -> list[Line]:
+    """Return what the table of a stage does and the registers that it sets, in few rows.
+
+    Flags and cleared registers have no meaning, and MAC addresses are left out. A ``selected`` name adds all that.
+    """
+    stage = stages[index]
+    table, _, reads, writes, _ = stage_entries(stages, index, selected)
+    entries = [*writes, reads]
+    if not selected:
+        registers = values_first(stage)
+        minor = [each for each in registers[1:] if each.value == "0" or each.name.startswith("flags")]
+        items = [register_pieces(each, "")[: 2 if each in minor else 3] for each in registers]
+        fields = [item for item in changed_fields(stage) if not plain(item).startswith("eth.")]
+        entries = [CardEntry(tr("Sets"), [*items, *fields])]
+    rows = (row for entry in entries for row in _Columns(width).joined(entry))
+    return [*fold(table.items[0], width, hanging=0), *rows]
 
 
 def fitted_card(
     entries: Sequence[CardEntry], extras: Sequence[CardEntry], width: int, height: int
 ) -> list[Line]:
     """Return the entries, cut if necessary, followed by the ``extras`` that have room."""
-    columns = _Columns(TALL_LABEL_CELLS if height >= TALL else LABEL_CELLS, width)
+    columns = _Columns(width)
     rows = [row for entry in (*entries, *extras) for row in columns.listed(entry)]
     if len(rows) <= height:
         return rows
@@ -156,20 +176,12 @@ def fitted_card(
     return _filled(rows, map(columns.joined, extras), height)
 
 
-def read_items(
-    stages: Sequence[ExplainedStage], index: int, selected: str = "", *, brief: bool = False
-) -> list[Line]:
-    """Return each register that a stage reads: its value, what that means, and where it was set.
-
-    In ``brief``, only the ``selected`` register has its origin.
-    """
-    items: list[Line] = []
-    for register in stages[index].reads:
-        pieces = list(register_pieces(register, selected, brief=brief))
-        if not brief or register.name == selected:
-            pieces.append((f" ({_origin(stages, index, register.name)})", "dim"))
-        items.append(pieces)
-    return items
+def read_items(stages: Sequence[ExplainedStage], index: int, selected: str = "") -> list[Line]:
+    """Return each register that a stage reads: its value, what that means, and where it was set."""
+    return [
+        [*register_pieces(register, selected), (f" ({_origin(stages, index, register.name)})", "dim")]
+        for register in stages[index].reads
+    ]
 
 
 def _origin(stages: Sequence[ExplainedStage], index: int, name: str) -> str:
@@ -182,34 +194,17 @@ def _origin(stages: Sequence[ExplainedStage], index: int, name: str) -> str:
     return tr("set in ingress table {table}", table=table)
 
 
-def register_pieces(register: RegisterValue, selected: str, *, brief: bool = False) -> Line:
-    """Return ``reg0[9]=1 an ACL may drop it``. In ``brief``, flags and cleared registers have no meaning."""
+def register_pieces(register: RegisterValue, selected: str) -> Line:
+    """Return ``reg0[9]=1 an ACL may drop it``."""
     value = port_label(register.value, ObjectNames()) if register.name == OUTPORT else register.value
     meaning = register.fact or register.title
-    is_minor = register.value == "0" or register.name.startswith("flags")
-    if register.name in (OUTPORT, meaning) or (brief and is_minor and register.name != selected):
+    if register.name in (OUTPORT, meaning):
         meaning = ""
     return [
         (one_line(register.name), "marked" if register.name == selected else "name"),
         (f"={one_line(value)}" if value else "", "code"),
         (f" {one_line(meaning)}" if meaning else "", ""),
     ]
-
-
-def _main_entries(
-    stages: Sequence[ExplainedStage], index: int, selected: str, *, brief: bool
-) -> list[CardEntry]:
-    stage = stages[index]
-    entries = (
-        _table_entry(stage),
-        CardEntry(tr("Match"), [_match(stage)]),
-        CardEntry(tr("Reads"), read_items(stages, index, selected, brief=brief)),
-        CardEntry(
-            tr("Sets"),
-            [register_pieces(register, selected, brief=brief) for register in values_first(stage)],
-        ),
-    )
-    return [entry for entry in entries if entry.items]
 
 
 def _table_entry(stage: ExplainedStage) -> CardEntry:

@@ -6,10 +6,12 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from rich.cells import cell_len
 
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.ovn.effects import Basis, Effect, Part
 from ko_tui.ovn.explain.model import PathStep
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.lines import Line, Piece, padded, text_lines
+from ko_tui.render.outcome import outcome_sign
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import one_line
 
@@ -34,10 +36,10 @@ def step_pieces(step: PathStep) -> tuple[Piece, str, Piece]:
     """Return the sign of a step, the name of its part, and its text."""
     signs = glyphs()
     by_effect: Mapping[Effect, Piece] = {
-        Effect.REWRITES: (signs.changed, "change"),
+        Effect.REWRITES: (signs.changed, ""),
         Effect.STOPS: (signs.bad, "bad"),
         Effect.STOPS_SOME: (signs.bad, "bad"),
-        Effect.BLOCKS: (signs.bad, "bad"),
+        Effect.BLOCKS: outcome_sign(Outcome.BLOCKED),
         Effect.MAY_STOP: (signs.unknown, "warn"),
         Effect.NOT_READ: (signs.unknown, "warn"),
     }

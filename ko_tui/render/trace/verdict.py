@@ -20,10 +20,9 @@ _OPTION_SHORTCUTS = {  # the shortcut of the trace screen that does the same as 
     "--backend": "edit",
     "--ovs": "openflow",
     "--probe": "probe",
-    "--reply": "reply",
     "--why-not": "why",
 }
-_OPTION = regex(rf"(?:{'|'.join(_OPTION_SHORTCUTS)}|--ct)(?![\w-])|--engine ")
+_OPTION = regex(rf"(?:{'|'.join(_OPTION_SHORTCUTS)}|--ct|--reply)(?![\w-])|--engine ")
 
 
 def outcome_line(result: Connection, *, is_provisional: bool = False) -> Line:
@@ -80,5 +79,6 @@ def replace_options_with_keys(text: str, keys: Mapping[str, str]) -> str:
     """
     replacements = {option: keys.get(name, option) for option, name in _OPTION_SHORTCUTS.items()}
     replacements["--ct"] = "ct="  # it is typed into the form
+    replacements["--reply"] = ":reply"
     replacements["--engine "] = "engine="
     return _OPTION.sub(lambda option: replacements[option[0]], text)

@@ -14,6 +14,7 @@ from ko_tui.render import openflow
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import highlight
 from ko_tui.render.lines import Line, Piece, cut, plain, sized_line
+from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.trace.rail import row_line, spread, step_line
 from ko_tui.render.trace.steps import step_card, step_lines, step_pieces, step_title
 from ko_tui.render.trace.verdict import replace_options_with_keys
@@ -31,12 +32,20 @@ PACKET_CELLS = 10
 _POINTS = {"tunnel": N_("tunnel"), "outside": N_("physical network")}
 
 
-def path_line(path: WholePath, row: RailRow, width: int, keys: Mapping[str, str], margin: int = 0) -> Line:
+def path_line(
+    path: WholePath,
+    row: RailRow,
+    width: int,
+    keys: Mapping[str, str],
+    margin: int = 0,
+    *,
+    registers: bool = True,
+) -> Line:
     """Return a row in ``width`` cells less ``margin``. ``keys`` are those of the screen's shortcuts, by their ids."""
     if row.step:
         row = replace(row, step=replace(row.step, text=replace_options_with_keys(row.step.text, keys)))
     margin += PACKET_CELLS if path.result.counts else 0
-    line = _row_line(path, row, width, margin)
+    line = _row_line(path, row, width, margin, registers=registers)
     if counts := path.counts_at(row):
         return [*sized_line(line, width - margin), *_packet_pieces(counts)]
     return line
@@ -71,7 +80,17 @@ def row_card(path: WholePath, row: RailRow, keys: Mapping[str, str]) -> tuple[st
     return step_title(step), step_card(step, advice)
 
 
-def _row_line(path: WholePath, row: RailRow, width: int, margin: int) -> Line:
+def lookup_lines(lookup: TableLookup) -> list[Line]:
+    """Return the match and the actions of the OpenFlow flow that a packet takes."""
+    if lookup.rule.no_match:
+        return []
+    return [
+        highlight(one_line(openflow.lookup_match(lookup)), "match"),
+        highlight(one_line(",".join(lookup.rule.actions)), "openflow"),
+    ]
+
+
+def _row_line(path: WholePath, row: RailRow, width: int, margin: int, *, registers: bool) -> Line:
     signs = glyphs()
     if row.table and (table := path.table_at(row)):
         return _table_line(*table, width - margin)
@@ -83,13 +102,15 @@ def _row_line(path: WholePath, row: RailRow, width: int, margin: int) -> Line:
     if row.kind == "summary":
         return _summary_line(path, width - margin)
     if row.kind == "reply":
-        return [(f"{signs.left} {tr('reply')}", "head")]
+        return [(f"{signs.tee} {tr('reply')}", "head")]
     if row.kind == "point":
         point = path.result.counts[row.point]
         node = tr("on {node}", node=point.node)
         return spread([(f"{signs.dashed} {_point_name(point)}", "accent")], (node, "dim"), width - margin)
+    if row.kind == "sender" and path.is_lost_at_sender:
+        return [outcome_sign(path.result.outcome), *row_line(path.request, row, width, margin)[1:]]
     rail, index = path.locate(row.stage)
-    return row_line(rail, replace(row, stage=index), width, margin)
+    return row_line(rail, replace(row, stage=index), width, margin, registers=registers)
 
 
 def _passed(path: WholePath) -> list[PathStep]:
@@ -111,11 +132,11 @@ def _summary_line(path: WholePath, width: int) -> Line:
 def _table_line(node_pass: NodePass, lookup: TableLookup | None, width: int) -> Line:
     signs = glyphs()
     if lookup is None:
-        title: Line = [(f"{signs.open} OpenFlow ", "dim"), (one_line(node_pass.node), "head")]
+        title: Line = [(f"{signs.tee} OpenFlow ", "dim"), (one_line(node_pass.node), "head")]
         return spread(title, (node_pass.end_text, "bad" if node_pass.end == "dropped" else "dim"), width)
     by_fit: dict[str, Piece] = {
-        "other-flow": (signs.warn, "warn"),
-        "follows": (signs.warn, "dim"),
+        "other-flow": (signs.unknown, "warn"),
+        "follows": (signs.unknown, "dim"),
         "parts": (signs.bad, "bad"),
     }
     rule = lookup.rule

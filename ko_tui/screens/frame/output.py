@@ -10,8 +10,7 @@ from msgspec.structs import replace
 from ko_tui.backend.commands.whois.owners import Owner, read_index
 from ko_tui.backend.model.crashes import collecting_crashes
 from ko_tui.render.folding import FRAME, is_table
-from ko_tui.render.lines import Line, plain
-from ko_tui.screens.frame.demo_guide import note_results
+from ko_tui.render.lines import Line
 from ko_tui.screens.frame.named_objects import open_owner
 from ko_tui.screens.frame.prompt.inline_query import LineCollector, run_inline
 from ko_tui.screens.frame.text import FIND, TextScreen, line_count_text
@@ -82,7 +81,6 @@ class OutputScreen(TextScreen):
     def show_result(self, result: list[Line]) -> None:
         self.view.show_lines(result, stay=True, fold=not is_table(result))
         self.mark_loaded(line_count_text(len(result)))
-        note_results(self, [plain(line) for line in result[:1]])
 
     def _show_stream(self) -> None:
         if self.topic in self.tasks and self._output.lines != (self.view.unfolded or self.view.lines):

@@ -235,7 +235,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         else:
             if self._notice_is_on_list:
                 self.notices.clear()
-            show_hint(self)
+            show_hint(self, "pods")
         self._notice_is_on_list = bool(result.warning)
         self.show_details()
 
@@ -310,7 +310,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         return ("capture",) if self.session and not self.session.live else ()
 
     def on_screen_resume(self) -> None:
-        show_hint(self)
+        show_hint(self, "pods")
 
     def update_title(self) -> None:
         if self.updates.live:

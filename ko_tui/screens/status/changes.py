@@ -14,7 +14,6 @@ from ko_tui.command_line.query_parser import CommandLineParser
 from ko_tui.render.changes import detail_lines
 from ko_tui.render.columns import Column
 from ko_tui.render.database_log import log_caveats, moment_text
-from ko_tui.screens.frame.demo_guide import note_results
 from ko_tui.screens.frame.prompt.words import split_filter, split_words
 from ko_tui.screens.frame.screen_query import run_query
 from ko_tui.screens.frame.table import DetailsScreen, filter_command, pane_command
@@ -139,7 +138,6 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         self.show_details()
         if selected is not None:
             self.open_details_of(lambda row: (row.first, row.object) == (selected.first, selected.object))
-        note_results(self, [row.object.path for row in rows if row.object])
         if caveats := log_caveats(result.log, result.now):
             self.notices.warn(join(" ", caveats))
 

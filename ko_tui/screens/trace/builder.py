@@ -12,6 +12,7 @@ from textual.widgets import Input
 
 from ko_tui.backend.model.names.lookup import allowed_ports
 from ko_tui.backend.paths.connection.tracing import trace_whole_path
+from ko_tui.backend.paths.debugger.fork import trace_beside
 from ko_tui.backend.paths.trace.engine import EngineProposal, propose_engine
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import TraceRequest, parse_line
@@ -23,7 +24,6 @@ from ko_tui.screens.frame.form import FormScreen
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.screens.trace.engine_choice import EngineChoice
 from ko_tui.screens.trace.fields import ENDPOINT_FIELDS, FieldError, field_problem, request_of
-from ko_tui.screens.trace.fork import Fork, NewForkScreen, begin_fork
 from ko_tui.screens.trace.packet_form import PacketForm
 from ko_tui.screens.trace.preview import Previewer
 from ko_tui.screens.trace.recent import recent_traces, recorded_traces, remember_trace
@@ -71,7 +71,7 @@ class BuilderScreen(FormScreen):
             priority=True,
         ),
         Command("builder.field", Shortcut.EDIT, N_("Edit fields"), N_("fields"), action="fields"),
-        Command("builder.swap", None, N_("Swap From and To")),
+        Command("builder.swap", Shortcut.SWAP, N_("Swap the source and the destination"), N_("swap")),
         Command(
             "builder.engine",
             None,
@@ -142,9 +142,7 @@ class BuilderScreen(FormScreen):
             return
         self.previewer.show_waiting(tr(EMPTY_FORM_HINT))
         self.set_focus(self.field("source").input)
-        if self.edited is None:
-            show_hint(self, in_form=True)
-        else:
+        if self.edited is not None:
             self.form.fill(self.edited.plan.request)
             self._update_preview()
             self.set_focus(self.field(self.form.field_to_edit()).input)
@@ -225,6 +223,7 @@ class BuilderScreen(FormScreen):
             self.form.focus("destination")
         elif keyword in ("from", "to") and rest:
             self.form.fill_endpoint("source" if keyword == "from" else "destination", rest)
+            show_hint(self, "form", self.field("destination").value)
             self._update_preview()
         elif keyword == "edit":
             if self._fill_from_line(rest):
@@ -260,8 +259,6 @@ class BuilderScreen(FormScreen):
             self.notices.clear()
         if self.focused_field == "port":
             self.form.keep_port()
-        elif self.focused_field == "destination":
-            self.form.clear_old_port()
         self.offer_choices()
         self._update_preview()
 
@@ -401,19 +398,19 @@ class BuilderScreen(FormScreen):
         self.cancel_task("plan")
         self.notices.clear()
 
-        def trace(session: Cluster, cancel: Cancel) -> Connection | Fork:
+        def trace(session: Cluster, cancel: Cancel) -> Connection:
             if self.edited:
-                return begin_fork(self.edited, request, session, cancel)
+                return trace_beside(session, request, self.edited, cancel)
             return trace_whole_path(
                 session, plan or prepare_trace(session, request, cancel=cancel), cancel=cancel
             )
 
-        def open_result(result: Connection | Fork) -> None:
+        def open_result(result: Connection) -> None:
             self.mark_loaded(self.count_text, self.taken_at or None)
-            if isinstance(result, Fork):
-                self.app.switch_screen(NewForkScreen(result))
+            remember_trace(self, request, result.outcome)
+            if self.edited:
+                self.app.switch_screen(TraceScreen(result, previous=self.edited))
             else:
-                remember_trace(self, request, result.outcome)
                 self.navigator.forward_to(TraceScreen(result))
 
         self.run_task("trace", trace, open_result, label=tr("tracing"), opens_screen=True)

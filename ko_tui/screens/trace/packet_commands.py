@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.tracing import trace_whole_reply
-from ko_tui.backend.paths.trace.request import parse_other
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.screens.registry import make_screen
-from ko_tui.screens.trace.fork import open_fork, show_fork
+from ko_tui.screens.trace.fork import compare_with, show_fork
 from ko_tui.screens.trace.recent import remember_trace
 from ko_tui.screens.trace.verdict import VerdictScreen
 from ko_tui.texts.i18n import tr
@@ -51,9 +52,16 @@ class PacketCommands:
         show_fork(screen, previous, screen.result, (tr("before"), tr("now")) if is_repeated else ())
 
     def take_compare(self, args: str) -> None:
-        """Show this trace beside that of another source or packet."""
+        compare_with(self._screen, self._screen.result, args)
+
+    def action_swap(self) -> None:
+        """Trace a new connection in the other direction, with the same protocol and port."""
         result = self._screen.result
-        open_fork(self._screen, result, lambda _: parse_other(args, result.plan.request))
+        request = result.plan.request
+        swapped = replace(request, source=request.destination, destination=request.source)
+        self._screen.open_other(
+            lambda _: replace(swapped, backend="", hostname="", src_ip="", src_mac="", dst_mac="")
+        )
 
     def action_name(self) -> None:
         self._notices.warn(tr("Usage: :name NAME"))

@@ -41,7 +41,7 @@ class PacketForm:
         self.more.display = False
         self._edited = edited
         self._port_is_for = ""  # the destination for which protocol and port were filled in
-        self._port_is_old = False  # it is from the trace before a new source was filled in
+        self._suggested_port = ""  # the port of another destination may replace it
         self._allowed_ports: AllowedPorts = {}
 
     @property
@@ -59,18 +59,17 @@ class PacketForm:
         values = values_of(request)
         for spec in FIELDS:
             self.fields[spec.name].value = values[spec.name]
-        self._port_is_for = request.destination
-        self._port_is_old = False
+        self.keep_port()
         if any(values[spec.name] not in ("", spec.default) for spec in FIELDS if not spec.main):
             self.more.display = True
 
     def fill_endpoint(self, name: str, args: str) -> None:
         """Put ``KEY [PROTOCOL PORT]`` into From or To, and focus the field that is to be filled next."""
         key, *service = args.split()
-        self.reset(
-            keep=(*ENDPOINT_FIELDS, "protocol", "port", "engine")
-        )  # the others were for the last packet
-        self._port_is_old = name == "source" and not service
+        # The other fields were for the last packet.
+        self.reset(keep=(*ENDPOINT_FIELDS, "engine", *(("protocol", "port") if name == "source" else ())))
+        self._suggested_port = self.fields["port"].value
+        self._port_is_for = self.fields["destination"].value if name == "source" else ""
         self.fields[name].value = key
         self.suggest_port(name)
         for field, value in zip(("protocol", "port"), service, strict=False):
@@ -143,39 +142,21 @@ class PacketForm:
             self.suggest_port(name)
 
     def suggest_port(self, changed_field: str) -> None:
-        """If To names a new destination, fill in its first port. A typed port stays if none is known."""
-        previous = self._port_is_for
+        """If To names a new destination with a known port, fill that in. A typed port stays, and none is cleared."""
         destination = self.fields["destination"].value
-        if changed_field != "destination" or destination == previous or not self.is_known("destination"):
+        if changed_field != "destination" or destination == self._port_is_for:
             return
-        self._port_is_for = destination
-        port_field = self.fields["port"]
-        if port_field.value and self.find(previous) is None and previous in destination:
-            return  # the name was only completed
-        _, previous_port = self._first_port(previous)
-        protocol, port = self._first_port(destination)
-        if port or port_field.value in ("", previous_port):
-            self.fields["protocol"].value = protocol
-            port_field.value = port
-
-    def _first_port(self, name: str) -> tuple[str, str]:
-        """Return the protocol and port to suggest for a destination; the port is "" if none is known."""
-        endpoint = self.find(name)
+        endpoint = self.find(destination)
         port = first_port(endpoint, self._allowed_ports) if endpoint is not None else None
-        return (str(port[0]), str(port[1])) if port else ("auto", "")
+        if port and self.fields["port"].value in ("", self._suggested_port):
+            self._port_is_for = destination
+            self.fields["protocol"].value = str(port[0])
+            self.fields["port"].value = self._suggested_port = str(port[1])
 
     def keep_port(self) -> None:
         """Record that the port was typed for the current destination, so that no suggestion replaces it."""
         self._port_is_for = self.fields["destination"].value
-        self._port_is_old = False
-
-    def clear_old_port(self) -> None:
-        """Clear the protocol and port of the previous trace once a new trace has another destination."""
-        if self._port_is_old and self.fields["destination"].value != self._port_is_for:
-            self._port_is_old = False
-            self._port_is_for = ""
-            self.fields["protocol"].value = "auto"
-            self.fields["port"].value = ""
+        self._suggested_port = ""
 
     def set_allowed_ports(self, allowed: AllowedPorts) -> None:
         """Use the ports that policies allow for suggestions."""
@@ -200,6 +181,7 @@ class PacketForm:
         source = self.fields["source"]
         destination = self.fields["destination"]
         source.value, destination.value = destination.value, source.value
+        self.keep_port()
 
     def reset(self, keep: Container[str] = ()) -> None:
         """Give the fields their defaults, except those named in ``keep``."""

@@ -6,7 +6,6 @@ import shlex
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, ClassVar
 
-from msgspec.structs import replace
 from textual.widget import Widget
 from textual.widgets import Static
 
@@ -17,23 +16,23 @@ from ko_tui.backend.paths.connection.rows import WholePath
 from ko_tui.backend.paths.connection.service import show_endpoint
 from ko_tui.backend.paths.debugger.fork import trace_beside
 from ko_tui.backend.paths.trace.recorded import connection_key, has_whole_path, recorded_packets
-from ko_tui.ovn.explain.model import ExplainedStage, Weight
+from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.trace.comparison import compare
+from ko_tui.ovn.explain.trace.symbolic_packet import RunningPacket
 from ko_tui.render.lines import plain
 from ko_tui.render.trace import export
-from ko_tui.render.trace.stages import stage_lines
+from ko_tui.render.trace.watches import Watch, watchable_names
 from ko_tui.render.trace.whole_path import path_line
 from ko_tui.screens.flows.datapath_links import datapath_object
-from ko_tui.screens.frame.demo_guide import note_trace
+from ko_tui.screens.frame.demo_guide import GUIDED_REGISTER, show_hint
 from ko_tui.screens.frame.jumps import open_logical_flow, open_traced_flows
 from ko_tui.screens.frame.links import flow_object
-from ko_tui.screens.trace.fork import COPY_WIDTH, Fork
+from ko_tui.screens.trace.fork import COPY_WIDTH
 from ko_tui.screens.trace.packet_commands import PacketCommands
 from ko_tui.screens.trace.real_packets import TOPIC, RealPackets
 from ko_tui.screens.trace.rivals import StageRivals
 from ko_tui.screens.trace.saving import ConnectionExporter
 from ko_tui.screens.trace.verdict import VerdictScreen
-from ko_tui.screens.trace.watches import Watches
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.commands import Command, logs_command, object_command
 from ko_tui.widgets.rail_view import RailView
@@ -52,102 +51,60 @@ if TYPE_CHECKING:
 class TraceScreen(VerdictScreen):
     """The result of one trace. ``is_reply`` marks the trace of a reply, whose own reply is not traced.
 
-    With a ``fork``, the screen shows its second trace, with the cursor on ``stage``.
+    A row marks the fork from the ``previous`` trace. The cursor starts on the ``flow`` with this UUID, if it is taken.
     """
 
     legend = {
-        "● ○": N_("end: reached, unreached"),
-        "├": N_("start of a pipeline"),
-        "╎": N_("tunnel, or assumed"),
-        "∆": N_("changed here"),
-        "✖": N_("dropped; rival fails"),
+        "●": N_("sender or receiver"),
+        "∆": N_("changes the packet"),
+        "⊘": N_("blocked here"),
+        "✖": N_("fails here"),
         "?": N_("not checked"),
-        "◆": N_("fork of two traces"),
-        "▶": N_("the flow that won"),
-        "○ ═": N_("rival: outranked, tied"),
-        "▲": N_("rival: ignored by OVN"),
-        "● ◀": N_("watch: set, read"),
-        "◁": N_("watch: tested by rival"),
+        "◆": N_("differs from the last trace"),
     }
     commands: ClassVar[tuple[Command, ...]] = (
-        Command(
-            "trace.probe",
-            Shortcut.PROBE,
-            N_("Try the connection from the source"),
-            N_("probe"),
-            colon=("probe",),
-        ),
-        Command("trace.why-not", Shortcut.WHY, N_("Select one of the flows that lost"), N_("rivals")),
-        Command(
-            "stages.register",
-            Shortcut.MARK,
-            N_("Mark the next register or field"),
-            N_("mark"),
-            action="next_register",
-        ),
-        Command(
-            "stages.watch",
-            Shortcut.WATCH,
-            N_("Choose a register or field to pin as a column, or to unpin"),
-            N_("watch"),
-            colon=("watch",),
-            usage="REGISTER | FIELD",
-        ),
-        Command(
-            "stages.setter", Shortcut.SETTER, N_("Go to the stage that set the marked register"), N_("set by")
-        ),
-        Command(
-            "stages.reader",
-            Shortcut.READER,
-            N_("Go to the next stage that reads the marked register"),
-            N_("read by"),
-        ),
-        Command("trace.edit", Shortcut.EDIT, N_("Edit the packet and trace again"), N_("edit")),
-        object_command("trace"),
-        Command("trace.logical", Shortcut.LOGICAL_FLOWS, N_("Open its logical flow"), N_("flow")),
-        Command(
-            "trace.follow",
-            Shortcut.FOLLOW,
-            N_("Count the real packets at each point of the path"),
-            N_("follow"),
-            colon=("follow",),
-        ),
-        Command(
-            "trace.openflow",
-            Shortcut.OPENFLOW,
-            N_("Unfold or fold the OpenFlow tables of the nodes"),
-            N_("OpenFlow"),
-            colon=("ofproto",),
-        ),
+        Command("trace.why-not", Shortcut.WHY, N_("Select a flow that lost"), N_("rivals")),
+        Command("trace.left", Shortcut.LEFT, N_("Follow the previous register"), action="register(-1)"),
+        Command("trace.right", Shortcut.RIGHT, N_("Follow the next register"), action="register(1)"),
+        Command("trace.unfold", Shortcut.UNFOLD, N_("Unfold or fold the stages")),
+        Command("trace.probe", Shortcut.PROBE, N_("Try the connection"), N_("probe"), colon=("probe",)),
+        Command("trace.edit", Shortcut.EDIT, N_("Edit the packet"), N_("edit")),
+        Command("trace.swap", Shortcut.SWAP, N_("Swap the source and the destination"), N_("swap")),
         Command(
             "trace.compare",
             Shortcut.FORK,
-            N_("Compare with the previous trace, or with another packet"),
+            N_("Compare with another trace"),
             N_("compare"),
             colon=("compare",),
             usage="SOURCE | PACKET",
             complete="trace",
         ),
-        Command("trace.reply", Shortcut.REPLY, N_("Trace the reply"), N_("reply")),
         Command(
-            "trace.record",
-            Shortcut.RECORD,
-            N_("Save a snapshot with this connection, its probe and its counts"),
-            N_("snapshot"),
+            "trace.next", Shortcut.NEXT_ENDPOINT, N_("Next endpoint of the Service"), action="endpoint(1)"
+        ),
+        Command("trace.previous", Shortcut.PREVIOUS_ENDPOINT, N_("Previous endpoint"), action="endpoint(-1)"),
+        object_command("trace"),
+        Command("trace.logical", Shortcut.LOGICAL_FLOWS, N_("Open its table in Flows"), N_("table")),
+        Command(
+            "trace.openflow",
+            Shortcut.OPENFLOW,
+            N_("Show or hide OpenFlow"),
+            N_("OpenFlow"),
+            colon=("ofproto",),
         ),
         logs_command("trace"),
-        Command("trace.details", Shortcut.DETAILS, N_("Hide or show the selected stage")),
-        Command("trace.filter", Shortcut.FILTER, N_("Find in the stages; n next, N previous"), N_("/find")),
-        Command("trace.name", None, N_("Name this trace"), colon=("name",), usage="NAME"),
+        Command("trace.filter", Shortcut.FILTER, N_("Find in the stages"), N_("/find")),
+        Command("trace.reply", None, N_("Trace the reply"), colon=("reply",)),
         Command(
-            "trace.export",
-            None,
-            N_("Save to FILE: .txt, .md or .json"),
-            action="save",
-            colon=("export",),
-            usage="FILE.md",
-            complete="file",
+            "trace.follow", None, N_("Count the real packets at each point of the path"), colon=("follow",)
         ),
+        Command(
+            "trace.record",
+            None,
+            N_("Save a snapshot with this connection, its probe and its counts"),
+            colon=("record",),
+        ),
+        Command("trace.name", None, N_("Name this trace"), colon=("name",), usage="NAME"),
     )
 
     def __init__(
@@ -155,18 +112,17 @@ class TraceScreen(VerdictScreen):
         result: Connection,
         *,
         is_reply: bool = False,
-        fork: Fork | None = None,
-        stage: ExplainedStage | None = None,
+        previous: Connection | None = None,
+        flow: str = "",
     ) -> None:
-        super().__init__(fork.b if fork else result)
+        super().__init__(result)
         self.is_reply = is_reply
-        self.is_provisional = not (is_reply or fork)
-        self.previous_result = fork.a if fork else None
-        self._first_stage = stage
+        self.is_provisional = not is_reply
+        self.previous_result = previous
+        self._first_flow = flow
         self.trace_view = TraceView(WholePath(self.result))
         self.rivals = StageRivals(self, self.trace_view)
-        self.watches = Watches(self, self.stages)
-        self.add_commands(PacketCommands(self), RealPackets(self), self.rivals, self.watches)
+        self.add_commands(PacketCommands(self), RealPackets(self), self.rivals)
         self._logical = result  # before the hosts are read
         self._pending_endpoint = 0  # its index, while its trace runs
 
@@ -179,38 +135,34 @@ class TraceScreen(VerdictScreen):
         return self.trace_view.rail_view
 
     def hints(self) -> Sequence[tuple[str, str]]:
-        in_rivals = self.trace_view.rivals.shows_cursor
-        return (("enter", tr("trace a matching packet")), ("esc", tr("path"))) if in_rivals else ()
+        view = self.stages
+        if self.rivals.current:
+            return ("enter", tr("trace a packet that takes it")), ("esc", tr("path"))
+        if view.current_step:
+            return (("enter", tr("open")),)
+        keys = self.first_keys()
+        enter = ("enter", tr("less") if self.trace_view.shows_flow else tr("flow"))
+        register = (f"{keys.get('left', '')} {keys.get('right', '')}", tr("register"))
+        if view.followed:
+            return register, (keys.get("next-match", ""), tr("next use")), ("esc", tr("clear")), enter
+        fold = (keys.get("unfold", ""), tr("fold") if view.is_unfolded else tr("unfold"))
+        return enter, register, *([fold] if view.is_unfolded or view.folded_count else ())
 
     def main_actions(self) -> Sequence[str]:
         """Return the actions for the footer that suit the selected row, the most useful first."""
-        view = self.stages
-        if self.trace_view.rivals.shows_cursor:
+        if self.rivals.current:
             return ("object", "logical", "openflow")
-        if view.current_step:
-            return ("probe", "follow", "openflow", "logs", "record", "edit", "unfold", "reply")
-        if view.current_number != view.rail.deciding_stage() or view.watches:
-            return ("why_not", "next_register", "watch", "setter", "reader", "unfold", "logical")
-        suits = {
-            "reply": self.result.failed_reply,
-            "compare": self.previous_result,
-        }
-        first = (action for action, is_suitable in suits.items() if is_suitable)
-        return ("why_not", *first, "probe", "edit", "unfold", "object", "logical", "watch")
+        if self.stages.current_step:
+            return ("probe", "edit", "swap", "openflow", "logs")
+        return ("why_not", "edit", "probe", "logical", "object", "swap")
 
     def unavailable_actions(self) -> Sequence[str]:
         """Return the actions that cannot work for this connection. The key bar leaves them out."""
         session = self.session
         plan = self.result.plan
-        if session is None or session.options.mode == STRICT:
-            return ("probe", "follow", "record")
-        packets = recorded_packets(session, plan)
-        works = {
-            "probe": plan.can_be_probed and (session.live or packets.probe),
-            "follow": session.live or packets.capture,
-            "record": session.live and plan.request.is_ordinary,
-        }
-        return [action for action, is_available in works.items() if not is_available]
+        if session is None or session.options.mode == STRICT or not plan.can_be_probed:
+            return ("probe",)
+        return () if session.live or recorded_packets(session, plan).probe else ("probe",)
 
     def action_record(self) -> None:
         ConnectionExporter(self).propose_snapshot()
@@ -219,17 +171,17 @@ class TraceScreen(VerdictScreen):
         ConnectionExporter(self).take_save(file_name)
 
     def crumbs(self) -> Sequence[str]:
-        line = self.result.plan.request.line()
-        return (tr("{name}: {text}", name=tr("reply"), text=line) if self.is_reply else line,)
+        stages = self.result.explained.stages
+        if self.is_reply and stages:
+            return (tr("reply from {sender}", sender=RunningPacket(stages[0].packet_before).endpoint("src")),)
+        return (self.result.plan.request.line(),)
 
     def set_up(self) -> None:
         self.stages.keys = self.first_keys()
         self._show_path()
         self.rivals.counter.start()
-        if self._first_stage in self.stages.rail.stages:
-            self.stages.go_to(self.stages.rail.stages.index(self._first_stage))
         self.show_verdict()
-        note_trace(self, self.result.plan)
+        show_hint(self, "trace", self.result.plan.destination.key)
 
     def load(self, *, fresh: bool = False) -> None:
         if fresh:
@@ -241,14 +193,11 @@ class TraceScreen(VerdictScreen):
             self.add_return_path()
 
     def _show_path(self) -> None:
-        """Show the stages of a new result, with a mark where they diverge from those of the previous one."""
+        """Show the stages of a new result, with a row where they diverge from those of the previous one."""
         previous = self.previous_result
-        comparison = compare(previous.explained, self.result.explained) if previous else None
-        parted = comparison.arrivals(comparison.fork) if comparison else ()
-        self.stages.fork = parted[-1].stage if parted else None
         self.rivals.forget()
-        self.trace_view.show(WholePath(self.result))
-        self.watches.restore()
+        comparison = compare(previous.explained, self.result.explained) if previous else None
+        self.stages.show(WholePath(self.result), comparison, self._first_flow)
 
     def show_result(self, result: Connection) -> None:
         """Update the path too. The stages stay, unless a kernel sends another packet or the reply is lost."""
@@ -258,7 +207,7 @@ class TraceScreen(VerdictScreen):
         )
         super().show_result(result)
         if has_same_stages:
-            self.trace_view.extend(WholePath(result, self.stages.rail.shows_tables))
+            self.stages.extend(WholePath(result, self.stages.rail.shows_tables))
         else:
             self._show_path()
             self._find_objects()
@@ -305,8 +254,7 @@ class TraceScreen(VerdictScreen):
         self.load()
 
     def show_details(self) -> None:
-        self.trace_view.marked = self.watches.marked or ""
-        self.rivals.show(self.watches.testing)
+        self.rivals.follow_cursor()
         self.trace_view.show_stage()
         self.refresh_bindings()
 
@@ -314,31 +262,44 @@ class TraceScreen(VerdictScreen):
         self.show_details()
 
     def activate_line(self) -> None:
-        """Show the selected stage in full, or trace a packet for the selected rival."""
-        if (flow := self.trace_view.rivals.current) and flow.reasons:
+        """Show or hide the flow of the selected stage, or trace a packet for the selected rival."""
+        if flow := self.rivals.current:
             self.rivals.trace_nearest(flow.rival)
         elif self.stages.current_step:
             title, lines = self.trace_view.step_card()
             self.show_text(title, lines=lines)
-        elif (stage := self.stages.current) is not None:
-            rail, number = self.stages.rail.locate(self.stages.current_number)
-            trace = replace(rail.trace, stages=list(rail.stages), outcomes=rail.ending.outcomes)
-            self.show_text(stage.stage.name, lines=stage_lines(trace, number))
+        else:
+            self._toggle_flow()
 
-    def prompt_submitted(self, sign: str, text: str) -> None:
-        self.watches.choose(text.strip())
+    def _toggle_flow(self) -> None:
+        self.trace_view.shows_flow = not self.trace_view.shows_flow
+        self.show_details()
 
-    def action_details(self) -> None:
-        self.trace_view.toggle_details()
+    def action_unfold(self) -> None:
+        self.stages.toggle_folding()
 
-    def on_rail_view_endpoint_wanted(self, event: RailView.EndpointWanted) -> None:
+    def action_register(self, step: int) -> None:
+        """Follow the next or the previous register of the selected stage along the path."""
+        view = self.stages
+        names = [] if view.current is None or view.current_step else watchable_names(view.current)
+        if not names:
+            self.notices.show(tr("This row sets and reads no register."))
+            return
+        watched = view.followed.name if view.followed else ""
+        position = names.index(watched) + step if watched in names else min(step, 0)
+        name = names[position % len(names)]
+        view.follow(Watch.of(view.rail.stages, view.current_number, name))
+        if name == GUIDED_REGISTER:
+            show_hint(self, "register", self.result.plan.destination.key)
+
+    def action_endpoint(self, step: int) -> None:
         result = self.result
         choices = list(result.endpoints)
         if not choices:
             self.notices.show(tr("This trace has no other endpoints to choose from."))
             return
         current = self._pending_endpoint if "trace" in self.tasks else result.shown
-        self._pending_endpoint = (current + event.step) % len(choices)
+        self._pending_endpoint = (current + step) % len(choices)
         endpoint = choices[self._pending_endpoint]
 
         def trace(session: Cluster, cancel: Cancel) -> Connection:
@@ -372,7 +333,7 @@ class TraceScreen(VerdictScreen):
 
     def action_logical(self) -> None:
         stage = self.stages.current
-        if (flow := self.trace_view.rivals.current) and flow.reasons:
+        if flow := self.rivals.current:
             rival = flow.stage
             self.navigator.begin_visit(
                 "flows", f"{flow.rival.step.datapath.uuid} {rival.stage.name} /{rival.stage.uuid}"
@@ -387,7 +348,7 @@ class TraceScreen(VerdictScreen):
             open_traced_flows(self, stage, self.stages.rail.locate(self.stages.current_number)[0].stages)
 
     def current_object(self) -> ObjectLookup:
-        if flow := self.trace_view.rivals.current:
+        if flow := self.rivals.current:
             return next(iter(flow.stage.objects), None)
         stage = self.stages.current
         if stage is None or (self.current_lookup and self.current_lookup.stage_index < 0):
@@ -421,7 +382,7 @@ class TraceScreen(VerdictScreen):
 
     def action_openflow(self) -> None:
         """Unfold or fold the tables. For a rival, and in a snapshot without a recording, open the selected flow."""
-        rival = self.trace_view.rivals.current
+        rival = self.rivals.current
         selected = rival.stage if rival else self.stages.current
         node = self.current_node()
         is_traceable = not rival and (self.session is None or has_whole_path(self.session, self.result.plan))
@@ -429,16 +390,18 @@ class TraceScreen(VerdictScreen):
             self.navigator.begin_visit("openflow", f"{node} cookie=0x{selected.stage.uuid}")
             return
         if self.stages.rail.datapath:
-            self.trace_view.extend(WholePath(self.result))
+            self.stages.extend(WholePath(self.result))
         else:
             self.with_datapath(lambda _: self._unfold_tables())
 
     async def action_back(self) -> None:
-        """First leave the rivals, remove the watches, or fold the OpenFlow tables that the cursor is in."""
-        if self.trace_view.rivals.shows_cursor:
-            self.set_focus(self.stages)
-        elif self.stages.watches:
-            self.watches.clear()
+        """First leave the rivals, the register, the flow, or the OpenFlow tables that the cursor is in."""
+        if self.rivals.current:
+            self.rivals.action_why_not()
+        elif self.stages.followed:
+            self.stages.follow(None)
+        elif self.trace_view.shows_flow:
+            self._toggle_flow()
         elif self.stages.current_row.table and not self.stages.filter.text:
             self.action_openflow()
         else:
@@ -446,7 +409,7 @@ class TraceScreen(VerdictScreen):
 
     def _unfold_tables(self) -> None:
         path = WholePath(self.result, shows_tables=True)
-        self.trace_view.extend(path, path.table_row(self.stages.current_number))
+        self.stages.extend(path, path.table_row(self.stages.current_number))
 
     @property
     def current_lookup(self) -> TableLookup | None:

@@ -14,15 +14,16 @@ from ko_tui.backend.commands.trace.command import add_openflow, with_round_trip
 from ko_tui.backend.commands.trace.surroundings import with_surroundings
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.paths.debugger.fork import trace_beside
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.outdated import trace_requested_datapath
-from ko_tui.backend.paths.trace.recorded import time_text
 from ko_tui.ovn.effects import Effect, Part
 from ko_tui.render.trace import export
 from ko_tui.render.trace.commands import shell_commands
 from ko_tui.render.trace.head import head_lines
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.screen_query import TaskFrontend
+from ko_tui.screens.registry import make_screen
 from ko_tui.screens.trace.recent import remember_trace
 from ko_tui.texts.i18n import for_shell, tr
 from ko_tui.util.clock import to_record
@@ -34,6 +35,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.paths.connection.model import Connection
     from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
+    from ko_tui.backend.paths.trace.request import TraceRequest
 
 TALL_TERMINAL_ROWS = 30
 SHORT_VERDICT_ROWS = 3  # that advice and notes may fill, on a terminal with fewer rows
@@ -62,9 +64,20 @@ class VerdictScreen(BaseScreen):
             remember_trace(self, result.plan.request, result.outcome)
         self.result = result
         self.show_verdict()
-        if result.recorded_at:
-            self.count_text = tr("recorded at {time}", time=time_text(result.recorded_at).partition(" ")[2])
-            self.update_title()
+
+    def open_other(
+        self, find_request: Callable[[Cluster], TraceRequest], first: Connection | None = None, flow: str = ""
+    ) -> None:
+        """Open the trace of another packet, with its fork from ``first``. ``flow`` is the UUID of one to select."""
+
+        def trace(session: Cluster, cancel: Cancel) -> Connection:
+            return trace_beside(session, find_request(session), first or self.result, cancel)
+
+        def show(result: Connection) -> None:
+            remember_trace(self, result.plan.request, result.outcome)
+            self.app.push_screen(make_screen("trace result", result, previous=first, flow=flow))
+
+        self.run_task("trace", trace, show, label=tr("tracing the other packet"), opens_screen=True)
 
     def when_complete(self, then: Callable[[Connection], None]) -> None:
         """Call ``then`` with the trace of the whole connection, as soon as that is read."""

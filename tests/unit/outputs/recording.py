@@ -61,6 +61,7 @@ def compare(
 
     def run(line: str) -> None:
         status = 0
+        monkeypatch.setenv("COLUMNS", "100" if {"--help", "-h", "help"} & {*line.split()} else "")
         with suppress(SystemExit):  # argparse ends the program after it has printed help
             status = main(shlex.split(line))
         out, err = capsys.readouterr()
@@ -69,6 +70,5 @@ def compare(
         assert _DURATION.sub("0", transcript) == snapshot(extension_class=TextFile)
 
     monkeypatch.chdir(ROOT)
-    monkeypatch.setenv("COLUMNS", "100")
     with time_machine.travel(NOW, tick=False):
         yield run

@@ -74,8 +74,17 @@ class WholePath(Struct, frozen=True, dict=True):
         """Return the stage to look at first."""
         if self.reply is None:
             return self.request.deciding_stage()
-        drops = (index for index in self.reply.path if self.reply.stages[index].effect.kind == "drop")
-        return len(self.request.stages) + next(drops, self.reply.deciding_stage())
+        return len(self.request.stages) + self.reply.deciding_stage()
+
+    def is_decided_by_rule(self, stage: int) -> bool:
+        """See :meth:`Rail.is_decided_by_rule`."""
+        rail, index = self.locate(stage)
+        return rail.is_decided_by_rule(index)
+
+    def by_weight(self) -> list[int]:
+        """Return the stages of the request, or those of a lost reply, the most important first."""
+        offset = len(self.request.stages) if self.reply else 0
+        return [offset + index for index in (self.reply or self.request).by_weight()]
 
     def deciding_row(self) -> RailRow:
         """Return the row to look at first."""
@@ -122,6 +131,13 @@ class WholePath(Struct, frozen=True, dict=True):
             )
             if least < Weight.CRUCIAL or is_wanted:
                 yield replace(row, stage=row.stage + offset)
+
+    @property
+    def is_lost_at_sender(self) -> bool:
+        """Whether the sender itself is the cause, and so no other row."""
+        is_elsewhere = self.reply or self.request.deciding_step() or self.request.culprit is not None
+        hop = self.result.diagnosis.hop
+        return hop.stops and not is_elsewhere and self.result.plan.source.key in hop.place
 
     @property
     def is_lost_before_stages(self) -> bool:

@@ -29,7 +29,9 @@ from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.effects import Part
 from ko_tui.ovn.explain.model import ExplainedStage
+from ko_tui.ovn.explain.trace.rail import make_rail
 from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.output.trace_model import MISROUTED
 from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.regex import regex
 
@@ -42,7 +44,7 @@ def path_settings(model: Model, connection: Connection) -> list[Finding]:
     """Return a sentence for each such step of the shown request. One that cannot be read has none."""
     path = connection.path
     legs = () if path.skips_ovn or is_of_problem(path.end.statement) else path.legs
-    rules = {text: owner for leg in legs for text, owner in read_or([], _router_rules, model, leg.traced)}
+    rules = {text: owner for leg in legs for text, owner in read_or([], _router_rules, model, leg)}
     texts = [
         *(_target_port(leg) for leg in legs if connection.outcome is Outcome.BLOCKED),
         *(read_or("", _unused_range, model, leg.traced) for leg in legs),
@@ -54,17 +56,32 @@ def path_settings(model: Model, connection: Connection) -> list[Finding]:
     return [replace(note, cause=rules.get(note.title)) for note in notes]
 
 
-def _router_rules(model: Model, trace: TracedPacket) -> list[tuple[str, ObjectRef]]:
-    """Return the policies, routes and NAT rules that come from a field, each with the object that has it."""
+def _router_rules(model: Model, leg: Leg) -> list[tuple[str, ObjectRef]]:
+    """Return the policies, routes and NAT rules that come from a field, each with the object that has it.
+
+    They end at a rule that misroutes the packet. The headline has what that one does.
+    """
+    rail = make_rail(leg.flows)
+    is_misrouted = leg.diagnosis.causes and leg.traced.reason == MISROUTED
+    last = rail.stages[rail.deciding_stage()] if is_misrouted else None
     rules = []
-    for step in trace.flows.stages:
-        if (effect := _rule_effect(trace, step)) and (origin := origin_of_stage(trace, model, step)):
-            values = {
-                "fields": ", ".join(origin.fields),
-                "kind": origin.owner.kind,
-                "name": origin.owner.path,
-            }
-            rules.append((tr("{effect} ({fields} of {kind} {name}).", effect=effect, **values), origin.owner))
+    for step in leg.flows.stages:
+        if (effect := _rule_effect(leg.traced, step)) and (
+            origin := origin_of_stage(leg.traced, model, step)
+        ):
+            text = N_("{effect} ({fields} of {kind} {name}).")
+            text = N_("That rule is {fields} of {kind} {name}.") if step is last else text
+            owner = origin.owner
+            rules.append(
+                (
+                    tr(
+                        text, effect=effect, fields=", ".join(origin.fields), kind=owner.kind, name=owner.path
+                    ),
+                    owner,
+                )
+            )
+        if step is last:
+            break
     return rules
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from contextlib import suppress
 from functools import partial
 from math import inf
 
@@ -15,33 +14,20 @@ from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.simulator import SIMULATOR_LOCK, southbound_is_cached
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.connection.model import Connection
-from ko_tui.backend.paths.connection.preview import trace_by_flows
 from ko_tui.backend.paths.connection.reply import walk_reply
 from ko_tui.backend.paths.connection.rows import WholePath
 from ko_tui.backend.paths.connection.service import show_endpoint
 from ko_tui.backend.paths.connection.tracing import trace_whole_path
 from ko_tui.backend.paths.debugger.rivals import Visit, find_visit
 from ko_tui.backend.paths.trace.local import run_local
-from ko_tui.backend.paths.trace.plan import prepare_trace, preview_plan
+from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace.comparison import TraceComparison, compare
 from ko_tui.ovn.output.trace_model import UNBOUND
 from ko_tui.ovn.simulate.rivals import compare_flow, rank
 from ko_tui.texts.i18n import join, tr
-
-
-def trace_on_copy(cluster: Cluster, request: TraceRequest, first: Connection) -> Connection | None:
-    """Return a provisional trace from what is cached; None if that is not enough."""
-    with suppress(KoError), cached_facts():
-        plan = preview_plan(cluster, request)
-        other = trace_by_flows(cluster, replace(plan, through_balancer=bool(plan.lb_dst)))
-        if other and not plan.proxied and (endpoint := _endpoint_to_show(first, other)):
-            return trace_by_flows(cluster, replace(plan, lb_dst=endpoint, through_balancer=True))
-        return other
-    return None
 
 
 def trace_beside(cluster: Cluster, request: TraceRequest, first: Connection, cancel: Cancel) -> Connection:

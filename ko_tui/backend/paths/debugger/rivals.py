@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -11,7 +11,7 @@ from ko_tui.backend.model.flows.owners import belongs_to_one_datapath
 from ko_tui.backend.model.simulator import SIMULATOR_LOCK
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.trace.model import Leg
-from ko_tui.ovn.explain.dataflow import is_read, omitted_tables
+from ko_tui.ovn.explain.dataflow import omitted_tables
 from ko_tui.ovn.explain.flow_effect import flow_as_stage
 from ko_tui.ovn.explain.match import MatchContext
 from ko_tui.ovn.explain.model import ExplainedStage
@@ -21,7 +21,7 @@ from ko_tui.ovn.explain.row_owners import find_owner
 from ko_tui.ovn.explain.rules import FlowVerdict, verdict_of
 from ko_tui.ovn.output.lflow_list import Flow
 from ko_tui.ovn.output.trace_model import Stage
-from ko_tui.ovn.simulate.flow_index import CompiledFlow, FlowIndex, FlowTable, Step
+from ko_tui.ovn.simulate.flow_index import FlowIndex, FlowTable, Step
 from ko_tui.ovn.simulate.rivals import UNRELATED, Rival, find_rivals
 from ko_tui.ovn.simulate.simulator import Simulation
 
@@ -61,16 +61,6 @@ class Visit(Struct, frozen=True):
             step, table=number, flow=table.lookup(step.state)
         )
 
-    def losers(self, testing: str | None = None) -> Iterator[tuple[str, Step, list[CompiledFlow]]]:
-        """Yield the name, the step and the other flows of each table; only those ``testing`` a register, if given."""
-        for table, step in map(self.at_table, (self.step.table, *reversed(self.omitted))):
-            others = (flow for flow in table.all_flows() if flow is not step.flow)
-            yield (
-                table.name or "",
-                step,
-                [flow for flow in others if not testing or is_read(testing, flow.match)],
-            )
-
 
 def leg_of(connection: Connection, stage: ExplainedStage) -> Leg | None:
     """Return the leg that has a stage; None for one that is only assumed."""
@@ -103,20 +93,18 @@ def visit_in(simulation: Simulation, stages: Sequence[ExplainedStage], stage: St
     )
 
 
-def list_rivals(visit: Visit, names: ObjectNames, testing: str | None = None) -> list[TableFlows]:
+def list_rivals(visit: Visit, names: ObjectNames) -> list[TableFlows]:
     """Return the stage's table, and then each omitted one that has flows which lost."""
     tables = []
     with SIMULATOR_LOCK:
-        for name, step, losers in visit.losers(testing):
+        for table, step in map(visit.at_table, (visit.step.table, *reversed(visit.omitted))):
+            losers = [flow for flow in table.all_flows() if flow is not step.flow]
             rivals = find_rivals(losers, step)[: MAX_RIVALS + 1]
             if step is not visit.step:
-                rivals = (
-                    rivals[1:]
-                    if testing
-                    else [each for each in rivals[1 : MAX_OF_OMITTED_TABLE + 1] if each.distance < UNRELATED]
-                )
+                rivals = [each for each in rivals[1 : MAX_OF_OMITTED_TABLE + 1] if each.distance < UNRELATED]
             if rivals or step is visit.step:
-                tables.append(TableFlows(name, len(losers), [_listed(rival, names) for rival in rivals]))
+                listed = [_listed(rival, names) for rival in rivals]
+                tables.append(TableFlows(table.name or "", len(losers), listed))
     return tables
 
 
@@ -136,19 +124,6 @@ def _listed(rival: Rival, names: ObjectNames) -> ListedFlow:
     )
     stage = flow_as_stage(row, MatchContext(version, flow.name, names.for_match(flow.match)))
     return ListedFlow(rival, stage, verdict_of(flow.name, flow.actions_text, version), rival.reasons(names))
-
-
-def count_testers(
-    connection: Connection, stages: Sequence[ExplainedStage], name: str
-) -> dict[int, dict[str, int]]:
-    """Return how many flows that lost test a register or field: by the index of the stage, and the table's name."""
-    counts: dict[int, dict[str, int]] = {}
-    with SIMULATOR_LOCK:
-        for index, stage in enumerate(stages):
-            visit = None if stage.is_idle_tier else find_visit(connection, stage)
-            if visit and (tables := {table: len(flows) for table, _, flows in visit.losers(name) if flows}):
-                counts[index] = tables
-    return counts
 
 
 def name_owners(tables: Iterable[TableFlows], northbound: NbRows) -> None:

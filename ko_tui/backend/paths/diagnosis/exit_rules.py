@@ -218,9 +218,9 @@ def leaves_ovn(trace: TracedPacket, model: Model) -> Finding | None:
     )
     setting = N_("rule {rule} of natOutgoingPolicyRules in subnet {subnet}") if rule else setting
     template = (
-        N_("Leaves from {place} for {address} with the node's address: {setting}.")
+        N_("Leaves through {place} for {address}, with SNAT: {setting}.")
         if nat_outgoing
-        else N_("Leaves from {place} for {address} with the pod's address: {setting}.")
+        else N_("Leaves through {place} for {address}, without SNAT: {setting}.")
     )
     title = tr(template, setting=tr(setting, subnet=subnet.name, rule=rule), **finding.facts)
     return replace(finding, title=title, facts={**finding.facts, "nat_outgoing": nat_outgoing})

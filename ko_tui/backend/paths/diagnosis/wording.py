@@ -19,7 +19,7 @@ def worded(flows: ExplainedTrace, diagnosis: Diagnosis, end: Hop) -> ExplainedTr
     """Return flows with the texts of a diagnosis. ``end`` is the hop that decides about this one packet."""
     is_by_flows = end.part is Part.TABLE
     causes = [diagnosis.of_packet] if diagnosis.hop.doubt and not diagnosis.summary else []
-    titles = [cause.title for cause in (*causes, *diagnosis.causes)]
+    titles = [cause.title for cause in (*causes, *diagnosis.causes) if cause.title != diagnosis.headline]
     return replace(
         flows,
         diagnosed=diagnosis.verdict,

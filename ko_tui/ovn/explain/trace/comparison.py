@@ -15,10 +15,8 @@ from msgspec import Struct
 
 from ko_tui.ovn.explain.dataflow import is_read
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, Weight
-from ko_tui.ovn.explain.priorities import ACL_OFFSET, NORTHD_PRIORITY
-from ko_tui.ovn.explain.rules import holds_acls
+from ko_tui.ovn.explain.rules import is_from_acl
 from ko_tui.ovn.explain.trace.rail import make_rail
-from ko_tui.ovn.output.trace_model import Stage
 
 _ROUTINE = ("tracked.", "no_rule", "no_acls")
 
@@ -178,14 +176,8 @@ def _compared_flow(stage: ExplainedStage | None) -> ComparedFlow | None:
     return ComparedFlow(stage.datapath, flow.priority, flow.match, flow.uuid, flow.actions)
 
 
-def _is_from_acl(flow: Stage) -> bool:
-    """Return whether a northbound ACL gives a flow. A stateless one also has a flow before conntrack."""
-    is_acl_table = holds_acls(flow.name) or flow.name.endswith("_pre_acl")
-    return is_acl_table and ACL_OFFSET <= (flow.priority or 0) < NORTHD_PRIORITY
-
-
 def _is_bookkeeping(stage: ExplainedStage) -> bool:
-    if _is_from_acl(stage.stage) or stage.stage.name == "ls_in_l2_lkup":
+    if is_from_acl(stage.stage) or stage.stage.name == "ls_in_l2_lkup":
         return False
     return stage.effect.weight < Weight.MINOR or stage.effect.key.startswith(_ROUTINE)
 
@@ -194,7 +186,7 @@ def _decision(stage: ExplainedStage | None) -> object:
     if stage is None:
         return None
     flow = stage.stage
-    if _is_from_acl(flow):
+    if is_from_acl(flow):
         return flow.priority, flow.actions, flow.match
     return None if flow.actions == ["next;"] else (flow.priority, flow.actions)
 

@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
+from functools import cached_property
 from itertools import groupby
 from typing import Literal
 
 from msgspec import Struct
 
-from ko_tui.ovn.effects import Effect
+from ko_tui.ovn.effects import STOPPING, Effect
 from ko_tui.ovn.explain.dataflow import earlier_stages, registers_set
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, PathStep, Weight
+from ko_tui.ovn.explain.rules import is_from_acl
 from ko_tui.ovn.explain.trace.effect import sets_next_hop
+from ko_tui.ovn.explain.trace.trail import ROUTING_STAGES
 from ko_tui.ovn.explain.trace.verdict import main_outcome
 from ko_tui.ovn.output.trace_model import MISROUTED, Outcome
 
@@ -34,6 +37,7 @@ class RailRow(Struct, frozen=True):
         "table",
         "point",
         "reply",
+        "fork",
     ]
     stage: int
     step: PathStep | None = None
@@ -43,7 +47,7 @@ class RailRow(Struct, frozen=True):
     point: int = 0  # the index of a point where real packets are counted
 
 
-class Rail(Struct, frozen=True):
+class Rail(Struct, frozen=True, dict=True):
     """The stages of a trace in the order in which they are shown.
 
     ``path`` has the indexes of those that the packet itself passes; the others belong to copies of it, and to packets
@@ -77,12 +81,24 @@ class Rail(Struct, frozen=True):
         after = (RailRow("step", self.path[-1], step) for step in self.trace.steps_after)
         return [RailRow("sender", 0), *before, *middle, *after, RailRow("receiver", self.path[-1])]
 
+    @cached_property
+    def culprit(self) -> int | None:
+        """The stage whose decision stops the packet, which a later one may carry out. None if no stage stops it."""
+        if self.effect not in STOPPING or self.deciding_step():
+            return None
+        drops = (index for index in self.path if self.stages[index].effect.kind == "drop")
+        causes = (self._wrong_route(), self._stopping_stage(), *drops)
+        return min((index for index in causes if index is not None), default=None)
+
     def deciding_stage(self) -> int:
         """Return the stage to look at first: the one that decides, else the first that rewrites the packet."""
-        decisive = self._wrong_route()
-        if decisive is None:
-            decisive = self._stopping_stage()
-        return decisive if decisive is not None else self._first_rewrite()
+        stages = (self.culprit, self._wrong_route(), self._stopping_stage(), self._first_rewrite())
+        return next(index for index in stages if index is not None)
+
+    def is_decided_by_rule(self, index: int) -> bool:
+        """Return whether an ACL decides at a stage, or a route or router policy that loses the packet."""
+        flow = self.stages[index].stage
+        return is_from_acl(flow) or (index == self.culprit and flow.name in ROUTING_STAGES)
 
     def deciding_step(self) -> PathStep | None:
         """Return the part outside of OVN that loses the packet or may lose it, unless a stage stops it."""
@@ -93,10 +109,10 @@ class Rail(Struct, frozen=True):
             else None
         )
 
-    def register_setters(self) -> list[int]:
-        """Return the bookkeeping stages of the path that give a register a value, other than the tier of ACLs."""
-        details = (index for index in self.path if self._weight(index) is Weight.DETAIL)
-        return [index for index in details if not self.stages[index].is_idle_tier]
+    def by_weight(self) -> list[int]:
+        """Return the stages of the path that can have a row, the most important first."""
+        stages = (index for index in self.path if not self.stages[index].is_idle_tier)
+        return sorted(stages, key=self._weight, reverse=True)
 
     def crosses_tunnel(self, index: int) -> bool:
         """Return whether the packet reaches a stage from another node."""

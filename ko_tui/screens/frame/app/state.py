@@ -32,7 +32,7 @@ class AppState(Protocol):
     requested_names: set[str]
     command_history: InputHistory
     trace_history: InputHistory
-    demo_faults_seen: set[int]
+    demo_step: int
     save_folder: Path
 
     def choose_theme(self, name: str) -> bool: ...

@@ -27,8 +27,6 @@ class Timing(NamedTuple):
     progress_delay: float = 1.0
     """From the start of a task until it shows its progress, and Esc stops it."""
 
-    partial_rivals: float = 0.1
-    """From selecting a stage until its rivals are shown even without their owners and packets."""
     status_refresh: float = 10.0
     """Between two readings of Status while it is in use."""
 

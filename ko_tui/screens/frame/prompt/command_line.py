@@ -19,7 +19,6 @@ from ko_tui.command_line.query_parser import CommandLineParser, ParsedCommand
 from ko_tui.command_line.removed import refuse_removed
 from ko_tui.errors import UsageError
 from ko_tui.render.folding import FRAME
-from ko_tui.screens.frame.demo_guide import GuidedScreen
 from ko_tui.screens.frame.prompt.advice import needs_shell
 from ko_tui.screens.frame.prompt.command_routes import find_route, line_for_kind, query_name
 from ko_tui.screens.frame.prompt.inline_query import help_lines
@@ -33,9 +32,12 @@ from ko_tui.widgets.commands import KINDS_BY_NAME, Command
 if TYPE_CHECKING:
     from textual.app import App
 
+    from ko_tui.backend.access.cluster.connection import Cluster
+    from ko_tui.screens.frame.app.state import AppState
     from ko_tui.screens.frame.app_commands import AppCommands
     from ko_tui.screens.frame.inspector import Inspector
     from ko_tui.screens.frame.navigator import Navigator
+    from ko_tui.screens.frame.notices import Notices
     from ko_tui.screens.frame.prompt.command_prompt import TypedCommand
 
 _OPTION = regex(r"--?[A-Za-z][\w-]*(?:=.*)?")
@@ -45,7 +47,7 @@ _HELP = {"-h", "--help"}
 _LISTS = ("pods", "drops", "changes")  # their screens also take /FILTER
 
 
-class CommandHost(GuidedScreen, Protocol):
+class CommandHost(Protocol):
     """What a command needs of the screen where it was typed."""
 
     mode: str
@@ -55,6 +57,12 @@ class CommandHost(GuidedScreen, Protocol):
 
     @property
     def app(self) -> App[Any]: ...
+    @property
+    def ko(self) -> AppState: ...
+    @property
+    def session(self) -> Cluster | None: ...
+    @property
+    def notices(self) -> Notices: ...
     @property
     def run_task(self) -> Callable[..., object]: ...
     @property

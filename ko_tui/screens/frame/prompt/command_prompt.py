@@ -7,7 +7,6 @@ from typing import NamedTuple
 from textual.dom import DOMNode
 
 from ko_tui.screens.frame.content import ContentScreen
-from ko_tui.screens.frame.demo_guide import suggested_commands
 from ko_tui.screens.registry import commands_here
 from ko_tui.widgets.commands import EVERYWHERE, Command, by_colon
 
@@ -34,7 +33,7 @@ def open_command_prompt(screen: ContentScreen, text: str = "") -> None:
         completer,  # the first paint must not wait for the backend
     )
 
-    history = [*screen.ko.command_history.lines(), *suggested_commands(screen)]
+    history = screen.ko.command_history.lines()
     screen.prompt.open(COMMAND_SIGN, text, history=history, completer=completer(screen, screen.file_suffixes))
 
 
