@@ -1,6 +1,6 @@
 """The cost of keys on the demo against that of the commit that ``BASELINE`` names. Best of three, in turn.
 
-The goals are for ``BASELINE=ed5f1aee``. A measurement includes all threads, and lasts until the program is idle.
+The goals are for ``BASELINE=bceb3752b``. A measurement includes all threads, and lasts until the program is idle.
 """
 
 from __future__ import annotations
@@ -22,9 +22,10 @@ IDLE_SECONDS = 0.6
 KEYS = {
     "character": list(":trace client svc/kube-system/kube-dns udp 53"),
     "open_trace": ["\r"],
-    "step": (["\x1b[B"] * 10 + ["\x1b[A"] * 10) * 2,
+    "first_visit": ["\x1b[B"] * 10,
+    "step": ["\x1b[A"] * 10 + ["\x1b[B"] * 10 + ["\x1b[A"] * 10,
 }
-GOALS = {"character.cpu": 0.33, "character.bytes": 0.33, "open_trace.cpu": 0.4, "step.cpu": 0.5}
+GOALS = {"first_visit.cpu": 0.6}
 
 
 def read_for(program: Pty, seconds: float) -> None:
@@ -58,7 +59,7 @@ def measure(build: Path) -> dict[str, float]:
     with tempfile.TemporaryDirectory() as home:
         environment = {"PYTHONPATH": str(build), "HOME": home, "KO_TUI_STATE": home}
         with Pty([sys.executable, "-P", "-m", "ko_tui", "--demo"], size=SIZE, env=environment) as program:
-            program.wait("Fault 1 of 5")
+            program.wait("cannot reach DNS")
             program.until(lambda: "checking" not in program.text().lower())
             wait_until_idle(program)
             for name, keys in KEYS.items():

@@ -471,7 +471,7 @@ async def test_on_the_trace_screen(
         driven = Driven(app, pilot, messages)
         await driven.settled()
         screen = await driven.traced("default/client default/web-0 tcp 8080")
-        await driven.press("f")
+        await driven.command("follow")
         await driven.until(
             lambda: "watching 2 nodes" in driven.text() and "requests, replies" in driven.text()
         )

@@ -82,7 +82,8 @@ async def test_the_trace_screen_saves_its_probe_and_counts(
             await driven.until(lambda: screen.result.attempt is not None)
         await driven.sees("K snapshot")
         app.save_folder = tmp_path
-        await driven.press("K", "enter")
+        await driven.command("record")
+        await driven.press("enter")
         await driven.sees("Saved to")
     [file] = tmp_path.glob("*.kosnap")
     assert replay(file).ok is None

@@ -11,9 +11,9 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.guard.modes import READ_ONLY, STRICT, Mode
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.paths.connection.tracing import trace_request
-from ko_tui.backend.paths.debugger.fork import compare_connections, trace_on_copy
+from ko_tui.backend.paths.debugger.fork import compare_connections
 from ko_tui.backend.paths.debugger.nearest_packet import nearest_request
-from ko_tui.backend.paths.debugger.rivals import count_testers, find_visit, list_rivals
+from ko_tui.backend.paths.debugger.rivals import find_visit, list_rivals
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.objects import ObjectNames
@@ -59,7 +59,9 @@ def test_a_drop_at_one_endpoint_of_a_service_is_explained(running_lab: RunningLa
 
 @pytest.mark.slow
 @pytest.mark.parametrize("mode", [READ_ONLY, STRICT])
-def test_debugger_runs_no_exec(running_lab: RunningLab, mode: Mode, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_search_for_a_rival_packet_runs_no_exec(
+    running_lab: RunningLab, mode: Mode, monkeypatch: pytest.MonkeyPatch
+) -> None:
     options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin", mode=mode)
     with closing(open_session(options)) as cluster:
         trace = trace_request(cluster, parse_line("default/server prod/api-6b9f7 tcp 80"))
@@ -69,7 +71,7 @@ def test_debugger_runs_no_exec(running_lab: RunningLab, mode: Mode, monkeypatch:
         visit = find_visit(trace, next(each for each in stages if each.stage.priority == 3000))
         assert visit is not None
         request = nearest_request(cluster, trace.leg, list_rivals(visit, ObjectNames())[0].flows[1].rival)
-        other = trace_on_copy(cluster, request, trace)
-        assert other is not None and other.works
+        monkeypatch.undo()
+        other = trace_request(cluster, request)
+        assert other.works
         assert compare_connections(trace, other).fields == ["ip4.src"]
-        assert count_testers(trace, stages, "reg0[7]")

@@ -10,7 +10,7 @@ from rich.cells import cell_len
 
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.explain.trace.comparison import PipelinePair, StagePair, TraceComparison, differing_fields
-from ko_tui.render.folding import fold, with_ellipsis
+from ko_tui.render.folding import fold
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, cut_line, plain, sized_line, text_lines
 from ko_tui.render.trace.rail import assigned_values, effect_tone, first_items, pipeline_title, spread
@@ -23,7 +23,6 @@ if TYPE_CHECKING:
     from ko_tui.backend.paths.connection.model import Connection
 
 MAX_FIELDS = 4
-MAX_VERDICT_ROWS = 3
 _LEAD = 2  # cells for the sign of a row
 
 
@@ -53,9 +52,7 @@ def fork_head(
     half = _half(width)
     sides = []
     for letter, name, verdict in zip("AB", names, verdicts, strict=True):
-        rows = list(fold(verdict, half, hanging=2))
-        if len(rows) > MAX_VERDICT_ROWS:
-            rows[MAX_VERDICT_ROWS - 1 :] = [with_ellipsis(rows[MAX_VERDICT_ROWS - 1], half)]
+        rows = fold(verdict, half, hanging=2)
         sides.append((fold([(f"{letter} ", "head"), (one_line(name), "strong")], half, hanging=2), rows))
     lines = [line for left, right in zip(*sides, strict=True) for line in side_by_side(left, right, width)]
     sign = glyphs().diamond if comparison.fork else glyphs().alike

@@ -66,7 +66,7 @@ def misled(directory: Path, run: Callable[[Sequence[str]], NoReturn] = start) ->
         Pseudoterminal(directory / "fast", run=run) as fast,
     ):
         for terminal in (slow, fast):
-            terminal.until(lambda text: "Fault 1 of 5" in text)
+            terminal.until(lambda text: "Tour 1/7" in text)
             terminal.type(b"2")
             terminal.until(lambda text: "49 items" in text)
         for journey in JOURNEYS:

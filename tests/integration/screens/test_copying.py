@@ -14,7 +14,7 @@ from ko_tui.screens.frame.text import CommandsScreen
 from ko_tui.terminal.clipboard import MAX_OSC52, copy, osc52
 from ko_tui.util.files import state_path
 from ko_tui.widgets.input_history import HistoryCursor, InputHistory
-from tests.integration.screens.conftest import Running, open_demo
+from tests.integration.screens.conftest import Running
 
 
 def test_the_terminal_is_asked_and_a_file_is_written(tmp_path: Path) -> None:
@@ -138,14 +138,3 @@ async def test_an_empty_form_is_not_saved(running: Running) -> None:
         await driven.until(lambda: driven.app.current_mode == "trace")
         driven.app.screen.action_save()
         await driven.sees("No text to save.")
-
-
-@pytest.mark.slow
-async def test_the_demo_offers_its_second_fault_after_other_commands(running: Running) -> None:
-    async with running(open_session=open_demo) as driven:
-        await driven.command("trace default/server prod/api tcp 80")
-        await driven.sees("Fault 2 of 5")
-        await driven.command("subnets")
-        await driven.sees("VPC vpc2")
-        await driven.press("colon", "up")
-        await driven.sees("trace default/web-0 svc/kube-system/kube-dns udp 53")

@@ -284,7 +284,7 @@ async def test_problems_come_first_with_their_reason(running: Running) -> None:
             "in the pane",
         )
         await driven.press("escape", "G")
-        await driven.sees("Fault 1 of 5")
+        await driven.sees("Tour 2/7")
         await driven.press("slash", *"/underlay", "enter", "1", "2", "exclamation_mark")
         await driven.sees("10.16.0.12  ✖ cannot reach DNS")
 

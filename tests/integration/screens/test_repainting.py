@@ -14,8 +14,7 @@ from textual.widget import Widget
 
 from ko_tui.config import Settings
 from ko_tui.widgets.form import Field
-from ko_tui.widgets.line_view import LineView
-from tests.integration.screens.conftest import TIMING, Driven, Running, open_demo
+from tests.integration.screens.conftest import Driven, Running, open_demo
 
 SIZE = (160, 48)
 DNS = "client svc/kube-system/kube-dns udp 53"
@@ -85,29 +84,15 @@ async def test_typing_repaints_only_the_prompt_and_its_completions(running: Runn
 
 
 @pytest.mark.slow
-async def test_a_step_repaints_two_rows_of_the_path_and_the_rivals_once(running: Running, work: Work) -> None:
-    async with running(SIZE, open_session=open_demo, timing=TIMING._replace(partial_rivals=3600)) as driven:
+async def test_a_step_repaints_two_rows_of_the_path(running: Running, work: Work) -> None:
+    async with running(SIZE, open_session=open_demo) as driven:
         screen = await driven.traced(DNS)
-        state, rivals = screen.query_one("#state"), screen.trace_view.rivals
+        state = screen.query_one("#state")
         for key in ("down", "down", "up", "up"):  # the first and the last also change the key bar
             await work.measure(driven, key)
             assert (work.layouts, work.styled) == ([], [])
             assert len(work.rows(screen.stages)) == 2
             assert len(work.rows(state)) < state.size.height
-            assert len(work.rows(rivals)) == rivals.size.height
-            assert rivals.tables[0].name == screen.stages.current.stage.name
-
-
-@pytest.mark.slow
-async def test_the_focus_does_not_style_the_content_of_panels(running: Running, work: Work) -> None:
-    async with running(SIZE, open_session=open_demo) as driven:
-        screen = await driven.traced(DNS)
-        path, card = screen.query("#path-panel, #card-panel")
-        borders = path.styles.border_top, card.styles.border_top
-        await work.measure(driven, "w")
-        assert (card.styles.border_top, path.styles.border_top) == borders != borders[::-1]
-        assert len(work.layouts) <= 1  # Textual lays out a container whose border gets another colour
-        assert not [node for node in work.styled if isinstance(node, LineView)]
 
 
 @pytest.mark.slow

@@ -317,7 +317,7 @@ async def test_a_dashboard_takes_no_keys_that_act(running: Running) -> None:
 @pytest.mark.slow
 async def test_the_dashboard_of_the_demo_suggests_no_key_that_it_refuses(running: Running) -> None:
     async with running(open_session=open_demo, dashboard=True) as driven:
-        assert "Fault 1 of 5" not in driven.text()
+        assert "Tour 1/7" not in driven.text()
         await driven.press("question_mark")
         assert ":why" not in await driven.sees("All views")
 

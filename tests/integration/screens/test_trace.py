@@ -248,7 +248,7 @@ def test_copied_commands_are_lines_for_a_shell() -> None:
 async def test_packets_of_a_saved_cluster_cannot_be_followed(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         screen = await driven.traced("default/client default/server icmp")
-        await driven.press("f")
+        await driven.command("follow")
         await driven.sees("This snapshot has no packets of this connection.")
         assert driven.app.screen is screen
 
@@ -382,13 +382,15 @@ async def test_an_error_of_a_trace_is_told_with_its_way_out(running: Running) ->
 
 
 @pytest.mark.slow
-async def test_enter_shows_all_of_a_stage_and_esc_returns(running: Running) -> None:
+async def test_enter_shows_the_flow_in_place_and_esc_hides_it(running: Running) -> None:
     async with running() as driven:
         screen = await driven.traced(DNS)
         await driven.press("enter")
-        await driven.sees(screen.stages.current.title, "About this table")
+        lines = (await driven.sees("Action")).splitlines()
+        (row,) = (number for number, line in enumerate(lines) if " ls_in_lb " in line)
+        assert "ip4.dst == 10.96.0.10" in lines[row + 1] and driven.app.screen is screen
         await driven.press("escape")
-        await driven.until(lambda: driven.app.focused is screen.stages)
+        assert "Action" not in driven.text() and driven.app.screen is screen
 
 
 @pytest.mark.slow
@@ -473,7 +475,8 @@ async def test_a_stage_is_explained_in_one_language(running: Running) -> None:
     chinese = Settings(start="pods", lang="zh")
     async with running((100, 40), open_session=open_model, settings=chinese) as driven:
         await driven.command("trace default/server prod/api-6b9f7 tcp 80")
-        shown = await driven.sees("匹配", "读取", "接收方 ACL", "在表 3 中设置")
+        await driven.press("enter")
+        shown = await driven.sees("匹配", "读取", "在表 3 中设置")
         assert not any(word in shown for word in (" Match", " Reads", "table 4"))
 
 
@@ -532,7 +535,7 @@ async def test_whether_the_answer_comes_back_is_told_unasked(running: Running) -
         first = await driven.traced("default/client default/server icmp")
         await driven.sees("OVN forwards it to default/server", "Return path OK.")
         assert first.result.path.reply_leg is not None
-        await driven.press("b")
+        await driven.command("reply")
         await driven.until(lambda: driven.app.screen is not first, "the answer's own trace")
         await driven.sees("OVN forwards it to default/client", "reply")
         assert [m.topic for m in driven.heard(TaskResult)].count("trace") == 1  # it was there already
@@ -571,39 +574,38 @@ async def test_an_answer_belongs_to_the_trace_that_it_was_asked_for(running: Run
 
 
 @pytest.mark.slow
-async def test_the_demo_leads_to_five_faults_in_few_keys_each(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
-        await driven.sees("Fault 1 of 5: default/server cannot connect to prod/api")
-        await driven.press("t", "a", "p", "i")
-        await driven.sees("prod/api-6b9f7")
-        await driven.press("enter", "8", "0", "enter")
-        await driven.sees("only from pods with role=client", "Fault 2 of 5")
-        await driven.press("colon", "up", "enter")
-        await driven.sees("Policy route ip4.src == 10.16.0.12", "203.0.113.1", "Fault 3 of 5")
-        await driven.press("1")
-        await driven.sees("vpc2/tenant-b has no network", "why vpc2/tenant-b")
+async def test_the_demo_guide_follows_the_first_problem_through_all_screens(running: Running) -> None:
+    async with running(open_session=open_demo, settings=Settings(start="status")) as driven:
+        await driven.sees("Tour 1/7", "tenant-b has no network")
+        assert "vpc2/tenant-b" in next(
+            line for line in driven.text().splitlines() if "has no" in line or "cannot" in line
+        )
+        await driven.press("2")
+        await driven.sees("Tour 2/7")
         await driven.press("enter")
-        await driven.sees("Fault 4 of 5")
-        await driven.command("changes")
-        await driven.sees("Fault 5 of 5")
-        await driven.press("d")
-        await driven.sees("Service default/empty", "removed from the load balancer")
-        await driven.press("colon", "up", "enter")
-        await driven.sees("Dropped by iptables", "All 5 faults found")
+        await driven.sees("tenant-b.vpc2", "Tour 2/7")
+        await driven.press("T")
+        await driven.sees("Tour 3/7")
+        await driven.settled()
+        await driven.press(*"tenant-a", "enter", "enter")
+        await driven.sees("Tour 4/7", "✖ 12 ls_out_apply_port_sec")
+        await driven.press("w")
+        await driven.sees("Tour 5/7", "needs reg0[15] == 1")
+        await driven.press("escape", "up", "right")
+        await driven.sees("Tour 6/7", "sets reg0[15]=0")
+        await driven.press("P")
+        await driven.sees("Tour 7/7", "check_out_port_sec")
 
 
 @pytest.mark.slow
-async def test_the_demo_guide_follows_the_faults_in_any_order(running: Running) -> None:
+async def test_the_demo_guide_is_silent_on_other_traces(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
-        await driven.traced("default/client svc/kube-system/kube-dns udp 53")
-        await driven.traced("default/client prod/api tcp 80")
-        assert driven.app.demo_faults_seen == set()
-        await driven.command("why tenant-b -n vpc2")
-        await driven.until(lambda: driven.app.demo_faults_seen == {3})
-        await driven.traced("web-0 10.96.0.10 udp 53")
-        await driven.sees("Fault 1 of 5")
         await driven.traced("default/server prod/api tcp 80")
-        await driven.sees("Fault 4 of 5")
+        await driven.press("w", "escape", "right")
+        assert "Tour" not in driven.text()
+        await driven.press("P")
+        await driven.sees("Flows › ovn-default")
+        assert "Tour" not in driven.text()
 
 
 @pytest.mark.slow

@@ -26,14 +26,11 @@ async def test_fork_opens_where_another_flow_decides(running: Running) -> None:
         await driven.press("z")
         assert screen.pairs.current is screen.fork.comparison.fork
         assert "equivalent stages" not in driven.text()
-        screen.caveats = ["DNS was not checked."]
-        await driven.press("equals_sign")
-        await driven.sees("DNS was not checked.", "Path ·", "◆  6 ls_out_acl_eval")
-        await driven.press("equals_sign")
         await driven.sees("A server", "B client")
+        await driven.press("equals_sign")
+        await driven.sees("Path ·", "⊘  6 ls_out_acl_eval")
 
 
-@drives("fork.edit")
 async def test_repeated_trace_is_compared_with_the_one_before(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         await driven.traced(BLOCKED)
@@ -41,5 +38,20 @@ async def test_repeated_trace_is_compared_with_the_one_before(running: Running) 
         await driven.sees("same path")
         await driven.press("equals_sign")
         await driven.sees("A before", "B now", "Same path")
-        await driven.press("e")
-        await driven.sees("edit trace")
+
+
+async def test_an_edit_keeps_the_fields_and_shows_one_trace(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.traced("client svc/kube-system/kube-dns udp 53")
+        await driven.press("e", "shift+tab", "shift+tab", *"8.8.8.8", "enter")
+        await driven.sees("client -> 8.8.8.8:53 udp", "◆", "[=] show both")
+        await driven.press("equals_sign")
+        await driven.sees("A client ->", "B client -> 8.8.8.8")
+
+
+@drives("trace.swap")
+async def test_one_key_swaps_the_ends(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.traced(BLOCKED)
+        await driven.press("b")
+        await driven.sees("prod/api -> server:80 tcp")

@@ -13,7 +13,7 @@ async def test_a_new_source_clears_the_settings_of_the_last_packet(running: Runn
     async with running(open_session=open_demo) as driven:
         await driven.traced("client web-1 tcp 8080 ttl=1")
         await driven.press("2", "t")
-        await driven.sees("Preview", "[default/server")
+        await driven.sees("Preview", "[vpc2/tenant-b")
         form = driven.app.screen
         await driven.until(lambda: form.focused_field == "destination")
         assert (form.field("destination").value, form.field("ttl").value) == ("web-1", "")
@@ -37,7 +37,7 @@ async def test_the_preview_names_keys_and_no_options(running: Running) -> None:
 
 async def test_a_new_source_is_not_also_the_destination(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
-        await driven.traced("client server")
+        await driven.traced("vpc2/tenant-a vpc2/tenant-b")
         await driven.press("2", "t")
-        await driven.sees("Preview", "[default/server")
+        await driven.sees("Preview", "[vpc2/tenant-b")
         assert driven.app.screen.field("destination").value == ""

@@ -35,7 +35,8 @@ async def test_the_builder_by_its_keys(running: Running) -> None:
         assert not more.display
         screen.field("source").value = "default/client"
         screen.field("destination").value = "default/server"
-        await driven.choose("Swap From")
+        screen.field("source").input.focus()
+        await driven.press("ctrl+t")
         assert (screen.field("source").value, screen.field("destination").value) == (
             "default/server",
             "default/client",
@@ -70,45 +71,49 @@ async def test_a_pod_is_traced_to_what_is_typed_next(running: Running) -> None:
         assert builder.field("destination").value == "prod/api"
         assert builder.field("source").value == "default/web-0"
         builder.field("port").value = ""
-        for end, port in (("svc/kube-system/kube-dns", "53"), ("default/server", "")):
+        for end, port in (
+            ("svc/kube-system/kube-dns", "53"),
+            ("default/server", "53"),
+            ("svc/default/web", "80"),
+        ):
             builder.field("destination").value = ""
             builder.field("destination").input.focus()
             await driven.type(end)
             await driven.press("tab")
-            assert builder.field("port").value == port, "a pod does not take over the port of a Service"
+            assert builder.field("port").value == port, "only another known port replaces a suggested one"
 
 
-@drives("stages.setter", "stages.reader", "stages.register", "stages.unfold", "trace.details")
+@drives("trace.left", "trace.right", "trace.unfold")
 async def test_a_register_is_followed_through_a_trace(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         stages = (await driven.traced("default/server prod/api tcp 80")).stages
-        assert (stages.current.stage.name, driven.app.screen.watches.marked) == ("ls_out_acl", "reg0[9]")
-        await driven.press("less_than_sign")
-        await driven.settled()
-        assert (stages.current.stage.name, driven.app.screen.watches.marked) == ("ls_out_acl_hint", "reg0[9]")
-        await driven.press("greater_than_sign", "x", "less_than_sign")
-        await driven.settled()
-        assert (stages.current.stage.name, driven.app.screen.watches.marked) == ("ls_in_l2_lkup", "outport")
-        await driven.press("less_than_sign")
-        await driven.sees("No earlier stage of this pipeline sets outport.")
-        await driven.press("z", "d")
+        assert stages.current.stage.name == "ls_out_acl"
+        await driven.press("left")
+        await driven.sees("sets outport=api-6b9f7.prod", "reads outport")
+        await driven.press("right", "n")
+        assert (stages.current.stage.name, stages.followed.name) == ("ls_out_acl_hint", "reg0[9]")
+        await driven.press("escape")
+        assert stages.followed is None
+        rows = stages.rows
+        await driven.press("z")
         assert stages.folded_count == 0
-        await driven.until(lambda: "Table  " not in driven.text(), "the rail alone")
+        await driven.press("z")
+        assert stages.rows == rows and stages.folded_count
 
 
 @pytest.mark.slow
-@drives("stages.left", "stages.right")
-async def test_left_and_right_pick_the_endpoint_of_a_service(running: Running) -> None:
+@drives("trace.next", "trace.previous")
+async def test_brackets_pick_the_endpoint_of_a_service(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         screen = await driven.traced("default/client svc/web tcp 80")
-        for key, port in (("right", "web-1.default"), ("right", "client.default"), ("left", "web-1.default")):
+        for key, port in (("]", "web-1.default"), ("]", "client.default"), ("[", "web-1.default")):
             await driven.press(key)
             await driven.until(lambda port=port: screen.result.explained.trace.outputs == [port], port)
         assert len(screen.result.endpoints) == 3
 
 
 @pytest.mark.slow
-@drives("trace.filter", "trace.name", "trace.export")
+@drives("trace.filter", "trace.name")
 async def test_a_result_by_its_keys(running: Running, tmp_path: Path) -> None:
     async with running((120, 40), open_session=open_model) as driven:
         stages = (await driven.traced(DELIVERED)).stages
@@ -118,10 +123,10 @@ async def test_a_result_by_its_keys(running: Running, tmp_path: Path) -> None:
         await driven.until(lambda: stages.current is not None and "ls_in_acl" in stages.current.stage.name)
         await driven.command("name the first")
         await driven.sees("Saved as 'the first'")
-        await driven.command(f"export {tmp_path}/way.md")
+        await driven.command(f"save {tmp_path}/way.md")
         await driven.sees("Saved to")
         assert "server" in (tmp_path / "way.md").read_text()
-        await driven.command(f"export {tmp_path}/way.txt")
+        await driven.command(f"save {tmp_path}/way.txt")
         await driven.sees("way.txt")
         written = (tmp_path / "way.txt").read_text()
         assert re.search(r"Traced 20\d\d-.* UTC, cluster model-1.12.kosnap, by local, OVN \d", written)
@@ -146,7 +151,7 @@ async def test_a_result_leads_on(running: Running) -> None:
         await driven.press("escape")
         await driven.until(lambda: driven.app.screen is first)
         before = answered(driven, "trace")
-        await driven.press("b")
+        await driven.command("reply")
         await driven.until(lambda: answered(driven, "trace") > before or len(driven.app.screen_stack) > 2)
         await driven.until(lambda: driven.app.screen is not first)
         await driven.sees("reply")

@@ -42,7 +42,7 @@ JOURNEYS = {
     "trace-result": Journey((":trace default/client svc/kube-system/kube-dns udp 53",), "TraceScreen"),
     "trace-dropped": Journey((DROPPED,), "TraceScreen"),
     "why-not": Journey((DROPPED, "w"), "TraceScreen"),
-    "fork": Journey((DROPPED, "w", "enter"), "NewForkScreen"),
+    "fork": Journey((DROPPED, "w", "enter"), "TraceScreen"),
     "flows": Journey(("4", "down"), "PipelineScreen"),
     "pipeline-tables": Journey((":lflow ovn-default",), "FlowsScreen"),
     "pipeline-flows": Journey((":lflow ovn-default ls_in_lb",), "FlowsScreen"),

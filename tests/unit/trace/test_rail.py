@@ -16,7 +16,7 @@ from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.ovn.effects import Basis, Part
 from ko_tui.ovn.explain.catalogue import meaning_of
-from ko_tui.ovn.explain.dataflow import find_next_reader, find_setter, registers_read
+from ko_tui.ovn.explain.dataflow import find_setter, find_uses, registers_read, registers_set
 from ko_tui.ovn.explain.model import Remark, Weight
 from ko_tui.ovn.explain.registers import all_fields
 from ko_tui.ovn.explain.releases import releases
@@ -26,9 +26,9 @@ from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import plain
 from ko_tui.render.trace.head import head_lines
-from ko_tui.render.trace.packet import packet_strip, register_strip, state_lines
+from ko_tui.render.trace.packet import state_lines
 from ko_tui.render.trace.rail import row_line
-from ko_tui.render.trace.stage_card import stage_card
+from ko_tui.render.trace.stage_card import brief_card
 from ko_tui.render.trace.verdict import note_lines
 from tests.support.saved import open_model
 from tests.unit.explain_fixtures import VERSIONS, traces
@@ -130,13 +130,14 @@ def test_a_verdict_leads_back_to_its_acl_and_that_to_its_hint() -> None:
     assert acl == rail.deciding_stage()
     hint = find_setter(rail.stages, acl, "reg0[9]")
     assert hint == index_of(rail, "ls_out_acl_hint")
-    assert find_next_reader(rail.stages, hint, "reg0[9]") == acl
+    assert find_uses(rail.stages, hint, "reg0[9]") == find_uses(rail.stages, acl, "reg0[9]") == [hint, acl]
 
 
 def test_only_outport_outlives_a_pipeline() -> None:
     rail = recorded("acl-np-ingress-drop", OLD)
     assert find_setter(rail.stages, rail.path[-1], "reg0[1]") is None
-    assert find_next_reader(rail.stages, index_of(rail, "ls_in_acl_hint"), "reg0[9]") is None
+    hint = index_of(rail, "ls_in_acl_hint")
+    assert find_uses(rail.stages, hint, "reg0[9]") == [hint]
     assert find_setter(rail.stages, rail.path[-1], "outport") == index_of(rail, "ls_in_l2_lkup")
 
 
@@ -162,13 +163,17 @@ def test_the_first_stage_marks_only_what_it_changes() -> None:
 @pytest.mark.parametrize(
     "name", ["svc-dns-udp6", "pod-external-snat", "acl-reject", "arp-request-pod", "ttl-1"]
 )
-def test_rows_cards_and_strips_fit_a_small_terminal(name: str) -> None:
+def test_rows_and_cards_fit_a_small_terminal(name: str) -> None:
     rail = recorded(name)
     lines = [row_line(rail, row, WIDTH) for row in rail.rows(Weight.IDLE)]
     for index in rail.path:
-        card = stage_card(rail.stages, index, WIDTH, CARD_ROWS)
+        stage = rail.stages[index]
+        card = brief_card(rail.stages, index, "", WIDTH)
         assert len(card) <= CARD_ROWS
-        lines += [*card, packet_strip(rail.stages[index], WIDTH), register_strip(rail.stages, index, WIDTH)]
+        text = " ".join(map(plain, card))
+        assert meaning_of("stages", stage.stage.name).summary in text
+        assert all(f"{register.name}=" in text for register in registers_set(stage))
+        lines += card
     assert max(cell_len(plain(line).rstrip()) for line in lines) <= WIDTH
 
 
@@ -256,13 +261,13 @@ def test_an_admin_policy_is_not_taken_for_a_network_policy() -> None:
     rail = make_rail(explain_trace(parse(text)))
     acl = rail.stages[rail.deciding_stage()]
     assert acl.objects == []
-    assert acl.effect.text == "denied by an admin policy (tier 1)"
+    assert acl.effect.text == "blocked by an admin policy (tier 1)"
 
 
 def test_an_acl_reads_its_hint_first() -> None:
     rail = recorded("acl-np-ingress-drop")
-    card = " ".join(map(plain, stage_card(rail.stages, rail.deciding_stage(), WIDTH, CARD_ROWS, "reg0[9]")))
-    assert "Reads  reg0[9]=1 an ACL may drop it (set in table 5)" in card
+    card = " ".join(map(plain, brief_card(rail.stages, rail.deciding_stage(), "reg0[9]", WIDTH)))
+    assert "Reads    reg0[9]=1 an ACL may drop it (set in table 5)" in card
 
 
 @pytest.mark.sweep
@@ -316,3 +321,14 @@ def test_every_fold_keeps_both_ends_the_tunnels_and_the_deciding_stage(
     assert (rows[0].kind, rows[-1].kind) == ("sender", "receiver")
     assert RailRow("stage", rail.deciding_stage()) in rows
     assert set(filter(rail.crosses_tunnel, rail.path)) <= {row.stage for row in rows}
+
+
+@pytest.mark.parametrize("version", VERSIONS)
+def test_only_the_stage_that_decides_a_drop_is_marked(version: str) -> None:
+    rail = recorded("acl-np-ingress-drop", version)
+    rows = {
+        row.stage: plain(row_line(rail, row, WIDTH)) for row in rail.rows(Weight.IDLE) if row.kind == "stage"
+    }
+    assert [index for index, text in rows.items() if text[0] in "✖⊘"] == [rail.culprit]
+    assert [index for index in rail.path if rail.is_decided_by_rule(index)] == [rail.culprit]
+    assert recorded("acl-np-ingress-allow", version).culprit is None

@@ -22,17 +22,17 @@ from ko_tui.backend.paths.debugger.nearest_packet import nearest_request
 from ko_tui.backend.paths.debugger.rivals import (
     ListedFlow,
     TableFlows,
-    count_testers,
     find_visit,
     list_rivals,
 )
 from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.ovn import DEMO
+from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.render.lines import plain
 from ko_tui.render.trace.fork import fork_rows
-from ko_tui.render.trace.rivals import why_not_lines
+from ko_tui.render.trace.rivals import ShownRivals, why_not_lines
 from ko_tui.render.trace.watches import Watch
 from tests.support.saved import open_model
 
@@ -156,26 +156,42 @@ def test_rows_have_no_control_characters(demo: Cluster) -> None:
     assert all(plain(line).isprintable() for line in why_not_lines([table], 80))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
-    ("name", "table", "mark"),
+    ("name", "table", "uses"),
     [
-        ("reg0[2]", "ls_in_pre_lb", "● 1"),
-        ("reg0[2]", "ls_in_pre_stateful", "◀"),
-        ("reg0[7]", "ls_in_acl_eval", "◁ 11"),
-        ("reg0[7]", "lr_in_admission", "● xreg0"),
-        ("xxreg1", "ls_in_lb", "● reg4=10.96.0.10"),
-        ("ip4.dst", "ls_in_lb", "◀● 10.16.0.5"),
-        ("ct_state", "ls_in_pre_stateful", "● new"),
+        (
+            "reg0[2]",
+            "ls_in_pre_lb",
+            {"ls_in_pre_lb": "sets reg0[2]=1", "ls_in_pre_stateful": "reads reg0[2]"},
+        ),
+        ("reg0[7]", "ls_in_acl_hint", {"ls_in_acl_hint": "sets reg0[7]=1"}),
     ],
 )
-def test_watch_marks_where_a_name_is_used(demo: Cluster, name: str, table: str, mark: str) -> None:
-    trace = trace_request(demo, parse_line(DNS))
-    stages = trace.explained.stages
-    marks = Watch(name, stages, count_testers(trace, stages, name)).marks
-    assert next(plain(line) for index, line in marks.items() if stages[index].stage.name == table).startswith(
-        mark
-    )
+def test_a_register_is_followed_within_its_pipeline(
+    demo: Cluster, name: str, table: str, uses: dict[str, str]
+) -> None:
+    stages = trace_request(demo, parse_line(DNS)).explained.stages
+    watch = Watch.of(stages, [each.stage.name for each in stages].index(table), name)
+    assert [(stages[index].stage.name, text) for index, text in watch.uses.items()] == list(uses.items())
+
+
+@pytest.mark.parametrize("selected", [None, 0, 1, 7])
+@pytest.mark.parametrize("height", [8, 12, 30])
+def test_rivals_are_whole_and_the_others_are_counted(
+    demo: Cluster, selected: int | None, height: int
+) -> None:
+    trace = trace_request(demo, parse_line("server prod/api tcp 80"))
+    visit = find_visit(trace, next(each for each in trace.explained.stages if each.stage.priority == 3000))
+    shown = ShownRivals(list_rivals(visit, ObjectNames()), selected=selected)
+    lines = [plain(line) for line in shown.lines(120, height, is_brief=True)]
+    text = " ".join(" ".join(lines).split())
+    assert len(lines) <= height and "…" not in text
+    assert (shown.current or shown.losers[0]).reasons[0] in text
+    listed = sum(line.startswith(("Won", "Lost", "›")) for line in lines)
+    more = int(lines[-1].split()[0])
+    assert (
+        listed <= sum(table.count for table in shown.tables) + 1 - more <= 2 * listed
+    )  # an ACL has two flows
 
 
 @pytest.mark.slow
