@@ -1,10 +1,11 @@
 """The cost of keys on the demo against that of the commit that ``BASELINE`` names. Best of three, in turn.
 
-The goals are for ``BASELINE=bceb3752b``. A measurement includes all threads, and lasts until the program is idle.
+``GOALS`` has those for two baselines. A measurement includes all threads, and lasts until the program is idle.
 """
 
 from __future__ import annotations
 
+import os
 import sys
 import tempfile
 import time
@@ -25,7 +26,10 @@ KEYS = {
     "first_visit": ["\x1b[B"] * 10,
     "step": ["\x1b[A"] * 10 + ["\x1b[B"] * 10 + ["\x1b[A"] * 10,
 }
-GOALS = {"first_visit.cpu": 0.6}
+GOALS = {
+    "ed5f1aee": {"character.cpu": 0.33, "character.bytes": 0.33, "open_trace.cpu": 0.4, "step.cpu": 0.5},
+    "bceb3752b": {"first_visit.cpu": 0.6},
+}
 
 
 def read_for(program: Pty, seconds: float) -> None:
@@ -78,8 +82,8 @@ def main() -> None:
     for name in rounds[0][0]:
         ours, theirs = (min(figures[name] for figures in build) for build in zip(*rounds, strict=True))
         print(f"# keys.{name}: {ours:.0f}, before {theirs:.0f}")
-        if name in GOALS:
-            at_most(f"keys.{name}", ours / theirs, GOALS[name])
+        if goal := GOALS.get(os.environ["BASELINE"], {}).get(name):
+            at_most(f"keys.{name}", ours / theirs, goal)
 
 
 if __name__ == "__main__":

@@ -61,7 +61,7 @@ SCREENS = (
     Step("builder", ("default/client", "Enter", "kube-dns", "Enter"), "coredns-7d9c4"),
     Step("trace", ("Enter",), "Allowed"),
     Step("dropped", (":trace default/server prod/api tcp 80", "Enter"), "Blocked"),
-    Step("why-not", ("w",), "Lost"),
+    Step("why-not", ("w",), "takes it"),
     Step("fork", ("Enter",), "Allowed"),
     Step("flows", (":flows ovn-default ls_out_acl_eval", "Enter"), "Match"),
 )
