@@ -17,7 +17,7 @@ from bench._figures import at_most
 from bench._terminal import Pty
 
 ROUNDS = 3
-SIZE = (160, 48)
+SIZES = ((160, 48), (80, 24))
 KEY_SECONDS = 0.2  # between two keys
 IDLE_SECONDS = 0.6
 KEYS = {
@@ -57,19 +57,30 @@ def cost(program: Pty, keys: Sequence[str]) -> tuple[float, float]:
     return (program.cpu() - cpu) * 1000 / len(keys), (len(program.written) - written) / len(keys)
 
 
-def measure(build: Path) -> dict[str, float]:
+def measure(build: Path, size: tuple[int, int]) -> dict[str, float]:
     """Return the figures of the build in a folder, by name."""
     figures = {}
     with tempfile.TemporaryDirectory() as home:
         environment = {"PYTHONPATH": str(build), "HOME": home, "KO_TUI_STATE": home}
-        with Pty([sys.executable, "-P", "-m", "ko_tui", "--demo"], size=SIZE, env=environment) as program:
+        with Pty([sys.executable, "-P", "-m", "ko_tui", "--demo"], size=size, env=environment) as program:
             program.wait("cannot reach DNS")
             program.until(lambda: "checking" not in program.text().lower())
             wait_until_idle(program)
             for name, keys in KEYS.items():
                 figures[f"{name}.cpu"], figures[f"{name}.bytes"] = cost(program, keys)
-            assert "Allowed: " in program.text(), program.text()
+            assert "2 of 2 endpoints" in program.text(), program.text()
     return figures
+
+
+def compare(baseline: Path, size: tuple[int, int]) -> None:
+    """Print the figures for one size of the terminal."""
+    rounds = [(measure(ROOT, size), measure(baseline, size)) for _ in range(ROUNDS)]
+    for name in rounds[0][0]:
+        ours, theirs = (min(figures[name] for figures in build) for build in zip(*rounds, strict=True))
+        label = f"keys.{size[0]}x{size[1]}.{name}"
+        print(f"# {label}: {ours:.0f}, before {theirs:.0f}")
+        if goal := GOALS.get(os.environ["BASELINE"], {}).get(name):
+            at_most(label, ours / theirs, goal)
 
 
 def main() -> None:
@@ -78,12 +89,8 @@ def main() -> None:
         if baseline is None:
             print("# keys: BASELINE does not name a commit")
             return
-        rounds = [(measure(ROOT), measure(baseline)) for _ in range(ROUNDS)]
-    for name in rounds[0][0]:
-        ours, theirs = (min(figures[name] for figures in build) for build in zip(*rounds, strict=True))
-        print(f"# keys.{name}: {ours:.0f}, before {theirs:.0f}")
-        if goal := GOALS.get(os.environ["BASELINE"], {}).get(name):
-            at_most(f"keys.{name}", ours / theirs, goal)
+        for size in SIZES:
+            compare(baseline, size)
 
 
 if __name__ == "__main__":
