@@ -108,6 +108,8 @@ def test_an_address_that_was_removed_inside_the_pod(running_lab: RunningLab, lin
             "pod.address_removed",
             "connection.gateway",
             "pod.resolver",
+            "connection.api",
+            "connection.dns",
             "connection.outside",  # the nodes have no IPv6 route
             "setting.differs",
         ],

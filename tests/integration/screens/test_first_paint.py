@@ -44,13 +44,15 @@ asyncio.run(start())
 
 @pytest.mark.slow
 def test_nothing_of_the_cluster_is_imported_before_the_first_paint(tmp_path: Path) -> None:
-    done = subprocess.run(
-        [sys.executable, "-c", FIRST_PAINT],
-        capture_output=True,
-        text=True,
-        timeout=60,
-        env={**os.environ, "XDG_CONFIG_HOME": str(tmp_path), "KO_TUI_STATE": str(tmp_path)},
-    )
+    files = {"XDG_CONFIG_HOME": str(tmp_path), "KO_TUI_STATE": str(tmp_path), "PYTHONDONTWRITEBYTECODE": ""}
+    for _ in range(2):  # the first start of an installation fills the cache of its data files
+        done = subprocess.run(
+            [sys.executable, "-c", FIRST_PAINT],
+            capture_output=True,
+            text=True,
+            timeout=60,
+            env={**os.environ, **files},
+        )
     imported = set(json.loads(done.stdout.splitlines()[0]))
     assert "ko_tui.screens.status.screen" in imported
     late = (
