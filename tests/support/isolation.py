@@ -40,6 +40,7 @@ SETTINGS = (
     "KUBE_OVN_NS",
     "KUBECONFIG",
     "NO_COLOR",
+    "COLUMNS",
     "WITHOUT_KUBE_PROXY",
 )
 

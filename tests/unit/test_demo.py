@@ -77,7 +77,7 @@ def test_no_port_is_left_unread(capsys: pytest.CaptureFixture[str]) -> None:
             "why 10.96.0.102 tcp 80",
         ),
         ("trace vpc2/tenant-a dns --ovs", "handed to ovn-controller"),
-        ("trace client prod/db-0 tcp 22 -v", "denied by the default of security groups"),
+        ("trace client prod/db-0 tcp 22 -v", "blocked by the default of security groups"),
         ("snapshot show", "demo.kosnap"),
     ],
 )

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.paths.trace.request import TraceRequest
 
 MAX_LISTED = 100
-LINE_WIDTH = 44  # cells that align most traces
+LINE_WIDTH = 41  # cells that align most traces
 
 
 def remember_trace(screen: WorkerScreen, request: TraceRequest, outcome: Outcome, **more: str) -> None:

@@ -34,6 +34,7 @@ from ko_tui.backend.network.control_plane import (
 )
 from ko_tui.backend.network.control_plane.raft_state import DISCONNECTED
 from ko_tui.backend.network.control_plane.untested import UntestedSwitches
+from ko_tui.util.clock import now
 from tests.support.changed_rows import ChangedCluster
 from tests.support.problem_examples import Example
 
@@ -154,7 +155,7 @@ def _lower(limit: str) -> _Change:
 def _earlier(name: str, *counts: int) -> _Change:
     def change(cluster: ChangedCluster) -> None:
         for count in counts:
-            cluster.session.trends.add({name: count}, at=0.0)
+            cluster.session.trends.add({name: count}, at=now() - 5 * 3600)
 
     return change
 

@@ -56,11 +56,6 @@ def session() -> Iterator[Cluster]:
             "default/client prod/api tcp 443",
             "Ingress rule 1 allows default/client to connect only on TCP 80.",
         ),
-        (
-            "default/web-0 svc/kube-system/kube-dns udp 53",
-            "Static route src-ip 10.16.0.12/32 on ovn-cluster sends "
-            "this cluster-internal packet to 203.0.113.1.",
-        ),
         ("default/client prod/api tcp 80", ""),
         (
             "default/client prod/db-0 tcp 80",
@@ -71,6 +66,12 @@ def session() -> Iterator[Cluster]:
 )
 def test_of_traces_in_the_model(session: Cluster, line: str, cause: str) -> None:
     assert trace_request(session, parse_line(line)).explained.cause == cause
+
+
+def test_a_route_that_misleads_the_packet_is_the_headline(session: Cluster) -> None:
+    result = trace_request(session, parse_line("default/web-0 svc/kube-system/kube-dns udp 53"))
+    assert result.headline.startswith("Fails: Static route src-ip 10.16.0.12/32 on ovn-cluster sends")
+    assert result.explained.cause == ""
 
 
 @pytest.mark.slow

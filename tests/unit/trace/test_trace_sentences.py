@@ -110,8 +110,8 @@ def test_a_range_of_one_port_is_that_port(model: Cluster) -> None:
 def test_a_printed_stage_has_its_table_and_registers(model: Cluster) -> None:
     explained = traced(model, "default/client default/web-0 tcp 80 src-ip=10.16.0.99")
     texts = [plain(line) for line in trace_lines(explained, 80)]
-    assert any("Table  port security: Checks" in text for text in texts)
-    assert any("Sets   reg0[15]=1" in text for text in texts)
+    assert any("Table    port security: Checks" in text for text in texts)
+    assert any("Sets     reg0[15]=1" in text for text in texts)
 
 
 @pytest.mark.sweep
