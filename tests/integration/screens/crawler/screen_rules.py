@@ -1,0 +1,135 @@
+"""The rules that one view must keep."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Iterator
+
+from tests.integration.screens.crawler.view import Finding, Pane, View
+
+SPARE_ROWS = 3  # fewer blank rows are a margin
+# An ellipsis at the end of a cell. One at the start or in the middle abbreviates a name.
+CUT = re.compile(r"\S…(?=\s|$)|\w.*\s…$")
+# The row of a verdict or of a rule that won or lost, or a cut in the cell that has the reason.
+DECIDES = re.compile(
+    r"^\W{0,4}([✖⊘▶◆]|Won|Lost)|\b(needs|wins:|Fails:|rerouted|(blocked|denied|dropped) by)( \S+)*…", re.I
+)
+FOLDED = re.compile(r"(\d+)(?: \w+){0,3} folded|\[\w\] (?:show )?(\d+)|(\d+) [\w ]+ \(z\)")
+TOTAL = re.compile(r"(?<!of )(?<![\d,])(\d+) (stages|rules)\b")  # a row may stand for several flows
+STAGE_ROW = re.compile(r"^\W*\d+ +l[rs]_(in|out)_")
+FOLD_ROW = re.compile(r"^\W*(?:[\w ,-]+: )?(\d+) (?:more |other )?(?:stage|flow|rule)s?\b")
+CLAUSE_END = re.compile(r"[.:;] | · |\s{2,}|\.$")
+CLAUSE_WORDS = 4
+REFUSAL = re.compile(
+    r"\b(blocked|denied|dropped)(?: by(?: (?-i:[A-Z])\w+)? |\s{2,}(?=\S+/))([\w./-]*\w)", re.I
+)
+
+
+def check_view(view: View) -> Iterator[Finding]:
+    """Yield what is wrong with a view, whatever led to it."""
+    for rule in (cuts, folds, empty_panes, totals, repetitions):
+        yield from rule(view)
+
+
+def _where(view: View, pane: Pane) -> str:
+    return f"{view.screen} {pane.name}"
+
+
+def _spare_rows(view: View, pane: Pane) -> int:
+    """Return the blank rows of a pane, or of one above or below it that is mostly blank."""
+    stacked = (other for other in view.panes if set(other.columns) & set(pane.columns))
+    return max(
+        [pane.blank_rows, *(other.blank_rows for other in stacked if other.blank_rows > len(other.rows) / 2)]
+    )
+
+
+def cuts(view: View) -> Iterator[Finding]:
+    """Yield the rows that are cut although they decide, or although there is room."""
+    for pane in view.panes:
+        for row in pane.rows if pane.kind != "verbatim" else ():
+            if not CUT.search(row):
+                continue
+            if DECIDES.search(row):
+                yield Finding("cut", "what decides is cut", _where(view, pane), row)
+            elif not pane.hidden and _spare_rows(view, pane) >= SPARE_ROWS:
+                yield Finding("cut", "cut while rows are blank", _where(view, pane), row)
+
+
+def folds(view: View) -> Iterator[Finding]:
+    """Yield the panes that scroll beside blank rows, or fold what would fit."""
+    for pane in view.panes:
+        spare = _spare_rows(view, pane)
+        if pane.hidden and spare >= SPARE_ROWS:
+            text = f"{pane.hidden} rows out of sight, {spare} blank"
+            yield Finding("cut", "scrolls while rows are blank", _where(view, pane), text)
+        for text in (pane.label, *pane.rows):
+            if (fold := FOLDED.search(text)) and 0 < int(fold[fold.lastindex or 0]) <= pane.blank_rows - 1:
+                text = f"{text} ({pane.blank_rows} blank)"
+                yield Finding("cut", "folded while rows are blank", _where(view, pane), text)
+
+
+def empty_panes(view: View) -> Iterator[Finding]:
+    """Yield the borders with no text in them."""
+    for pane in view.panes:
+        if pane.is_alone and pane.blank_rows == len(pane.rows):
+            yield Finding("cut", "empty without a reason", _where(view, pane), pane.label)
+
+
+def totals(view: View) -> Iterator[Finding]:
+    """Yield the lists whose rows and folded rows do not add up to the total in their border."""
+    for pane in view.panes:
+        total = TOTAL.search(pane.label)
+        if not total or not pane.lines or any("▸" in line or "▾" in line for line in pane.lines):
+            continue  # a group of similar rules does not state their number
+        folds = [int(fold[1]) for line in pane.lines if (fold := FOLD_ROW.match(line))]
+        stated = FOLDED.search(pane.label)
+        folded = int(stated[stated.lastindex or 0]) if stated else sum(folds)
+        if total[2] == "stages":
+            shown = sum(bool(STAGE_ROW.match(line)) for line in pane.lines)
+        else:
+            shown = sum(bool(re.match(r"\s*\d", line)) for line in pane.lines) - len(folds)
+        if shown > 0 and shown + folded != int(total[1]):
+            text = f"{total[0]}, but {shown} shown and {folded} folded"
+            yield Finding("counts", "shown plus folded is not the total", _where(view, pane), text)
+
+
+def _clauses(row: str) -> Iterator[str]:
+    for part in CLAUSE_END.split(row):
+        words = re.sub(r"^\W*(?:[A-Z]{4,} )?", "", part).lower().split()
+        if len(words) >= CLAUSE_WORDS and sum(word.isalpha() for word in words) >= CLAUSE_WORDS - 1:
+            yield " ".join(words)
+
+
+def repetitions(view: View) -> Iterator[Finding]:
+    """Yield the clauses that are on the screen twice. The rows of one list may repeat a cell."""
+    places: dict[str, list[str]] = defaultdict(list)
+    for pane in view.panes:
+        clauses = [clause for row in pane.rows for clause in _clauses(row)]
+        for clause in clauses if pane.kind == "prose" else dict.fromkeys(clauses):
+            places[clause].append(pane.name)
+    for clause, names in places.items():
+        if len(names) > 1:
+            yield Finding("twice", "said twice", f"{view.screen} {' and '.join(names[:2])}", clause)
+
+
+class Vocabulary:
+    """The word and the colour with which each policy was first seen to refuse a packet."""
+
+    def __init__(self) -> None:
+        self._words: dict[str, str] = {}
+        self._hues: dict[str, str] = {}
+
+    def check(self, view: View) -> Iterator[Finding]:
+        """Yield the refusals in a view that have another word or colour than before."""
+        for pane in view.panes:
+            for match in REFUSAL.finditer("\n".join(pane.rows) if pane.kind != "verbatim" else ""):
+                word = match[1].lower()
+                first = self._words.setdefault(match[2].rpartition("/")[2], word)
+                if word != first:
+                    yield Finding("words", " and ".join(sorted((word, first))), _where(view, pane), match[0])
+        for text, hue in view.colours:
+            for match in REFUSAL.finditer(text):
+                first = self._hues.setdefault(match[2].rpartition("/")[2], hue)
+                if hue != first:
+                    yield Finding("words", " and ".join(sorted((hue, first))), view.screen, match[0])
