@@ -71,6 +71,7 @@ class Crawler:
         self._program: Program
         self._start: Start
         self._budget = 0
+        self._passed: set[tuple[str, ...]] = set()  # on the route: a key that returns there opens no level
 
     async def stop(self) -> None:
         """End the program."""
@@ -101,7 +102,11 @@ class Crawler:
         """Start the program again, and follow a route."""
         await self.stop()
         self._program = await self._running.enter_async_context(started(self._cluster, self._size))
-        view = await self._program.do(*self._start.steps, *route)
+        view = await self._program.do(*self._start.steps)
+        self._passed = set()
+        for step in route:
+            self._passed.add(_position(view))
+            view = await self._program.do(step)
         self._check(route, view)
         return view
 
@@ -144,7 +149,7 @@ class Crawler:
             self._note((*route, "e"), key_rules.keeps_fields(before, "", await self._program.do("e")))
         elif step == "z":
             self._note((*route, "z"), key_rules.two_states(before, await self._program.do("z")))
-        elif not before.fields and _has_opened(before, step, after):
+        elif not before.fields and _has_opened(before, step, after) and _position(after) not in self._passed:
             self._note((*route, "escape"), key_rules.undone(before, step, await self._program.do("escape")))
         return after
 
@@ -203,6 +208,10 @@ def _next_state(route: Route, before: View, after: View) -> State:
     if after.layout != before.layout:
         return State(route, _kind(after), is_variant=False)
     return State(route, (*_kind(after), route[-1]), is_variant=after.fields == before.fields)
+
+
+def _position(view: View) -> tuple[str, ...]:
+    return (view.screen, *view.place, view.focus)
 
 
 def _has_opened(before: View, step: str, after: View) -> bool:

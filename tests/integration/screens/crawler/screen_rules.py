@@ -11,9 +11,11 @@ from tests.integration.screens.crawler.view import Finding, Pane, View
 SPARE_ROWS = 3  # fewer blank rows are a margin
 # An ellipsis at the end of a cell. One at the start or in the middle abbreviates a name.
 CUT = re.compile(r"\S…(?=\s|$)|\w.*\s…$")
-# The row of a verdict or of a rule that won or lost, or a cut in the cell that has the reason.
+# A cut phrase in the row of a verdict or of a rule that won or lost, or a cut reason in any row.
 DECIDES = re.compile(
-    r"^\W{0,4}([✖⊘▶◆]|Won|Lost)|\b(needs|wins:|Fails:|rerouted|(blocked|denied|dropped) by)( \S+)*…", re.I
+    r"^\W{0,4}([✖⊘▶◆]|Won|Lost).*\S \S+ \S+ ?…"
+    r"|(\s\sneeds|wins:|Fails:|rerouted|(blocked|denied|dropped) by)( \S+)*…",
+    re.I,
 )
 FOLDED = re.compile(r"(\d+)(?: \w+){0,3} folded|\[\w\] (?:show )?(\d+)|(\d+) [\w ]+ \(z\)")
 TOTAL = re.compile(r"(?<!of )(?<![\d,])(\d+) (stages|rules)\b")  # a row may stand for several flows
@@ -70,9 +72,9 @@ def folds(view: View) -> Iterator[Finding]:
 
 
 def empty_panes(view: View) -> Iterator[Finding]:
-    """Yield the borders with no text in them."""
+    """Yield the borders with no text in them. A count of zero in the border is a reason."""
     for pane in view.panes:
-        if pane.is_alone and pane.blank_rows == len(pane.rows):
+        if pane.is_alone and pane.blank_rows == len(pane.rows) and not re.search(r"\b0 of ", pane.label):
             yield Finding("cut", "empty without a reason", _where(view, pane), pane.label)
 
 
@@ -96,17 +98,22 @@ def totals(view: View) -> Iterator[Finding]:
 
 def _clauses(row: str) -> Iterator[str]:
     for part in CLAUSE_END.split(row):
+        if " ago" in part:
+            continue  # many things have the same age
         words = re.sub(r"^\W*(?:[A-Z]{4,} )?", "", part).lower().split()
-        if len(words) >= CLAUSE_WORDS and sum(word.isalpha() for word in words) >= CLAUSE_WORDS - 1:
+        if len(words) >= CLAUSE_WORDS and sum(word.isalpha() for word in set(words)) >= CLAUSE_WORDS - 1:
             yield " ".join(words)
 
 
 def repetitions(view: View) -> Iterator[Finding]:
-    """Yield the clauses that are on the screen twice. The rows of one list may repeat a cell."""
+    """Yield the clauses that are on the screen twice. The rows of a list or table may repeat a cell."""
     places: dict[str, list[str]] = defaultdict(list)
     for pane in view.panes:
-        clauses = [clause for row in pane.rows for clause in _clauses(row)]
-        for clause in clauses if pane.kind == "prose" else dict.fromkeys(clauses):
+        lefts = (row.partition(" │ ")[0] for row in pane.rows)  # two traces side by side may agree
+        rows = [row.strip().partition("  ") for row in (lefts if pane.kind == "prose" else pane.rows)]
+        firsts = [clause for first, _, _ in rows for clause in _clauses(first)]
+        cells = dict.fromkeys(clause for _, _, rest in rows for clause in _clauses(rest))
+        for clause in [*firsts, *cells] if pane.kind == "prose" else dict.fromkeys([*firsts, *cells]):
             places[clause].append(pane.name)
     for clause, names in places.items():
         if len(names) > 1:
