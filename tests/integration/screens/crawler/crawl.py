@@ -24,7 +24,7 @@ class Limits(NamedTuple):
     """From each start: routes of ``depth`` keys, ``budget`` keys in all, and ``rows`` lines down each new list."""
 
     depth: int = 3
-    budget: int = 50
+    budget: int = 40
     rows: int = 8
 
 
