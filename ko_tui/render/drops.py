@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING
 from rich.cells import cell_len
 
 from ko_tui.backend.commands.drops.query import DropsResult
-from ko_tui.render.flows.logical import logical_flow_lines
+from ko_tui.ovn.explain.rules import blocks_by_policy
+from ko_tui.render.flows.rows import BLOCKED_TONE
 from ko_tui.render.flows.traffic import rate_text
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import code_line
@@ -21,7 +22,6 @@ from ko_tui.render.lines import (
     plain,
     points,
     section,
-    spaced,
     table_lines,
     text_lines,
     warnings,
@@ -148,10 +148,12 @@ def cells(drops: RuleDrops) -> tuple[str, ...]:
 
 
 def drop_tone(drops: RuleDrops) -> Tone:
-    """Return the tone of a row: red if the rule drops now, dim for routine drops."""
+    """Return the tone of a row: that of Blocked or red if the rule drops now, dim for routine drops."""
     if drops.routine:
         return "dim"
-    return "bad" if drops.new else ""
+    if not drops.new:
+        return ""
+    return BLOCKED_TONE if blocks_by_policy(drops.stage) else "bad"
 
 
 def age_text(drops: RuleDrops) -> str:
@@ -173,6 +175,9 @@ def drop_lines(drops: RuleDrops, details: DropDetails | None, rows: Iterable[Rul
         *section(tr("Counters"), _counter_lines(drops, rows)),
         *section(tr("Allowed addresses"), ([(one_line(f" {address}"), "")] for address in addresses)),
         *_policy_lines(details),
+        *section(
+            tr("Logical flow"), [code_line(drops.logical_match, "match")] if drops.logical_match else ()
+        ),
         *_openflow_lines(drops),
     ]
 
@@ -251,14 +256,12 @@ def _counter_lines(drops: RuleDrops, rows: Iterable[RuleDrops]) -> list[Line]:
 
 
 def _policy_lines(details: DropDetails | None) -> list[Line]:
-    """Return what a NetworkPolicy allows, the pods that it selects, and the logical flow that drops."""
+    """Return what a NetworkPolicy allows, and the pods that it selects."""
     if details is None:
         return []
-    flow = logical_flow_lines(details.flow, details.match) if details.flow is not None else ()
     return [
         *section(tr("Allowed traffic"), points(details.allows)),
         *section(tr("Selected pods"), text_lines(named(details.pods, _MAX_NAMED_PODS), indent=" ")),
-        *spaced(flow),
     ]
 
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from bisect import bisect_right
 from collections.abc import Sequence
 from dataclasses import dataclass
-from itertools import accumulate, groupby
+from itertools import groupby
+from math import inf
 from typing import Any, Generic, TypeVar
 
 from msgspec.structs import replace
@@ -13,20 +13,22 @@ from textual import events
 from textual.message import Message
 from textual.strip import Strip
 
-from ko_tui.backend.model.flows.logical import DatapathInfo
 from ko_tui.backend.model.flows.pipeline import RuleTable
-from ko_tui.render.flows.layout import RuleLayout, rule_layout
+from ko_tui.ovn.output.dump_flows import Traffic
+from ko_tui.render.flows.layout import PRIORITY, RuleLayout, rule_layout
+from ko_tui.render.flows.outline import Outline, listed_groups, unfolded_groups
 from ko_tui.render.flows.rows import Position, TableRows
 from ko_tui.render.flows.tables import RuleRenderer, counter_headings, table_row
 from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import Line, cut
-from ko_tui.texts.i18n import N_, tr
+from ko_tui.render.lines import Line
+from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.widgets.line_view import LineView
 
 R = TypeVar("R")
 
 NEARBY_ROWS = 50  # on each side of the cursor: they decide the widths of the columns
+NO_TABLE = RuleTable[Any]("", 0, "", (), 0)
 HEADINGS = {
     "ingress": N_("INGRESS"),
     "egress": N_("EGRESS"),
@@ -36,8 +38,6 @@ HEADINGS = {
     "lr_in": N_("ROUTER INGRESS"),
     "lr_out": N_("ROUTER EGRESS"),
     "output": N_("OUTPUT AND LOOKUPS"),
-    "packets": N_("BY PACKETS"),
-    "drops": N_("BY DROPS"),
 }
 
 
@@ -55,21 +55,19 @@ class PaneList(LineView):
 
 
 class TableList(PaneList):
-    """Tables below the headings of their pipelines, then related datapaths."""
+    """Tables below the headings of their pipelines."""
 
     def __init__(self, *, id: str) -> None:
         super().__init__(id=id)
-        self.entries: list[str | RuleTable[Any] | DatapathInfo] = []
+        self.entries: list[str | RuleTable[Any]] = []
         self._count_width = 0
         self._counters: list[str] = []
 
-    def show(self, tables: Sequence[RuleTable[Any]], others: Sequence[DatapathInfo], stage: str) -> None:
+    def show(self, tables: Sequence[RuleTable[Any]], stage: str) -> None:
         """Show these tables, with the cursor on ``stage`` or else on the first."""
         self.entries = []
         for pipeline, group in groupby(tables, key=lambda table: table.pipeline):
             self.entries += [tr(HEADINGS[pipeline]), *group]
-        if others:
-            self.entries += [tr("SEE ALSO"), *others]
         self._count_width = max((len(f"{table.count:,}") for table in tables), default=0)
         self._counters = [
             name for name in ("packets", "drops") if any(getattr(table, name) is not None for table in tables)
@@ -79,7 +77,7 @@ class TableList(PaneList):
         self.lines_changed(cursor=stages.index(stage) if stage in stages else 1)
 
     @property
-    def current(self) -> str | RuleTable[Any] | DatapathInfo:
+    def current(self) -> str | RuleTable[Any]:
         """Return what is under the cursor; "" in an empty list."""
         return self.entries[self.cursor] if self.cursor < len(self.entries) else ""
 
@@ -99,8 +97,6 @@ class TableList(PaneList):
         width = self.scrollable_content_region.width
         if isinstance(entry, str):
             return [(entry, "head")]
-        if isinstance(entry, DatapathInfo):
-            return [(cut(f"   {tr(entry.kind)} {entry.name}", width), "name")]
         return table_row(entry, width, count_width=self._count_width, counters=self._counters)
 
     def header(self, row: int) -> Line:
@@ -108,38 +104,83 @@ class TableList(PaneList):
 
 
 class RuleList(PaneList, Generic[R]):
-    """The rules of a table in columns. Groups start unfolded if all rules fit."""
+    """The rules of a table in columns. What does not fit in ``room`` rows is folded, unless ``shows_all`` is set.
+
+    Similar rules fold into their group. With ``folds_idle``, the rules without packets fold into one row.
+    """
 
     header_rows = 1
 
     def __init__(self, renderer: RuleRenderer[R], *, id: str) -> None:
         super().__init__(id=id)
         self.renderer = renderer
+        self.room = 0
+        self.shows_all = False
+        self.folds_idle = False
+        self.table: RuleTable[R] = NO_TABLE
+        self.contents = Outline(NO_TABLE, (), ())
         self._rows = TableRows[R]((), renderer.row)
         self._columns: RuleLayout | None = None
         self._has_rates = False  # the column stays, once a flow of the table was hit
         self._empty = ""  # shown in place of rules
-        self._unfolded: set[int] = set()  # indexes of groups
-        self._starts = [0]  # the row of each group, and the number of rows
+        self._hit: dict[int, Traffic] = {}  # by the index of each group that has packets
+        self._toggled: set[int] = set()  # the groups that the user has unfolded or folded
+        self._guess: Position | None = None  # where the cursor was put before the packets were counted
 
-    def show(self, rows: TableRows[R], *, selected: int = 0, empty: str = "") -> None:
-        """Show the rows of a table, with the cursor on the group at the index ``selected``."""
-        self._rows = rows
+    def show(self, table: RuleTable[R], empty: str = "") -> None:
+        """Show the rules of a table, or ``empty``. If it has the same size as before, the cursor and the folds stay."""
+        is_same = _shape(table) == _shape(self.table)
+        self.table = table
+        self._rows = TableRows(table.groups, self.renderer.row)
         self._empty = empty
+        traffic = enumerate(self.renderer.traffic(group.rules) for group in table.groups)
+        self._hit = {index: each for index, each in traffic if each and each.packets}
+        if is_same and (self._guess is None or self._guess != self.position):
+            self.fold(self.position)
+            return
         self._has_rates = False
-        size = sum(len(group.rules) + bool(group.examples) for group in self._rows.groups)
-        self._fold(self._foldable() if size <= self.page else set(), selected)
-        self.scroll_to(y=max(0, self.cursor - 1), animate=False, force=True)
+        self._toggled = set()
+        first = self._first_position()
+        self._guess = None if self.renderer.is_counted or table.taken else first
+        self.fold(first)
 
-    def update_rows(self, rows: TableRows[R]) -> None:
-        """Show new texts for groups of the same sizes."""
-        self._rows = rows
-        self.lines_changed()
+    def _first_position(self) -> Position:
+        """Return the rule that a traced packet matched, else the drop with the most traffic, else the first hit."""
+        table = self.table
+
+        def rank(index: int) -> tuple[float, int, bool]:
+            is_drop = self.renderer.drops(table.groups[index].rules[0])
+            dropped = self._hit[index] if is_drop else Traffic(0, None)
+            return dropped.per_second or 0.0, dropped.packets, index >= table.first_own
+
+        return Position(table.taken[0] if table.taken else max(self._hit, key=rank, default=table.first_own))
+
+    def fold(self, selected: Position | None) -> None:
+        """Fold what has no room, and put the cursor on ``selected``, which stays listed; None is the last row."""
+        table = self.table
+        room = inf if self.shows_all else self.room
+        listed: Sequence[int] = range(len(table.groups))
+        if listed and self.folds_idle and not self.shows_all:
+            needed = {*self._hit, *table.taken, *([selected.group] if selected else ())}
+            listed = listed_groups(table, needed, self.room)
+        unfolded = unfolded_groups(table, room - len(table.groups)) ^ self._toggled
+        self.contents = Outline(table, listed, unfolded)
+        self.lines_changed(cursor=self.contents.row(selected))
+
+    @property
+    def position(self) -> Position | None:
+        """What is under the cursor; None on the row of the folded rules, or without rules."""
+        return self.contents.position(self.cursor)
 
     @property
     def selected(self) -> Sequence[R]:
         """The rule under the cursor, or all rules of the group under it."""
-        return self._rows.rules(self._position(self.cursor)) if self._rows.groups else ()
+        return self._rows.rules(self.position) if self.position else ()
+
+    @property
+    def current(self) -> R | None:
+        """The first of the selected rules."""
+        return next(iter(self.selected), None)
 
     def nearby_rules(self) -> list[R]:
         """Return the rules that the rows around the cursor describe."""
@@ -152,51 +193,29 @@ class RuleList(PaneList, Generic[R]):
 
     def _nearby(self) -> list[Position]:
         rows = range(self.line_count())[max(0, self.cursor - NEARBY_ROWS) : self.cursor + NEARBY_ROWS]
-        return list(map(self._position, rows))
+        return list(filter(None, map(self.contents.position, rows)))
 
-    @property
-    def current(self) -> R | None:
-        """The first of the selected rules."""
-        return next(iter(self.selected), None)
-
-    def toggle_group(self) -> None:
-        """Unfold or fold the group under the cursor, and scroll so that its rules are visible."""
-        group = self._position(self.cursor).group
-        self._fold(self._unfolded ^ {group}, group)
-        if self._starts[group + 1] > self.scroll_y + self.page:
+    def toggle_group(self, group: int) -> None:
+        """Unfold or fold a group, and scroll so that its rules are visible."""
+        self._toggled ^= {group}
+        self.fold(Position(group))
+        if self.contents.row(Position(group, len(self.selected) - 1)) >= self.scroll_y + self.page:
             self.scroll_to(y=self.cursor, animate=False, force=True)
 
     def toggle_all(self) -> None:
-        """Fold all groups if any is unfolded, else unfold them."""
-        self._fold(set() if self._unfolded else self._foldable(), self._position(self.cursor).group)
-
-    def select(self, group: int) -> None:
-        """Move the cursor to the group at this index."""
-        self.move_to(self._starts[group])
-
-    def _foldable(self) -> set[int]:
-        return {index for index, group in enumerate(self._rows.groups) if group.examples}
-
-    def _fold(self, unfolded: set[int], selected: int) -> None:
-        self._unfolded = unfolded
-        sizes = [1] * len(self._rows.groups)
-        for index in unfolded:
-            sizes[index] += len(self._rows.groups[index].rules)
-        self._starts = [0, *accumulate(sizes)]
-        self.lines_changed(cursor=self._starts[selected])
-
-    def _position(self, row: int) -> Position:
-        group = bisect_right(self._starts, row) - 1
-        offset = row - self._starts[group]
-        return Position(group, offset - 1 if offset else None)
+        """Switch between all rows and the first view. A cursor on a rule that is folded returns to where it began."""
+        selected = self.position
+        self.shows_all = not self.shows_all
+        self._toggled = set()
+        self.fold(None)
+        is_listed = selected is not None and selected.group in self.contents.listed
+        self.move_to(self.contents.row(selected if is_listed else self._first_position()))
 
     def _rule_layout(self) -> RuleLayout:
         if self._columns is None:
-            nearby = self._nearby()
-            traffic = (self.renderer.traffic(self._rows.rules(position)) for position in nearby)
-            self._has_rates = self._has_rates or any(each and each.per_second for each in traffic)
+            self._has_rates = self._has_rates or any(each.per_second for each in self._hit.values())
             self._columns = rule_layout(
-                list(map(self._rows.row, nearby)), self._width, has_rates=self._has_rates
+                list(map(self._rows.row, self._nearby())), self._width, has_rates=self._has_rates
             )
         return self._columns
 
@@ -204,12 +223,18 @@ class RuleList(PaneList, Generic[R]):
         return self._rule_layout().heading() if self._rows.groups else ()
 
     def line(self, index: int) -> Line:
-        position = self._position(index)
+        position = self.contents.position(index)
+        if position is None:
+            text = plural(
+                self.contents.folded,
+                "{count:,} more rule, without packets",
+                "{count:,} more rules, without packets",
+            )
+            return [(f"{'':{PRIORITY}}{glyphs().closed} ", "accent"), (text, "dim")]
         row = self._rows.row(position)
         if position.member is None and self._rows.groups[position.group].examples:
-            row = replace(
-                row, sign=(glyphs().open if position.group in self._unfolded else glyphs().closed, "accent")
-            )
+            sign = glyphs().open if position.group in self.contents.unfolded else glyphs().closed
+            row = replace(row, sign=(sign, "accent"))
         layout = self._rule_layout()
         counts = (
             layout.counts(self.renderer.traffic(self._rows.rules(position)))
@@ -238,4 +263,8 @@ class RuleList(PaneList, Generic[R]):
         return self.has_focus
 
     def line_count(self) -> int:
-        return self._starts[-1]
+        return len(self.contents)
+
+
+def _shape(table: RuleTable[Any]) -> object:
+    return table.stage, table.count, [len(group.rules) for group in table.groups]

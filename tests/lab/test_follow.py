@@ -293,7 +293,7 @@ FAULTS = (
     Fault(unbound_port, "default/client default/web-0 tcp 8080", "no working interface"),
     Fault(unbound_port, "default/web-0 default/client icmp", "default/web-0 has no interface in br-int on"),
     Fault(no_forwarding, "default/client 172.18.0.1 icmp", "forwarding is off: net.ipv4.conf.ovn0.forwarding is 0"),
-    Fault(rule_against_answers, "vpc2/tenant-a vpc2/tenant-b icmp", "kube-ovn-worker2 drops them: denied by an ACL"),
+    Fault(rule_against_answers, "vpc2/tenant-a vpc2/tenant-b icmp", "kube-ovn-worker2 drops them: blocked by an ACL"),
     Fault(route_of_replies, "default/dhcp-pod default/web-1 icmp", "takes precedence over the receiver's subnet"),
     Fault(silent_next_hop, "default/dhcp-pod 203.0.113.77 icmp", "kube-ovn-worker2 is the gateway for this packet"),
     Fault(missing_network, f"default/dhcp-pod {OUTSIDE} icmp", "worker2 is not connected to physical network external"),

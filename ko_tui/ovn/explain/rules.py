@@ -47,7 +47,7 @@ _VERDICTS: dict[str, FlowVerdict] = {
     "REGBIT_ACL_VERDICT_DROP": "drop",
     "REGBIT_ACL_VERDICT_REJECT": "reject",
 }
-_SET_NAME = regex(r"(?<![\w\"])[$@](?!svc_monitor_mac\b)[A-Za-z_.][\w.]*")
+
 _VALUE = regex(
     r"""[=(]\ ?(
         "[^"]*" | [$@][\w.]+ | \{[^}]*[.:"][^}]*\}  # a port, a named set, or a set of addresses or ports
@@ -99,11 +99,6 @@ def assignments(actions: Iterable[Action]) -> dict[str, str]:
     return values
 
 
-def named_sets(match: str) -> list[str]:
-    """Return the port groups and address sets of a match, each with its ``@`` or ``$``."""
-    return _SET_NAME.findall(match)
-
-
 def rule_shape(twins: Twins) -> RuleShape:
     """Return a rule split at its ports and addresses."""
     line = twins[0].decode(errors="replace")
@@ -117,6 +112,11 @@ def holds_acls(stage: str) -> bool:
     """Return whether the flows of ACLs are in this table."""
     acl = _ACL_STAGE.fullmatch(stage)
     return acl is not None and acl[1] != "_action"
+
+
+def blocks_by_policy(stage: str) -> bool:
+    """Return whether a packet that this table stops is blocked by an ACL or a router policy."""
+    return stage == "lr_in_policy" or _ACL_STAGE.fullmatch(stage) is not None
 
 
 def is_own_acl(twins: Twins) -> bool:

@@ -29,16 +29,15 @@ OWNER_FROM = 100
 
 
 class RuleLayout(NamedTuple):
-    """The width of each column with its gap; 0 hides it. A list of flows from several tables has no priorities."""
+    """The width of each column with its gap; 0 hides it."""
 
-    table: int
     match: int
     action: int
     owner: int
     rate: int
 
     def heading(self) -> Line:
-        first = padded(tr("TABLE"), self.table) if self.table else _right(tr("PRIO"), PRIORITY)
+        first = _right(tr("PRIO"), PRIORITY)
         titles = ((tr("MATCH"), self.match), (tr("ACTION"), self.action), (tr("OWNER"), self.owner))
         middle = "".join(padded(title, width) for title, width in titles if width)
         return [(f"{first}  {middle}{_right(tr('PACKETS'), PACKETS)}{_right(tr('RATE'), self.rate)}", "dim")]
@@ -50,10 +49,7 @@ class RuleLayout(NamedTuple):
         if self.owner and row.owner and cell_len(when) > self.match - GAP:
             when = when.replace(tr("pods of {owner}", owner=row.owner), tr("its pods"))
         return [
-            (
-                padded(cut(row.table, self.table), self.table) if row.table else _right(priority, PRIORITY),
-                "dim",
-            ),
+            (_right(priority, PRIORITY), "dim"),
             row.sign,
             (f" {_cell(when, self.match)}", ""),
             (_cell(row.action, self.action), row.tone),
@@ -73,11 +69,10 @@ def rule_layout(rows: Sequence[RuleRow], width: int, *, has_rates: bool) -> Rule
 
     Where room is short, owners are shown beside short actions, such as verdicts, or in the cells that are left over.
     """
-    table = min(max(MIN_TEXT + GAP, width // 6), _longest(row.table or "" for row in rows))
     rate = RATE if has_rates and width >= ALL_COLUMNS_FROM else 0
     usual_action = median_high([cell_len(row.action) for row in rows] or [0])
     match = max(MIN_TEXT, _longest(row.when for row in rows) + GAP)
-    room = width - (table or PRIORITY) - GAP - PACKETS - rate
+    room = width - PRIORITY - GAP - PACKETS - rate
     has_owners = width >= (ALL_COLUMNS_FROM if usual_action <= MIN_TEXT else OWNER_FROM)
     has_warnings = width >= ALL_COLUMNS_FROM and any(row.warning for row in rows)
     available = room if has_owners or has_warnings else room - match - usual_action - GAP
@@ -88,7 +83,7 @@ def rule_layout(rows: Sequence[RuleRow], width: int, *, has_rates: bool) -> Rule
     if width >= OWNER_FROM and wanted <= WHOLE_ACTION:
         share = wanted
     action = min(wanted, max(room - match, share)) if width >= ACTION_FROM else 0
-    return RuleLayout(table, room - action, action, owner, rate)
+    return RuleLayout(room - action, action, owner, rate)
 
 
 def _owner_width(rows: Sequence[RuleRow], most: int) -> int:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 
 from ko_tui.ovn.explain.catalogue import meaning_of, purpose_parts
-from ko_tui.ovn.explain.model import ExplainedFlow, ExplainedStage, RegisterValue, Sentence
+from ko_tui.ovn.explain.model import ExplainedFlow, ExplainedStage, Sentence
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import code_line
@@ -23,37 +23,8 @@ def priority_label(priority: int | None) -> str:
     return "" if priority is None else tr("priority {priority}", priority=priority)
 
 
-def logical_flow_lines(flow: ExplainedFlow, match: str, owner: ObjectRef | None = None) -> list[Line]:
-    """Return a flow in full: its match, actions, registers and owner, and the purpose of its table."""
-    lines: list[Line] = [
-        [(visible(flow.title), "head")],
-        [(one_line("  ".join(filter(None, (flow.stage, priority_label(flow.priority), flow.uuid)))), "dim")],
-        *text_lines(flow.use),
-        *section(tr("When"), [*sentence_lines([flow.match], source=False), code_line(match, "match")]),
-        BLANK,
-        [(tr("Then"), "head")],
-        *sentence_lines(flow.actions),
-        *section(tr("Registers used"), map(_register_line, flow.registers)),
-        *owner_lines([owner] if owner is not None else flow.objects),
-        *section(tr("About this table"), purpose_lines(flow.stage)),
-    ]
-    if not flow.known:
-        lines.append([(f"{glyphs().unknown} {tr('Unknown stage.')}", "warn")])
-    return lines
-
-
-def _register_line(register: RegisterValue) -> Line:
-    return [
-        (f" {one_line(register.name)} ", "name"),
-        (visible(register.title), ""),
-        (f"  {visible(register.meaning)}", "dim"),
-    ]
-
-
 def flow_lines(flow: ExplainedFlow, everything: bool = False) -> list[Line]:
-    """Return one flow of a list in a few lines, or in full with ``everything``."""
-    if everything:
-        return [BLANK, *logical_flow_lines(flow, flow.match.source)]
+    """Return one flow of a list in a few lines. ``everything`` adds its text and the purpose of its table."""
     location = " ".join(filter(None, (flow.datapath, flow.pipeline)))
     priority = priority_label(flow.priority)
     heading: Line = [
@@ -67,6 +38,12 @@ def flow_lines(flow: ExplainedFlow, everything: bool = False) -> list[Line]:
     for register in flow.registers:
         meaning = visible(f"{register.title}. {register.meaning}")
         lines.append([(f"     {one_line(register.name)}: {meaning}", "dim")])
+    if everything:
+        texts = [
+            code_line(flow.match.source, "match"),
+            *(code_line(each.source, "actions") for each in flow.actions),
+        ]
+        lines = [BLANK, *lines, *texts, *section(tr("About this table"), purpose_lines(flow.stage))]
     return lines
 
 
@@ -103,15 +80,15 @@ def purpose_lines(stage: str) -> list[Line]:
     return [[(meaning.summary, "")], *parts]
 
 
-def sentence_lines(sentences: Sequence[Sentence], depth: int = 0, *, source: bool = True) -> list[Line]:
-    """Return sentences as a nested list. With ``source``, each top-level one is followed by its OVN text."""
+def sentence_lines(sentences: Sequence[Sentence], depth: int = 0) -> list[Line]:
+    """Return sentences as a nested list. Each top-level one is followed by its OVN text."""
     lines: list[Line] = []
     for sentence in sentences:
         lines.append([(f"{'  ' * depth} {glyphs().bullet} ", "dim"), (visible(sentence.text), "")])
-        if source and sentence.source and depth == 0:
+        if sentence.source and depth == 0:
             lines.append(code_line(sentence.source, "actions"))
-        if depth < MAX_DEPTH and (source or len(sentence.children) > 2):
-            lines += sentence_lines(sentence.children, depth + 1, source=source)
+        if depth < MAX_DEPTH:
+            lines += sentence_lines(sentence.children, depth + 1)
     return lines
 
 

@@ -9,32 +9,35 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.facts.drop_counters import can_drop, is_foreign_drop
 from ko_tui.backend.model.flows.openflow import NodeFlows
-from ko_tui.backend.model.flows.openflow_tables import BUSIEST, stage_of
+from ko_tui.backend.model.flows.openflow_tables import stage_of
 from ko_tui.backend.model.flows.owners import FlowOwners
-from ko_tui.backend.model.flows.pipeline import RuleTable, names_by_datapath, names_in_flows
+from ko_tui.backend.model.flows.pipeline import names_by_datapath, names_in_flows
 from ko_tui.ovn.explain.flow_values import openflow_value
 from ko_tui.ovn.explain.labels import address_label, port_label
 from ko_tui.ovn.explain.match import MatchContext
+from ko_tui.ovn.explain.objects import describe_object
 from ko_tui.ovn.explain.openflow.fields import OpenFlowContext, assigned_values, logical_terms, whole_actions
 from ko_tui.ovn.explain.openflow.syntax import describe_actions
-from ko_tui.ovn.explain.rules import holds_acls
+from ko_tui.ovn.explain.rules import blocks_by_policy, holds_acls
+from ko_tui.ovn.explain.trace.effect import named_endpoint
 from ko_tui.ovn.explain.trace.stage import register_value
 from ko_tui.ovn.language.match import Compare, Expression, FieldRef, Value
 from ko_tui.ovn.output.dump_flows import OpenFlow, Rate, Traffic, logical_keys, total_traffic
+from ko_tui.ovn.output.listings import OpenFlowGroup
 from ko_tui.ovn.ovs_flow import match_fields, matched_protocol
 from ko_tui.ovn.packet import TRANSPORTS
 from ko_tui.ovn.versions import DEFAULT
 from ko_tui.render.flows.logical import priority_label
 from ko_tui.render.flows.match_summary import match_conditions
-from ko_tui.render.flows.rows import Condition, RuleRow, TableRows
-from ko_tui.render.flows.tables import dotted
+from ko_tui.render.flows.rows import BLOCKED_TONE, Condition, RuleRow
+from ko_tui.render.flows.tables import Card, dotted
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import highlight
-from ko_tui.render.lines import Line, Tone
+from ko_tui.render.lines import Line, Tone, text_lines
 from ko_tui.render.trace.rail import table_name
-from ko_tui.render.trace.stage_card import CardEntry, fitted_card, register_pieces
+from ko_tui.render.trace.stage_card import register_pieces
 from ko_tui.texts.catalog import text_for
-from ko_tui.texts.i18n import N_, tr
+from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.util.escaping import one_line
 from ko_tui.util.regex import regex
 
@@ -64,22 +67,19 @@ _KEY_FIELDS = {
 
 
 class OpenFlowRules:
-    """The RuleRenderer for the flows of a ``dump``."""
+    """The RuleRenderer for the flows of a ``dump``. The ``groups`` of its node have the backends of Services."""
 
     is_counted = True
 
-    def __init__(self, dump: NodeFlows, endpoints: Sequence[Endpoint] = ()) -> None:
+    def __init__(
+        self, dump: NodeFlows, endpoints: Sequence[Endpoint] = (), groups: Sequence[OpenFlowGroup] = ()
+    ) -> None:
+        self._backends = {f"group:{group.id}": group.backends for group in groups}
         self.dump = dump
         self.owners = FlowOwners()
         self._names = names_in_flows(endpoints, {})
         self._local_names = names_by_datapath(endpoints, self._names)
         self._interfaces = dict(self._interface_names())
-
-    def rows(self, table: RuleTable[Rate]) -> TableRows[Rate]:
-        return TableRows(table.groups, self._busy_row if table.stage == BUSIEST else self.row)
-
-    def _busy_row(self, rate: Rate) -> RuleRow:
-        return replace(self.row(rate), table=table_name(stage_of(self.dump, rate.flow)))
 
     def traffic(self, rates: Sequence[Rate]) -> Traffic | None:
         return total_traffic(rates)
@@ -101,18 +101,25 @@ class OpenFlowRules:
     def row(self, rate: Rate) -> RuleRow:
         flow = rate.flow
         action, general = self._action(flow)
-        tone: Tone = "strong" if can_drop(flow, self.dump.version or DEFAULT) else "name"
+        stage = stage_of(self.dump, flow)
+        tone: Tone = "strong" if self.drops(rate) else "name"
+        if tone == "strong" and blocks_by_policy(stage):
+            tone = BLOCKED_TONE
+            action = general = text_for("effect.general.denied")
         conditions = self._conditions(flow) or [Condition(tr("any packet"))]
-        if holds_acls(stage_of(self.dump, flow)) and (bit := _SETS_VERDICT.search(flow.actions)):
+        if holds_acls(stage) and (bit := _SETS_VERDICT.search(flow.actions)):
             action = text_for(f"effect.general.{_VERDICTS[bit[1]]}")
         return self._with_origin(RuleRow(flow.priority, conditions, action, general, tone), flow)
+
+    def drops(self, rate: Rate) -> bool:
+        return can_drop(rate.flow, self.dump.version or DEFAULT)
 
     def heading(self, rate: Rate) -> str:
         flow = rate.flow
         table = tr("table {table}", table=flow.table)
         return dotted(table, priority_label(flow.priority), flow.cookie)
 
-    def card(self, rate: Rate, width: int, height: int, _marked: str) -> list[Line]:
+    def card(self, rate: Rate) -> Card:
         flow = rate.flow
         context = self.context(flow)
         terms = logical_terms(flow.match, context.for_reads())
@@ -126,19 +133,30 @@ class OpenFlowRules:
             for action in whole_actions(flow.actions)
             for item in assigned_values(action, context).items()
         ]
-        entries = [
-            CardEntry(tr("Match"), [highlight(one_line(flow.match or tr("any packet")), "openflow")]),
-            CardEntry(tr("Action"), [highlight(one_line(flow.actions), "openflow")]),
-            CardEntry(tr("Reads"), _register_items(tested, context.for_reads())),
-            CardEntry(tr("Sets"), _register_items(loaded, context)),
-        ]
-        extras = []
-        if logical := self.dump.by_cookie.get(flow.cookie):
-            extras.append(CardEntry(tr("Origin"), [[(one_line(": ".join(logical)), "")]]))
-        return fitted_card(entries, extras, width, height)
+        counter = plural(flow.packets or 0, "{count:,} packet", "{count:,} packets")
+        if flow.duration is not None:
+            counter += tr(
+                ", {bytes:,} bytes in {duration:,.0f} s", bytes=flow.bytes or 0, duration=flow.duration
+            )
+        return {
+            tr("Match"): [highlight(one_line(flow.match or tr("any packet")), "openflow")],
+            tr("Action"): [highlight(one_line(flow.actions), "openflow")],
+            tr("Group"): text_lines(*self._backend_names(flow)),
+            tr("Sets"): _register_items(loaded, context),
+            tr("Reads"): _register_items(tested, context.for_reads()),
+            tr("Origin"): text_lines(self.origin(flow)),
+            tr("Count"): text_lines("" if flow.packets is None else counter),
+        }
 
-    def references(self, _rate: Rate) -> Sequence[str]:
-        return ()
+    def origin(self, flow: OpenFlow) -> str:
+        """Return the logical flow or the other southbound row that a flow was made from; "" if there is none."""
+        row = self.dump.other_rows.get(flow.cookie)
+        return describe_object(row).strip() if row else ": ".join(self.dump.by_cookie.get(flow.cookie, ()))
+
+    def _backend_names(self, flow: OpenFlow) -> list[str]:
+        """Return the backends among which the last action of a flow chooses, if that is a group."""
+        backends = self._backends.get(flow.actions.rpartition(",")[2], ())
+        return [named_endpoint(backend, self.context(flow).names) for backend in backends]
 
     def key_names(self, flow: OpenFlow) -> dict[str, str]:
         """Return the datapath and the ports that the numbers in a match stand for, by field (ovn-architecture(7))."""
@@ -217,6 +235,8 @@ class OpenFlowRules:
             )
         if flow.actions.startswith(_FROM_TUNNEL):
             return tr("datapath and ports from the tunnel header"), ""
+        if backends := self._backend_names(flow):
+            return text_for("effect.backend", names=", ".join(backends)), text_for("effect.general.backend")
         if answer := openflow_value(flow.actions):
             return answer, tr("replies to each with its address")
         actions = whole_actions(flow.actions)

@@ -3,40 +3,43 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from msgspec import Struct, field
-from msgspec.structs import replace
 
+from ko_tui.backend.model.flows.counts import FlowCounts
 from ko_tui.backend.model.flows.owners import FlowOwners
 from ko_tui.backend.model.flows.pipeline import Pipelines, RuleTable, uuid_of
 from ko_tui.ovn.explain.actions import parsed_actions
 from ko_tui.ovn.explain.dataflow import values_first
-from ko_tui.ovn.explain.flow import explain_flow
 from ko_tui.ovn.explain.flow_effect import flow_as_stage
 from ko_tui.ovn.explain.flow_values import with_values
 from ko_tui.ovn.explain.match import MatchContext
 from ko_tui.ovn.explain.model import ExplainedStage, StageEffect
-from ko_tui.ovn.explain.rules import Twins, hint_of, holds_acls, named_sets, without_hint
+from ko_tui.ovn.explain.objects import owner_label
+from ko_tui.ovn.explain.rules import (
+    Twins,
+    blocks_by_policy,
+    hint_of,
+    holds_acls,
+    is_own_acl,
+    verdict_of,
+    without_hint,
+)
 from ko_tui.ovn.language.match_parser import parse_or_none
+from ko_tui.ovn.output.dump_flows import Traffic
 from ko_tui.ovn.output.lflow_list import Flow, parse_flow
-from ko_tui.render.flows.logical import logical_flow_lines, priority_label
+from ko_tui.render.flows.logical import priority_label
 from ko_tui.render.flows.match_summary import match_conditions
-from ko_tui.render.flows.rows import Condition, RuleRow, TableRows
-from ko_tui.render.flows.tables import dotted
-from ko_tui.render.flows.traffic import node_packets_text
-from ko_tui.render.folding import folded
+from ko_tui.render.flows.rows import BLOCKED_TONE, Condition, RuleRow
+from ko_tui.render.flows.tables import Card, dotted
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.highlight import code_line
-from ko_tui.render.lines import Line, Tone, section, text_lines
-from ko_tui.render.trace.stage_card import flow_card
+from ko_tui.render.highlight import highlight
+from ko_tui.render.lines import Tone, text_lines
+from ko_tui.render.trace.stage_card import register_pieces
 from ko_tui.texts.catalog import has_text, text_for
 from ko_tui.texts.i18n import plural, tr
+from ko_tui.util.escaping import one_line
 from ko_tui.util.regex import regex
-
-if TYPE_CHECKING:
-    from ko_tui.backend.model.flows.counts import FlowCounts
-    from ko_tui.ovn.output.dump_flows import Traffic
 
 _FAMILIES = {"IPv4": regex(r"\bip4\b"), "IPv6": regex(r"\bip6\b")}
 _REASON = regex(r"(?:: |：).*")  # after the verdict of a built-in ACL, whose match shows the same
@@ -66,9 +69,6 @@ class LogicalRules(Struct):
     def uuids(self, rules: Sequence[Twins]) -> list[str]:
         return [uuid_of(line) for twins in rules for line in twins]
 
-    def rows(self, table: RuleTable[Twins]) -> TableRows[Twins]:
-        return TableRows(table.groups, self.row)
-
     def row(self, twins: Twins) -> RuleRow:
         flows = flows_of(twins)
         flow = flows[0]
@@ -80,13 +80,16 @@ class LogicalRules(Struct):
         text = with_values(effect.key, effect.text, parsed_actions(flow.actions, self.pipelines.version))
         if holds_acls(flow.stage):
             text = tr("no verdict") if effect.key == "no_rule_in_tier" else _REASON.sub("", text)
+        is_blocked = effect.key in _LOSSES and blocks_by_policy(flow.stage)
+        if is_blocked and effect.key == "drop":
+            text = general = text_for("effect.general.denied")
         is_taken = any(twin.uuid in self.pipelines.taken for twin in flows)
         return RuleRow(
             flow.priority,
             _conditions(flows, self._context(flow).for_reads()),
             general if effect.key in (*_ACL_VERDICTS, "connected") else text,  # the conditions have the rest
             general or effect.text,
-            _tone(effect),
+            BLOCKED_TONE if is_blocked else _tone(effect),
             owners=list(filter(None, [self.owners.of(flow)])),
             sign=(glyphs().filled if is_taken else " ", "accent"),
         )
@@ -104,49 +107,67 @@ class LogicalRules(Struct):
             parts.append(tr("IPv4 or IPv6"))
         return dotted(*parts)
 
-    def card(self, twins: Twins, width: int, height: int, marked: str) -> list[Line]:
-        flow = self._taken_first(twins)[0]
+    def card(self, twins: Twins) -> Card:
+        flow, *others = self._taken_first(twins)
         if not flow.known:
-            return folded(text_lines(flow.raw.strip()), width)
+            return {tr("Flow"): text_lines(flow.raw.strip())}
         stage = self._stage(flow)
-        if owner := self.owners.of(flow):
-            stage.objects = [owner]
-        nodes = text_lines(dotted(*self._node_packets(twins)))
-        return flow_card(stage, width, height, marked, nodes)
+        return {
+            tr("Match"): [highlight(one_line(flow.match), "match")],
+            tr("Action"): [highlight(one_line(flow.actions), "actions")],
+            tr("Nodes"): text_lines(*self._node_packets(twins)),
+            tr("Sets"): [register_pieces(register, "") for register in values_first(stage)],
+            tr("Reads"): [register_pieces(register, "") for register in stage.reads],
+            tr("Owner"): text_lines(owner_label(self.owners.of(flow)), stage.use),
+            tr("Also"): [highlight(one_line(twin.match), "match") for twin in others],
+        }
+
+    def drops(self, twins: Twins) -> bool:
+        flow = flows_of(twins[:1])[0]
+        return flow.known and verdict_of(flow.stage, flow.actions, self.pipelines.version) in (
+            "drop",
+            "reject",
+        )
+
+    def hit_table(self, tables: Sequence[RuleTable[Twins]], *, uses_counts: bool) -> RuleTable[Twins]:
+        """Return the table to open on: where policies drop packets, else where they are hit, else where any rule is.
+
+        Of equal tables, it is the last with policies, or else the first.
+        """
+
+        def rank(index: int) -> tuple[float, ...]:
+            table = tables[index]
+            has_policies = holds_acls(table.stage) or table.stage == "lr_in_policy"
+            rules = table.rules if uses_counts else []
+            own = list(filter(is_own_acl, rules)) if has_policies else []
+            dropped, decided, passed = (
+                self.traffic(some) or Traffic(0, None) for some in (list(filter(self.drops, own)), own, rules)
+            )
+            hits = (dropped.per_second or 0.0, dropped.packets, decided.packets, bool(passed.packets))
+            return *hits, has_policies, index if has_policies else -index
+
+        return tables[max(range(len(tables)), key=rank)]
 
     def _node_packets(self, twins: Twins) -> list[str]:
-        """Return the packets of a rule on each node that was read, the busiest first."""
+        """Return the packets of a rule on each node that has it, the busiest first, and the number of the others."""
         if self.counts is None:
             return []
         packets = self.counts.by_node(self.uuids([twins]))
-        nodes = sorted(self.counts.nodes, key=lambda node: (-packets.get(node, -1), node))
-        return [f"{node}: {node_packets_text(packets.get(node))}" for node in nodes]
-
-    def references(self, twins: Twins) -> list[str]:
-        flow = self._taken_first(twins)[0]
-        stage = self._stage(flow)
-        registers = [register.name for register in (*stage.reads, *values_first(stage))]
-        return list(dict.fromkeys([*registers[:1], *named_sets(flow.match), *registers]))
-
-    def explanation(self, twins: Twins) -> list[Line]:
-        """Return all that is known about a rule, for a screen of its own."""
-        flow, *others = self._taken_first(twins)
-        version = self.pipelines.version
-        explained = explain_flow(
-            flow.stage, flow.match, flow.actions, priority=flow.priority, version=version
-        )
-        lines = logical_flow_lines(replace(explained, uuid=flow.uuid), flow.match, self.owners.of(flow))
-        twin_lines = []
-        for twin in others:
-            twin_lines += [code_line(twin.match, "match"), code_line(twin.actions, "actions")]
-        return [
-            *lines,
-            *section(tr("Nodes"), text_lines(*self._node_packets(twins), indent=" ")),
-            *section(tr("Other flows of this rule"), twin_lines),
+        texts = [
+            plural(count, "{node}: {count:,} packet", "{node}: {count:,} packets", node=node)
+            for node, count in sorted(packets.items(), key=lambda item: (-item[1], item[0]))
         ]
+        if others := len(self.counts.nodes) - len(packets):
+            texts.append(plural(others, "not installed on {count} node", "not installed on {count} nodes"))
+        return texts
 
     def _taken_first(self, twins: Twins) -> list[Flow]:
-        return sorted(flows_of(twins), key=lambda flow: flow.uuid not in self.pipelines.taken)
+        """Return the flows of a rule: first the one that a traced packet matched, then by their packets."""
+        counts = self.counts or FlowCounts()
+        return sorted(
+            flows_of(twins),
+            key=lambda flow: (flow.uuid not in self.pipelines.taken, -counts.by_node([flow.uuid]).total()),
+        )
 
     def _context(self, flow: Flow) -> MatchContext:
         return MatchContext(self.pipelines.version, flow.stage, self.pipelines.names.for_match(flow.match))

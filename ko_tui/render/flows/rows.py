@@ -9,16 +9,19 @@ from typing import Generic, NamedTuple, TypeVar
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.ovn.explain.labels import short_label
 from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.ovn.explain.rule_groups import RuleGroup
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Piece, Tone
+from ko_tui.render.outcome import outcome_sign
 from ko_tui.texts.i18n import tr
 
 R = TypeVar("R")
 
+_, BLOCKED_TONE = outcome_sign(Outcome.BLOCKED)
 NEIGHBOURS = 3  # rows on each side with which a row is compared
 
 
@@ -48,7 +51,6 @@ class RuleRow(Struct, frozen=True):
     tone: Tone = ""
     owners: Sequence[ObjectRef] = ()
     warning: str | None = None
-    table: str | None = None  # in a list of flows from several tables
     sign: Piece = (" ", "")
 
     @property

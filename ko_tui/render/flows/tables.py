@@ -9,24 +9,25 @@ from rich.cells import cell_len
 
 from ko_tui.backend.model.flows.owners import FlowOwners
 from ko_tui.backend.model.flows.pipeline import RuleTable
-from ko_tui.ovn.explain.catalogue import meaning_of, section_text
+from ko_tui.ovn.explain.catalogue import meaning_of, purpose_parts, section_text
+from ko_tui.ovn.explain.rules import blocks_by_policy
 from ko_tui.ovn.output.dump_flows import Traffic
-from ko_tui.render.flows.logical import purpose_lines
-from ko_tui.render.flows.rows import RuleRow, TableRows
-from ko_tui.render.folding import fold
-from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import Line, Piece, cut, padded, plain, short_count
+from ko_tui.render.flows.rows import BLOCKED_TONE, RuleRow
+from ko_tui.render.folding import fold, with_ellipsis
+from ko_tui.render.glyphs import adapt_glyphs, glyphs
+from ko_tui.render.lines import Line, Piece, cut, padded, plain, short_count, text_lines
 from ko_tui.render.trace.rail import table_name
 from ko_tui.texts.i18n import tr
 
-R = TypeVar("R")
+R_contra = TypeVar("R_contra", contravariant=True)
+Card = dict[str, Sequence[Line]]  # the items beside each label
 
+LABEL_CELLS = 7
 NAME_CELLS = 15
 MIN_STAGE_CELLS = 12  # from which OVN's name of a table is shown beside ours
-WHOLE_PURPOSE_FROM = 100  # cells
 
 
-class RuleRenderer(Protocol[R]):
+class RuleRenderer(Protocol[R_contra]):
     """Describes the rules of one language: logical flows or OpenFlow."""
 
     owners: FlowOwners
@@ -35,26 +36,23 @@ class RuleRenderer(Protocol[R]):
     def is_counted(self) -> bool:
         """Whether the counters of the flows were read."""
 
-    def traffic(self, rules: Sequence[R], /) -> Traffic | None:
+    def traffic(self, rules: Sequence[R_contra], /) -> Traffic | None:
         """Return the packets of some rules together; None if they have no counter."""
 
-    def uuids(self, rules: Sequence[R], /) -> list[str]:
+    def uuids(self, rules: Sequence[R_contra], /) -> list[str]:
         """Return the first digits of the UUIDs of their logical flows."""
 
-    def rows(self, table: RuleTable[R]) -> TableRows[R]:
-        """Return the rows of a table."""
-
-    def row(self, rule: R, /) -> RuleRow:
+    def row(self, rule: R_contra, /) -> RuleRow:
         """Return the row of a rule."""
 
-    def heading(self, rule: R, /) -> str:
+    def heading(self, rule: R_contra, /) -> str:
         """Return the title of its card."""
 
-    def card(self, rule: R, width: int, height: int, marked: str, /) -> list[Line]:
-        """Return its details in the given size. ``marked`` is one of its references."""
+    def card(self, rule: R_contra, /) -> Card:
+        """Return its details, the flow first."""
 
-    def references(self, rule: R, /) -> Sequence[str]:
-        """Return the registers, port groups and address sets that it uses."""
+    def drops(self, rule: R_contra, /) -> bool:
+        """Return whether it drops or rejects its packets, itself or by its verdict."""
 
 
 def table_row(table: RuleTable[Any], width: int, *, count_width: int, counters: Sequence[str] = ()) -> Line:
@@ -69,7 +67,7 @@ def table_row(table: RuleTable[Any], width: int, *, count_width: int, counters: 
         stage = padded(cut(f" {table.stage}", room - NAME_CELLS, middle=True), room - NAME_CELLS)
         room = NAME_CELLS
     return [
-        (f"{'' if table.number is None else table.number:>2}", "dim"),
+        (f"{table.number:>2}", "dim"),
         (glyphs().filled if table.taken else " ", "accent"),
         (padded(cut(name, room), room), "dim" if table.is_idle else ""),
         (stage, "dim"),
@@ -80,7 +78,9 @@ def table_row(table: RuleTable[Any], width: int, *, count_width: int, counters: 
 def _counter(table: RuleTable[Any], name: str) -> Piece:
     count = getattr(table, name)
     text = short_count(count) if count or (count == 0 and name == "packets") else ""
-    return (f"{text:>6}", "warn") if name == "drops" else (f"{text:>5}", "" if count else "dim")
+    if name == "drops":
+        return f"{text:>6}", BLOCKED_TONE if blocks_by_policy(table.stage) else "warn"
+    return f"{text:>5}", "" if count else "dim"
 
 
 def counter_headings(counters: Sequence[str], width: int) -> Line:
@@ -89,16 +89,26 @@ def counter_headings(counters: Sequence[str], width: int) -> Line:
     return [(" " * (width - cell_len(titles)) + titles, "dim")]
 
 
-def table_details(stage: str, width: int, _height: int) -> list[Line]:
-    """Return the explanation of a table in rows of at most ``width`` cells: all of it if they are wide."""
+def table_card(stage: str) -> Card:
+    """Return the purpose of a table, then the notes on it."""
     meaning = meaning_of("stages", stage)
-    parts = purpose_lines(stage)
-    if purpose := section_text("oftables", stage):
-        parts = [[(purpose, "")]]
-    elif meaning is not None and width < WHOLE_PURPOSE_FROM:
-        parts = [[(meaning.summary, "")], [(tr("Kube-OVN: "), "dim"), (meaning.kube_ovn, "")]]
-    lines = [[(text.lstrip(" "), tone) for text, tone in part] for part in parts]
-    return [row for line in lines for row in fold(line, width, hanging=0)]
+    if meaning is None:
+        return {tr("Table"): text_lines(section_text("oftables", stage) or "")}
+    notes = [f"{label}{text}" for label, text in purpose_parts(meaning)]
+    return {tr("Table"): text_lines(meaning.summary), "": text_lines(*notes[2:], *notes[:2], tone="dim")}
+
+
+def card_lines(card: Card, width: int, height: int) -> list[Line]:
+    """Return a card in the given size. Items without a label get a row each. An ellipsis marks that there is more."""
+    rows: list[Line] = []
+    for label, items in card.items():
+        pieces = [piece for item in items for piece in ((f" {glyphs().dot} ", "dim"), *item)][1:]
+        for line in filter(None, [pieces] if label else items):
+            adapted = [(adapt_glyphs(text), tone) for text, tone in line]
+            rows += fold([(padded(label, LABEL_CELLS), "dim"), *adapted], width, hanging=LABEL_CELLS)
+    if len(rows) > height > 0:
+        rows[height - 1] = with_ellipsis(rows[height - 1], width)
+    return rows[:height]
 
 
 def dotted(*parts: str) -> str:

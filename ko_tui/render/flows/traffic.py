@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ko_tui.render.lines import short_count
-from ko_tui.texts.i18n import plural, tr
+from ko_tui.texts.i18n import tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.model.flows.counts import FlowCounts
@@ -19,13 +19,6 @@ def packets_text(traffic: Traffic | None) -> str:
     return f"{traffic.packets:,}" if traffic.packets < 1_000_000 else short_count(traffic.packets)
 
 
-def node_packets_text(packets: int | None) -> str:
-    """Return the packets of a flow on one node. ``packets`` is None if the node does not have the flow."""
-    return (
-        tr("not installed") if packets is None else plural(packets, "{count:,} packet", "{count:,} packets")
-    )
-
-
 def rate_text(per_second: float | None) -> str:
     """Return packets per second in at most six cells. An unknown rate is blank."""
     if per_second is None:
@@ -36,9 +29,13 @@ def rate_text(per_second: float | None) -> str:
 
 
 def nodes_read_text(counts: FlowCounts | None) -> str:
-    """Return on how many nodes the packets were counted, for the title of a panel."""
+    """Return where the packets were counted, for the title of a panel."""
     if counts is None:
         return tr("counting packets")
     if not counts.nodes:
         return tr("packets not read")
+    if len(counts.nodes) == 1:
+        return tr("packets on {node}", node=next(iter(counts.nodes)))
+    if len(counts.nodes) == counts.total_nodes:
+        return tr("packets on all nodes")
     return tr("packets on {count:,} of {total:,} nodes", count=len(counts.nodes), total=counts.total_nodes)

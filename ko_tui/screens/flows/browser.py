@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Generic, TypeVar
 
 from textual.widget import Widget
@@ -12,6 +12,7 @@ from ko_tui.backend.model.flows.pipeline import RuleTable
 from ko_tui.render.flows.tables import RuleRenderer
 from ko_tui.render.lines import Piece
 from ko_tui.screens.frame.base import BaseScreen
+from ko_tui.screens.frame.tasks import TYPING_PAUSE
 from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_view import LineView
@@ -34,7 +35,7 @@ BROWSER_COMMANDS = (
         N_("drops"),
         action="only_drops",
     ),
-    Command("flows.unfold", Shortcut.UNFOLD, N_("Unfold or fold similar rules")),
+    Command("flows.unfold", Shortcut.UNFOLD, N_("Show all rules, or fold those without packets")),
     object_command("flows"),
 )
 
@@ -50,8 +51,6 @@ class BrowserScreen(BaseScreen, Generic[R]):
         "▲": N_("not from OVN"),
         "-": N_("not on any node that was read"),
     }
-    stage_of_drops = ""  # the table to select when only drops are shown
-    is_jump = False  # a cross reference opened it with its filter, so Esc returns at once
 
     def __init__(self, renderer: RuleRenderer[R], stage: str, text: str) -> None:
         super().__init__()
@@ -68,9 +67,16 @@ class BrowserScreen(BaseScreen, Generic[R]):
         """Show the loaded flows that match ``text``."""
         raise NotImplementedError
 
-    def explain_rule(self, rule: R, /) -> None:
-        """Open all that is known about a rule."""
-        raise NotImplementedError
+    def search(
+        self, find: Callable[[], Sequence[RuleTable[R]]], show: Callable[[Sequence[RuleTable[R]]], None]
+    ) -> None:
+        """Run a slow filter in a thread. The rows of the previous filter stay only while the user is typing."""
+        pause = TYPING_PAUSE if self.typing else 0
+        if not self.typing:
+            self.browser.show((), empty=tr("Searching the flows…"))
+        self.run_task(
+            "filter", lambda _, cancel: [] if cancel.wait(pause) else find(), show, label=tr("filtering")
+        )
 
     def body(self) -> Iterable[Widget]:
         yield self.browser
@@ -82,10 +88,13 @@ class BrowserScreen(BaseScreen, Generic[R]):
         return self.browser.rules if self.in_rules else self.browser.tables
 
     def hints(self) -> Sequence[tuple[str, str]]:
-        return (("enter", tr("open")),)
+        rules = self.browser.rules
+        enter = ("enter", tr("close") if self.browser.is_open else tr("open"))
+        unfold = (self.first_keys().get("unfold", ""), tr("fold") if rules.shows_all else tr("unfold"))
+        return enter, unfold
 
     def facts(self) -> list[Piece]:
-        if not self.taken_at:
+        if not self.taken_at or "filter" in self.tasks:
             return []
         if not (self.text or self.only_drops):
             return [(plural(self.total, "{count:,} flow", "{count:,} flows"), "")]
@@ -103,6 +112,7 @@ class BrowserScreen(BaseScreen, Generic[R]):
         """Give the rules the room that the tables do not need, and look up their owners around the cursor."""
         lists_results = self.text and (len(self.shown) != 1 or self.typing) and not self._entered_rules
         self.browser.set_class(self.in_rules and not lists_results, "-only-rules")
+        self.browser.show_details()
         rules = self.browser.rules
         owners = rules.renderer.owners
         uuids = sorted(set(rules.renderer.uuids(rules.nearby_rules())) - owners.requested)
@@ -131,6 +141,9 @@ class BrowserScreen(BaseScreen, Generic[R]):
     hiding_filter = filter_text
 
     def filter_changed(self, text: str) -> None:
+        if text == self.text and "filter" not in self.tasks:
+            self.show_details()
+            return
         if self.text and not text and not self.typing:
             self.keep_table()
         self.text = text
@@ -164,16 +177,18 @@ class BrowserScreen(BaseScreen, Generic[R]):
         if not self.in_rules:
             self._entered_rules = True
             self.set_focus(rules)
+        elif rules.position is None:
+            self.action_unfold()
         elif len(rules.selected) > 1:
-            rules.toggle_group()
-        elif (rule := self.selected_rule()) is not None:
-            self.explain_rule(rule)
+            rules.toggle_group(rules.position.group)
+        else:
+            self.browser.is_open = not self.browser.is_open
+        self.show_details()
+        self.refresh_bindings()
 
     def action_only_drops(self) -> None:
         self.keep_table()
         self.only_drops = not self.only_drops
-        if self.only_drops:
-            self.stage = self.stage_of_drops or self.stage
         if self.taken_at:
             self.apply_filter()
 
@@ -184,17 +199,25 @@ class BrowserScreen(BaseScreen, Generic[R]):
         return tr("No match for {text!r}. Esc clears the filter.", text=self.text) if self.text else ""
 
     def action_unfold(self) -> None:
-        self.browser.rules.toggle_all()
+        rules = self.browser.rules
+        before = len(rules.contents)
+        rules.toggle_all()
+        if len(rules.contents) == before:
+            self.notices.explain_key(tr("All rules of this table are shown."))
+        self.show_details()
+        self.refresh_bindings()
 
     def action_other_pane(self) -> None:
         self.set_focus(self.browser.tables if self.in_rules else self.browser.rules)
 
     async def action_back(self) -> None:
-        if self._entered_rules and not self.back_clears_filter():
+        if self.browser.is_open:
+            self.browser.is_open = False
+            self.show_details()
+            self.refresh_bindings()
+        elif self._entered_rules and not self.back_clears_filter():
             self.set_focus(self.browser.tables)
         elif self.only_drops and not self.back_clears_filter():
             self.action_only_drops()
-        elif self.is_jump and not self.back_clears_filter():
-            await self.app.pop_screen()
         else:
             await super().action_back()

@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
 from textual.widget import Widget
-from textual.widgets import Static
 
 from ko_tui.backend.access.cluster.cache import Cached
+from ko_tui.backend.model.flows.counts import FlowCounts, datapath_packets
 from ko_tui.backend.model.flows.logical import DatapathInfo, datapaths, flow_counts, has_all_flows
 from ko_tui.backend.model.flows.openflow import ovs_nodes
 from ko_tui.backend.model.unread import read_or
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.render.columns import Column
+from ko_tui.render.flows.traffic import nodes_read_text
 from ko_tui.screens.flows.datapath_links import datapath_object, sbctl_command
 from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.flows.logical_filter import FlowSearch
@@ -25,7 +27,6 @@ from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.clock import now
 from ko_tui.util.short_names import matching_names
 from ko_tui.widgets.commands import Command, logs_command, object_command
-from ko_tui.widgets.content import FoldedText
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.panel import Panel
 
@@ -34,18 +35,12 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.source import Cancel
     from ko_tui.screens.frame.links import ObjectLookup
 
-LEGEND = {
-    "switch": N_("A Subnet: applies policies and Services, then delivers by MAC."),
-    "router": N_("A VPC: routes between subnets, and applies NAT."),
-    "node": N_("Its OpenFlow: the logical flows as Open vSwitch runs them."),
-}
-
 
 class NodeRow(NamedTuple):
     """A node, with the columns of a datapath."""
 
     name: str
-    kubernetes: str = ""
+    kubernetes: str = "OpenFlow"
     kind: str = "node"
     uuid: str = ""
     tunnel_key: int = 0
@@ -55,7 +50,7 @@ Place = DatapathInfo | NodeRow
 
 
 class PipelineScreen(TableScreen[Place]):
-    """Every datapath with its Kubernetes object and its number of flows, and every node."""
+    """Every datapath with its Kubernetes object, its flows and packets, and every node."""
 
     mode = "flows"
     enter_hint = N_("open")
@@ -72,6 +67,7 @@ class PipelineScreen(TableScreen[Place]):
         super().__init__()
         self.counts: dict[str, int] = {}  # of flows, by the UUID of a datapath
         self.matching: dict[str, int] = {}  # the same for the flows that match the filter
+        self.packets: Counter[int] | None = None  # by tunnel key, once they were read
         self._search = FlowSearch()
         self._pending_args = ""  # applied once the datapaths are listed
 
@@ -83,8 +79,6 @@ class PipelineScreen(TableScreen[Place]):
             id="datapaths",
         )
         yield Panel(table, title=tr(self.list_title), id="datapaths-panel")
-        legend = FoldedText([[(f"{kind:8}", "accent"), (tr(text), "")] for kind, text in LEGEND.items()])
-        yield Panel(Static(legend), title=tr("Kinds"), id="kinds-panel")
 
     def _columns(self) -> list[Column[Place]]:
         return [
@@ -101,16 +95,25 @@ class PipelineScreen(TableScreen[Place]):
                 key=lambda row: self.counts.get(row.uuid, 0),
             ),
             Column(
+                N_("PACKETS"), self._packet_count, "", 7, 13, right=True, key=self._packets_of, is_id=True
+            ),
+            Column(
                 N_("TUNNEL KEY"),
                 lambda row: str(row.tunnel_key or ""),
                 "dim",
                 10,
-                11,
+                10,
                 rank=3,
                 right=True,
                 key=lambda row: row.tunnel_key,
             ),
         ]
+
+    def _packets_of(self, row: Place) -> int:
+        return (self.packets or Counter())[row.tunnel_key]
+
+    def _packet_count(self, row: Place) -> str:
+        return f"{self._packets_of(row):,}" if self.packets is not None and row.uuid else ""
 
     def _flow_count(self, datapath: Place) -> str:
         total = self.counts.get(datapath.uuid)
@@ -141,6 +144,31 @@ class PipelineScreen(TableScreen[Place]):
         if args := self._pending_args:
             self._pending_args = ""
             self.apply_args(args)
+        self._count_packets()
+
+    def on_screen_resume(self) -> None:
+        if self.packets is None:
+            self._count_packets()
+
+    def _count_packets(self) -> None:
+        """Read the packets of each datapath, unless the list is only passed on the way to one."""
+        if self._datapaths and self.app.screen is self:
+            self.query_one(Panel).set_titles(tr(self.list_title), nodes_read_text(None))
+            self.run_task(
+                "packets",
+                datapath_packets,
+                lambda result: self._show_packets(*result),
+                on_error=lambda _: self._show_packets(Counter(), FlowCounts()),
+            )
+
+    def _show_packets(self, packets: Counter[int], reading: FlowCounts) -> None:
+        """Show the packets. The first reading selects the busiest datapath, unless the user has chosen a row."""
+        is_untouched = self.packets is None and not (self.table.cursor or self.filter_text())
+        self.packets = packets if reading.nodes else None
+        self.query_one(Panel).set_titles(tr(self.list_title), nodes_read_text(reading))
+        self.table.show(self.table.rows)
+        if is_untouched and (rows := self.table.shown()):
+            self.table.move_to(rows.index(max(rows, key=self._packets_of)))
 
     def _show_counts(self, counts: Cached[dict[str, int]]) -> None:
         self.counts = counts.value

@@ -9,7 +9,7 @@ from ko_tui.backend.model.flows.owners import find_owners
 from ko_tui.backend.model.flows.pipeline import TracedFlows, build_pipelines, cached_endpoints
 from ko_tui.backend.model.names.port_group_owners import policy_port_groups
 from ko_tui.render.flows.pipeline import LogicalRules
-from ko_tui.render.flows.rows import Position
+from ko_tui.render.flows.rows import Position, TableRows
 from ko_tui.render.trace.rail import table_name
 
 if TYPE_CHECKING:
@@ -54,7 +54,7 @@ def _row_texts(rules: LogicalRules) -> dict[bytes, str]:
     """Return what the screen shows for each line of lflow-list: its table, the row of its group, and its own row."""
     texts: dict[bytes, str] = {}
     for table in rules.pipelines.tables:
-        rows = rules.rows(table)
+        rows = TableRows(table.groups, rules.row)
         for index, group in enumerate(table.groups):
             heading = f"{table_name(table.stage)} {rows.row(Position(index)).text}"
             for member, rule in enumerate(group.rules):

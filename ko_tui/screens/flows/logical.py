@@ -9,22 +9,21 @@ from typing import TYPE_CHECKING, ClassVar
 from msgspec.structs import replace
 
 from ko_tui.backend.model.flows.counts import CountedFlows, FlowCounts, openflow_selector
-from ko_tui.backend.model.flows.logical import DatapathInfo, known_datapaths, logical_flows
+from ko_tui.backend.model.flows.logical import DatapathInfo, logical_flows
 from ko_tui.backend.model.flows.openflow import ovs_nodes
 from ko_tui.backend.model.flows.owners import FlowOwners, find_owners
 from ko_tui.backend.model.flows.pipeline import Pipelines, RuleTable, TracedFlows, uuid_of
-from ko_tui.backend.model.flows.subjects import Subjects, find_subjects, nodes_of_match, set_members
-from ko_tui.ovn.explain.dataflow import OUTPORT, is_register
-from ko_tui.ovn.explain.labels import object_label
+from ko_tui.backend.model.flows.subjects import Subjects, find_subjects, nodes_of_match
 from ko_tui.ovn.explain.objects import owner_label
-from ko_tui.ovn.explain.rules import Twins, holds_acls
+from ko_tui.ovn.explain.rules import Twins
 from ko_tui.render.flows.pipeline import LogicalRules, flows_of
-from ko_tui.render.flows.traffic import node_packets_text, nodes_read_text
-from ko_tui.render.lines import Piece, named, table_lines
+from ko_tui.render.flows.rows import Position
+from ko_tui.render.flows.traffic import nodes_read_text
+from ko_tui.render.lines import Piece, named
 from ko_tui.screens.flows.browser import BROWSER_COMMANDS, BrowserScreen
 from ko_tui.screens.flows.datapath_links import datapath_object, sbctl_command
 from ko_tui.screens.flows.loaded_flows import MAX_DESCRIBED_FLOWS, LoadedFlows, load_flows
-from ko_tui.screens.flows.logical_filter import dropping, flow_test
+from ko_tui.screens.flows.logical_filter import flow_test
 from ko_tui.screens.frame.flow_counter import FlowCounter
 from ko_tui.screens.frame.tasks import TYPING_PAUSE
 from ko_tui.texts.i18n import N_, tr
@@ -40,7 +39,6 @@ if TYPE_CHECKING:
     from ko_tui.screens.frame.links import ObjectLookup
 
 MAX_COOKIES = 50  # rules of a group whose OpenFlow flows are selected by cookie; with more, their table opens
-NODE_SIGN = "node: "
 
 
 class FlowsScreen(BrowserScreen[Twins]):
@@ -52,24 +50,11 @@ class FlowsScreen(BrowserScreen[Twins]):
         Command(
             "flows.openflow",
             Shortcut.OPENFLOW,
-            N_("Show its OpenFlow flows on a node"),
+            N_("Show its OpenFlow flows on the busiest node"),
             N_("OpenFlow"),
             action="on_node",
         ),
         *BROWSER_COMMANDS,
-        Command(
-            "flows.setter",
-            Shortcut.SETTER,
-            N_("List the flows that set the marked register"),
-            action="follow('sets')",
-        ),
-        Command(
-            "flows.reader",
-            Shortcut.READER,
-            N_("List the flows that read it, or the members of a set"),
-            action="follow('reads')",
-        ),
-        Command("flows.register", Shortcut.MARK, N_("Mark the next register, port group or address set")),
     )
 
     def __init__(
@@ -80,9 +65,8 @@ class FlowsScreen(BrowserScreen[Twins]):
         self.datapath = datapath
         self.activity = tr("fetching the flows of {name}", name=datapath.name)
         self._traced = traced or TracedFlows()
-        self._offered_nodes: list[str] = []
-        self._node_filter = ""  # for the OpenFlow flows of the node that is chosen
         self._counter = FlowCounter(self, self._show_counts)
+        self._guess = ""  # the table that was selected before the packets were counted
         self._subjects_by_text: dict[str, Subjects] = {}
 
     @property
@@ -102,31 +86,23 @@ class FlowsScreen(BrowserScreen[Twins]):
         super().set_up()
         self._counter.start()
 
-    def hints(self) -> Sequence[tuple[str, str]]:
-        if not self.in_rules:
-            return super().hints()
-        keys = self.first_keys()
-        follow = " ".join(keys.get(name, "") for name in ("mark", "setter", "reader"))
-        return (*super().hints(), (follow, tr("register")))
-
     def crumbs(self) -> Sequence[str]:
         pods = [endpoint.display_key for endpoint in self.subjects.endpoints]
         return (self.datapath.name, named(pods, 1) if pods != [self.text] else "")
 
     def facts(self) -> list[Piece]:
-        if self.text and self.total > MAX_DESCRIBED_FLOWS:
+        if self.text and not self._is_small:
             return [*super().facts(), (tr("descriptions not searched"), "dim")]
         return super().facts()
 
     def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> LoadedFlows:
-        if self.is_jump and not fresh:
-            return self.loaded
         flows = logical_flows(session, self.datapath.name, refresh=fresh, cancel=cancel)
         return load_flows(session, flows, self.datapath, self._traced, cancel)
 
     def show_result(self, result: LoadedFlows) -> None:
         self.keep_table()
         self.loaded = result
+        result.rules.counts = self._counter.counts
         self.browser.rules.renderer = result.rules
         self.total = self.pipelines.count
         self._counter.read()
@@ -150,7 +126,7 @@ class FlowsScreen(BrowserScreen[Twins]):
             return
         for index in table.taken:
             if any(flow.uuid == self._traced.uuids[0] for flow in _flows(table.groups[index].rules)):
-                self.browser.rules.select(index)
+                self.browser.rules.fold(Position(index))
 
     def apply_filter(self) -> None:
         """Show the flows that contain the text at once, and add those of the pods it names once they are known."""
@@ -170,72 +146,72 @@ class FlowsScreen(BrowserScreen[Twins]):
         parsed = read_filter(self.text)
         self.prompt.show_filter_status(parsed.problem)
         self.browser.rules.pattern = parsed.pattern
-        if is_register(self.text):
-            self.browser.followed = self.text
         test = flow_test(self.text, self.subjects.names, self.loaded.row_texts)
+        drops = self.loaded.rules.drops
         search = partial(
-            self.pipelines.matching, dropping(test, self.pipelines.version) if self.only_drops else test
+            self.pipelines.matching, (lambda line: test(line) and drops((line,))) if self.only_drops else test
         )
         if not (parsed.words or self.only_drops):
             self._show(self.pipelines.tables)
-        elif self.total <= MAX_DESCRIBED_FLOWS:
+        elif self._is_small:
             self._show(search())
         else:
-            self.run_task(
-                "filter", lambda _, cancel: [] if cancel.wait(TYPING_PAUSE) else search(), self._show
-            )
+            self.search(search, self._show)
+
+    @property
+    def _is_small(self) -> bool:
+        """Whether it has few enough flows to describe them all, and to count the packets of all its tables."""
+        return self.total <= MAX_DESCRIBED_FLOWS
 
     def _show(self, tables: Sequence[RuleTable[Twins]]) -> None:
         self.shown = tables
-        if self._counts_all_tables and self.loaded.rules.is_counted:
-            counted = ((table, self.loaded.rules.traffic(table.rules)) for table in tables)
+        rules = self.loaded.rules
+        if self.only_drops and self._is_small and rules.is_counted:
+            counted = ((table, rules.traffic(table.rules)) for table in tables)
             tables = [
                 replace(table, packets=traffic.packets if traffic else None) for table, traffic in counted
             ]
         empty = self.why_empty() or tr("This switch or router has no flows.")
         stages = [table.stage for table in tables]
-        stage = next(
-            (stage for stage in (self.text, self.stage) if stage in stages), _stage_of_policies(stages)
-        )
-        self.browser.show(
-            tables, self._other_datapaths(), total=len(self.pipelines.tables), stage=stage, empty=empty
-        )
+        stage = next((stage for stage in (self.text, self.stage) if stage in stages), "")
+        if not stage and tables:
+            stage = rules.hit_table(tables, uses_counts=self._is_small).stage
+            self._guess = "" if rules.is_counted else stage
+        self._mark_counts()
+        self.browser.show(tables, total=len(self.pipelines.tables), stage=stage, empty=empty)
         self.update_title()
         self.show_details()
 
-    def _other_datapaths(self) -> list[DatapathInfo]:
-        """Return the other switches and routers of the pods that the filter names."""
-        if self.session is None:
-            return []
-        names = self.subjects.datapaths - {self.datapath.name}
-        return [datapath for datapath in known_datapaths(self.session) if datapath.name in names]
-
     def show_details(self) -> None:
-        super().show_details()
-        self._watch_counts()
-
-    @property
-    def _counts_all_tables(self) -> bool:
-        return self.only_drops and self.total <= MAX_DESCRIBED_FLOWS
-
-    def _watch_counts(self) -> None:
-        """Count the packets of the selected table; of all tables while their drops are listed."""
+        """Also count the packets: of all tables, or in a large datapath of the selected one."""
         rule = self.browser.rules.current
-        self._counter.match = flows_of(rule)[0].match if rule else ""
-        position = None if self._counts_all_tables else _position(self.browser.table)
-        self._counter.watch(CountedFlows(self.datapath.uuid, position) if rule else None)
-        self.browser.counted_on = nodes_read_text(self._counter.counts)
-        self.browser.show_title()
+        if rule is not None:
+            self._counter.match = flows_of(rule)[0].match
+        if self.browser.table is not None:
+            position = None if self._is_small else _position(self.browser.table)
+            self._counter.watch(CountedFlows(self.datapath.uuid, position))
         if self.loaded.rules.counts is not self._counter.counts:
-            self.loaded.rules.counts = self._counter.counts
-            self.browser.rules.lines_changed()
-            self.browser.show_details()
+            self._mark_counts()
+            self.browser.show_rules()
+        super().show_details()
+
+    def _mark_counts(self) -> None:
+        """Pass the last reading on. Rules count as idle only if no node failed, and a filter shows all its rules."""
+        counts = self.loaded.rules.counts = self._counter.counts
+        self.browser.counted_on = nodes_read_text(counts)
+        is_whole = counts is not None and bool(counts.nodes) and not counts.error
+        self.browser.rules.folds_idle = is_whole and not (self.text or self.only_drops)
 
     def _show_counts(self) -> None:
-        self._watch_counts()
-        if self._counts_all_tables:
-            self.keep_table()
-            self._show(self.shown)
+        """Show a new reading. The first one moves the cursor to what is hit, unless the user has moved it."""
+        self._mark_counts()
+        if "filter" in self.tasks:
+            return
+        self.keep_table()
+        if self.stage == self._guess and (self.text or not self.in_rules):
+            self.stage = ""
+        self._guess = ""
+        self._show(self.shown)
 
     def add_owners(self, added: FlowOwners) -> None:
         """Also let the filter find the flows by their owners."""
@@ -243,62 +219,6 @@ class FlowsScreen(BrowserScreen[Twins]):
         for line, text in self.loaded.row_texts.items():
             if uuid_of(line) in added.rows:
                 self.loaded.row_texts[line] = f"{text} {owner_label(added.of(flows_of((line,))[0]))}"
-
-    def activate_line(self) -> None:
-        entry = self.browser.tables.current
-        if isinstance(entry, DatapathInfo):
-            self.app.push_screen(FlowsScreen(entry, text=self.filter_text()))
-        else:
-            super().activate_line()
-
-    def explain_rule(self, rule: Twins) -> None:
-        self.show_text(flows_of(rule)[0].stage, lines=self.loaded.rules.explanation(rule))
-
-    def _marked(self) -> str:
-        """Return the marked reference. If there is none, show a message."""
-        if self.selected_rule() is None:
-            return ""
-        if not self.browser.marked:
-            self.notices.explain_key(tr("This flow uses no register, port group or address set."))
-        return self.browser.marked
-
-    def action_register(self) -> None:
-        if self._marked():
-            self.browser.mark_next()
-            self.notices.show(tr("Marked: {name}", name=self.browser.marked))
-
-    def action_follow(self, use: str) -> None:
-        """Open the members of the marked set, or the flows that use the marked register: ``sets`` or ``reads``."""
-        name = self._marked()
-        if name.startswith(("$", "@")):
-            self.run_task(
-                "members",
-                lambda session, _cancel: set_members(session, name, self.datapath.tunnel_key),
-                partial(self._show_members, name),
-                label=tr("reading {name}", name=name),
-                opens_screen=True,
-            )
-        elif name and self.browser.table is not None:
-            # Only outport survives its pipeline.
-            pipeline = "" if name == OUTPORT else self.browser.table.pipeline
-            screen = FlowsScreen(self.datapath, text=f"{pipeline} {use}:{name}".strip(), traced=self._traced)
-            screen.is_jump = True
-            screen.loaded = self.loaded
-            screen.browser.followed = name
-            self.app.push_screen(screen)
-
-    def _show_members(self, name: str, members: list[str] | None) -> None:
-        names = self.pipelines.names
-        if members is None:
-            self.notices.warn(tr("{name} is not in the southbound database.", name=name))
-        elif not members:
-            self.notices.show(tr("{name} has no members.", name=name))
-        else:
-            rows = [
-                (member, object_label(names.addresses.get(member) or names.ports.get(member)))
-                for member in members
-            ]
-            self.show_text(name, lines=table_lines((tr("MEMBER"), tr("OBJECT")), rows))
 
     def current_object(self) -> ObjectLookup:
         rule = self.browser.rules.current
@@ -311,9 +231,9 @@ class FlowsScreen(BrowserScreen[Twins]):
         return find
 
     def action_on_node(self) -> None:
-        """Show the OpenFlow flows of the selected rule or table. If there are several nodes, prompt for one."""
+        """Show the OpenFlow flows of the selected rule or table, on the node where they have the most packets."""
         rules = self.browser.rules.selected
-        if not rules and self.selected_rule() is None:
+        if (self.in_rules or not rules) and self.selected_rule() is None:
             return
         flows = _flows(rules) if self.in_rules and len(rules) <= MAX_COOKIES else []
         position = _position(self.browser.table)
@@ -324,40 +244,18 @@ class FlowsScreen(BrowserScreen[Twins]):
                 session, self.datapath, position
             ).replace(",", " ")
 
-        self.run_task("nodes", find, lambda found: self._choose_node(flows, *found), opens_screen=True)
+        self.run_task("nodes", find, lambda found: self._open_node(flows, *found), opens_screen=True)
 
-    def _choose_node(self, flows: Sequence[Flow], nodes: list[str], table_filter: str) -> None:
-        """Offer the nodes, first the one on which the flows, or else their table, have the most packets."""
+    def _open_node(self, flows: Sequence[Flow], nodes: list[str], table_filter: str) -> None:
         counts = self._counter.counts or FlowCounts()
         uuids = [flow.uuid for flow in flows or self.shown_flows()]
         packets = counts.by_node(uuids)
-        cookies = sorted(
-            {flow.uuid for flow in flows} | {rate.flow.cookie for _, rate in counts.openflow(uuids)}
-        )
-        self._node_filter = " or ".join(f"cookie=0x{cookie}" for cookie in cookies) if flows else table_filter
-        self._offered_nodes = sorted(nodes, key=lambda node: -packets[node])
-        choices = [
-            (node, node_packets_text(packets.get(node)) if node in counts.nodes else "node")
-            for node in self._offered_nodes
-        ]
-        if len(nodes) == 1:
-            self._open_node(nodes[0])
+        cookies = {flow.uuid for flow in flows} | {rate.flow.cookie for _, rate in counts.openflow(uuids)}
+        text = " or ".join(f"cookie=0x{cookie}" for cookie in sorted(cookies)) if flows else table_filter
+        if node := max(nodes, key=lambda node: packets.get(node, -1), default=""):
+            self.navigator.begin_visit("openflow", f"{node} {text}")
         else:
-            self.prompt.open(
-                NODE_SIGN, "", completer=lambda text: [choice for choice in choices if text in choice[0]]
-            )
-
-    def prompt_submitted(self, sign: str, text: str) -> None:
-        """Open the first node whose name contains the text."""
-        name = text.strip()
-        if node := next((node for node in self._offered_nodes if name in node), ""):
-            self._open_node(name if name in self._offered_nodes else node)
-        else:
-            nodes = ", ".join(self._offered_nodes[:5])
-            self.notices.warn(tr("Unknown node: {node}. Nodes: {nodes}", node=name, nodes=nodes))
-
-    def _open_node(self, node: str) -> None:
-        self.navigator.begin_visit("openflow", f"{node} {self._node_filter}")
+            self.notices.warn(tr("No node runs Open vSwitch."))
 
     def copy_text(self) -> str:
         return _lflow_list(_flows(self.browser.rules.selected) if self.in_rules else self.shown_flows())
@@ -379,12 +277,7 @@ def _flows(rules: Iterable[Twins]) -> list[Flow]:
 
 
 def _position(table: RuleTable[Twins] | None) -> tuple[str, int] | None:
-    return (table.pipeline, table.number or 0) if table else None
-
-
-def _stage_of_policies(stages: Sequence[str]) -> str:
-    """Return the table with the user's own rules: the last with ACLs, or that of router policies; else ""."""
-    return next((stage for stage in reversed(stages) if holds_acls(stage) or stage == "lr_in_policy"), "")
+    return (table.pipeline, table.number) if table else None
 
 
 def _find_subjects(text: str, pause: float, session: Cluster, cancel: Cancel) -> Subjects:

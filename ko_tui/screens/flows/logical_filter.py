@@ -1,4 +1,4 @@
-"""The filter for logical flows: a text, several words, ``field=value``, the name of a pod, or ``sets:REGISTER``."""
+"""The filter for logical flows: a text, several words, ``field=value``, the name of a pod, or a register."""
 
 from __future__ import annotations
 
@@ -11,9 +11,7 @@ from ko_tui.backend.model.flows.logical import logical_flows
 from ko_tui.backend.model.flows.pipeline import TracedFlows
 from ko_tui.backend.model.flows.subjects import PLAIN_WORDS, find_subjects
 from ko_tui.ovn.explain.dataflow import is_register, registers_read, registers_written, share_bits
-from ko_tui.ovn.explain.rules import verdict_of
 from ko_tui.ovn.output.lflow_list import parse_flow
-from ko_tui.ovn.versions import OvnVersion
 from ko_tui.screens.flows.loaded_flows import LoadedFlows, load_flows
 from ko_tui.util.filters import read_filter
 from ko_tui.util.regex import regex
@@ -27,7 +25,6 @@ if TYPE_CHECKING:
 
 MAX_DESCRIBED_TOTAL = 5000  # flows of all datapaths; with more, only the raw flows are searched
 _IPV4 = regex(r"\d+(?:\.\d+){3}")
-_REFERENCE = regex(r"(?:(?P<pipeline>ingress|egress) )?(?P<use>sets|reads):(?P<register>\S+)")
 _COMPARISON = regex(
     r"^(?P<not>!?)(?P<field>[a-z][\w.]*(?:\[[\d.]+\])?)(?P<sign>\s*==?\s*)(?P<value>[^=\s]+)$"
 )
@@ -41,27 +38,11 @@ def flow_test(
     ``names`` are other names of the pod that ``text`` names. ``row_texts`` has what the screen shows for each line,
     which is searched too.
     """
-    reference = _REFERENCE.fullmatch(text)
-    if reference and is_register(reference["register"]):
-        return partial(
-            _uses_register,
-            pipeline=reference["pipeline"],
-            use=reference["use"],
-            register=reference["register"],
-        )
+    if is_register(text):
+        return partial(_uses_register, text)
     test = _text_test(text, names)
     texts = row_texts or {}
     return lambda line: test(f"{line.decode(errors='replace')} {texts.get(line, '')}")
-
-
-def dropping(test: Callable[[bytes], object], version: OvnVersion) -> Callable[[bytes], object]:
-    """Return a test for the flows that pass ``test`` and drop or reject packets, themselves or by their verdict."""
-
-    def drops(line: bytes) -> bool:
-        flow = parse_flow(line.decode(errors="replace"))
-        return flow.known and verdict_of(flow.stage, flow.actions, version) in ("drop", "reject")
-
-    return lambda line: test(line) and drops(line)
 
 
 def _text_test(text: str, names: Sequence[str]) -> Callable[[str], object]:
@@ -96,11 +77,10 @@ def _field_pattern(field: str, sign: str, value: str) -> str:
     return rf"(?<![\w.]){name}{signs}(?:\{{(?:[^}}]*[ ,])?)?\"?{re.escape(value)}(?![\w.:])"
 
 
-def _uses_register(line: bytes, *, pipeline: str | None, use: str, register: str) -> bool:
+def _uses_register(register: str, line: bytes) -> bool:
+    """Return whether a flow sets or reads any bit of a register."""
     flow = parse_flow(line.decode(errors="replace"))
-    if pipeline and (pipeline == "egress") != flow.stage.startswith(("ls_out_", "lr_out_")):
-        return False
-    used = registers_written(flow.actions) if use == "sets" else registers_read(flow.match, (flow.actions,))
+    used = (*registers_written(flow.actions), *registers_read(flow.match, (flow.actions,)))
     return any(share_bits(register, name) for name in used)
 
 

@@ -7,30 +7,24 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
-from msgspec.structs import replace
-
 from ko_tui.backend.access.source import NODES
 from ko_tui.backend.commands.drops.tables import counted_tables
-from ko_tui.backend.model.facts.drop_counters import can_drop
-from ko_tui.backend.model.flows.openflow import NodeFlows, dump_flows
-from ko_tui.backend.model.flows.openflow_tables import BUSIEST, busiest_table, stage_of
+from ko_tui.backend.model.flows.groups import node_groups
+from ko_tui.backend.model.flows.openflow import NodeFlows, dump_flows, ovs_nodes
+from ko_tui.backend.model.flows.openflow_tables import stage_of
 from ko_tui.backend.model.flows.pipeline import RuleTable
 from ko_tui.backend.model.names.name_suggestions import require_node
 from ko_tui.backend.model.names.printed_names import whole_name
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.objects import describe_object
-from ko_tui.ovn.explain.openflow.tables import openflow_table
 from ko_tui.ovn.output.dump_flows import OpenFlow, Rate, rates
-from ko_tui.ovn.versions import DEFAULT
-from ko_tui.render.flows.openflow import openflow_lines
 from ko_tui.render.flows.openflow_rules import OpenFlowRules
 from ko_tui.screens.flows.browser import BROWSER_COMMANDS, BrowserScreen
 from ko_tui.screens.flows.openflow_filter import filter_flows
 from ko_tui.screens.frame.jumps import open_logical_flow
 from ko_tui.screens.frame.links import flow_object
-from ko_tui.screens.frame.tasks import TYPING_PAUSE
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.commands import Command, logs_command
+from ko_tui.widgets.rule_lists import NO_TABLE
 from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
@@ -40,7 +34,6 @@ if TYPE_CHECKING:
     from ko_tui.screens.frame.links import ObjectLookup
 
 MAX_DESCRIBED_FLOWS = 10_000  # with more, the filter searches only the raw flows and the names in them
-_NEXT_ORDER = {"": "packets", "packets": "drops", "drops": ""}
 
 
 class LoadedDump(NamedTuple):
@@ -54,11 +47,9 @@ class LoadedDump(NamedTuple):
     def matching(self, text: str, *, only_drops: bool = False) -> list[RuleTable[Rate]]:
         """Return the tables with the flows that match a filter."""
         dump = self.rules.dump
-        flows = [
-            rate for rate in self.rates if not only_drops or can_drop(rate.flow, dump.version or DEFAULT)
-        ]
+        flows = list(filter(self.rules.drops, self.rates)) if only_drops else self.rates
         matches = filter_flows(flows, text, lambda rate: stage_of(dump, rate.flow), self._text)
-        return _listed_tables(dump, matches)
+        return counted_tables(dump, matches)
 
     def _text(self, rate: Rate) -> str:
         raw = rate.flow.raw
@@ -73,15 +64,11 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
 
     mode = "openflow"
     topic = "dump"
-    stage_of_drops = BUSIEST
     commands: ClassVar[tuple[Command, ...]] = (
         *BROWSER_COMMANDS,
         Command("openflow.logical", Shortcut.LOGICAL_FLOWS, N_("Open its logical flow"), N_("flow")),
         Command(
-            "openflow.sort",
-            Shortcut.SORT,
-            N_("Sort the tables by packets, by drops, or by number"),
-            N_("sort"),
+            "openflow.node", Shortcut.OPENFLOW, N_("Show the same flows on the next node"), N_("next node")
         ),
         logs_command("openflow"),
     )
@@ -90,7 +77,6 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
         self.loaded = LoadedDump(OpenFlowRules(NodeFlows((), 0.0)), (), (), {})
         super().__init__(self.loaded.rules, "", text)
         self.node = node
-        self._order = ""
         self.activity = tr("dumping the flows of {node}", node=node)
 
     @property
@@ -114,7 +100,8 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
         with suppress(KoError):  # without pods, ports keep OVN's names
             endpoints = session.inventory(cancel=cancel).endpoints
         flows = rates(previous.flows, dump.flows, dump.taken_at - previous.taken_at)
-        return LoadedDump(OpenFlowRules(dump, endpoints), flows, _listed_tables(dump, flows), {})
+        rules = OpenFlowRules(dump, endpoints, node_groups(session, self.node, cancel, max_age=0.0))
+        return LoadedDump(rules, flows, counted_tables(dump, flows), {})
 
     def show_result(self, result: LoadedDump) -> None:
         self.keep_table()
@@ -131,44 +118,49 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
 
     def apply_filter(self) -> None:
         self.cancel_task("filter")
-        if not (self.text or self.only_drops):
+        if self.text or self.only_drops:
+            self.search(partial(self.loaded.matching, self.text, only_drops=self.only_drops), self._show)
+        else:
             self._show(self.loaded.tables)
-            return
-        search = partial(self.loaded.matching, self.text, only_drops=self.only_drops)
-        pause = TYPING_PAUSE if self.typing else 0
-        self.run_task("filter", lambda _, cancel: [] if cancel.wait(pause) else search(), self._show)
-
-    def action_sort(self) -> None:
-        self._order = _NEXT_ORDER[self._order]
-        self.stage = ""
-        if self.taken_at:
-            self.apply_filter()
 
     def _show(self, tables: Sequence[RuleTable[Rate]]) -> None:
-        tables = _sorted_tables(tables, self._order) if self._order else tables
-        self.shown = [table for table in tables if table.stage != BUSIEST]
+        self.shown = tables
         empty = self.why_empty() or tr("br-int has no flows on this node.")
         if self.text.startswith("cookie=") and not self.only_drops:
             empty = tr(
-                "{node} has no OpenFlow flow with this cookie. A node gets only the flows that its own ports need.",
+                "{node} has no OpenFlow flow with this cookie. A node gets only the flows that its own ports need. "
+                "Press F for the next node.",
                 node=self.node,
             )
         is_listed = any(table.stage == self.stage for table in tables)
-        stage = self.stage if is_listed else next((table.stage for table in self.shown), "")
+        stage = self.stage if is_listed else max(tables, key=_traffic_rank, default=NO_TABLE).stage
+        self.browser.rules.folds_idle = not (self.text or self.only_drops)
         self.browser.show(tables, total=len(self.loaded.tables), stage=stage, empty=empty)
         self.update_title()
         self.show_details()
 
-    def explain_rule(self, rate: Rate) -> None:
-        flow = rate.flow
-        context = self.loaded.rules.context(flow)
-        stage = stage_of(self.dump, flow)
-        title = openflow_table(flow.table or 0, self.dump.version, stage.startswith("lr_")).title
-        logical = self.dump.by_cookie.get(flow.cookie)
-        names = self.loaded.rules.key_names(flow)
-        row = self._origin(flow)
-        self.show_text(
-            stage, lines=openflow_lines(flow, context, title, logical, rate.per_second, row=row, names=names)
+    def back_clears_filter(self) -> bool:
+        """Return whether Esc clears the filter. A jump to a cookie is undone even if this node lacks the flow."""
+        return super().back_clears_filter() and (self.is_own_filter or not self.text.startswith("cookie="))
+
+    def action_node(self) -> None:
+        def show(nodes: list[str]) -> None:
+            if others := [node for node in nodes if node != self.node]:
+                screen = NodeFlowsScreen(
+                    next((node for node in others if node > self.node), others[0]), self.text
+                )
+                screen.mode = self.mode
+                screen.transient = True
+                self.app.push_screen(screen)
+            else:
+                self.notices.explain_key(tr("This is the only node."))
+
+        self.run_task(
+            "nodes",
+            lambda session, _cancel: ovs_nodes(session),
+            show,
+            label=tr("listing nodes"),
+            opens_screen=True,
         )
 
     def action_logical(self) -> None:
@@ -179,16 +171,12 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
         if self._flow_with_stage():
             self.inspector.action_object()
 
-    def _origin(self, flow: OpenFlow) -> str:
-        row = self.dump.other_rows.get(flow.cookie)
-        return describe_object(row).strip() if row else ""
-
     def _flow_with_stage(self) -> OpenFlow | None:
         """Return the selected flow if it has a logical flow. Otherwise, show where it comes from."""
         rate = self.selected_rule()
         if rate is None or rate.flow.cookie in self.dump.by_cookie:
             return rate.flow if rate else None
-        if row := self._origin(rate.flow):
+        if row := self.loaded.rules.origin(rate.flow):
             self.notices.warn(tr("No logical flow: ovn-controller created this flow from {row}.", row=row))
         else:
             self.notices.warn(tr("No southbound row was found for this flow."))
@@ -216,16 +204,8 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
         return [self.dump.command] if self.dump.command else []
 
 
-def _listed_tables(dump: NodeFlows, flows: Sequence[Rate]) -> list[RuleTable[Rate]]:
-    """Return the tables of some flows, after the list of the busiest of them."""
-    busiest = busiest_table(flows)
-    return [*([busiest] if busiest.count else ()), *counted_tables(dump, flows)]
-
-
-def _sorted_tables(tables: Sequence[RuleTable[Rate]], counter: str) -> list[RuleTable[Rate]]:
-    """Return the tables below one heading, those with the most "packets" or "drops" first."""
-    ordered = sorted(tables, key=lambda table: (table.stage != BUSIEST, -(getattr(table, counter) or 0)))
-    return [replace(table, pipeline=counter) for table in ordered]
+def _traffic_rank(table: RuleTable[Rate]) -> tuple[int, bool]:
+    return table.drops or 0, bool(table.packets)
 
 
 def _rate_hint(flows: Sequence[Rate]) -> str:

@@ -263,7 +263,7 @@ class DropsScreen(DetailsScreen[RuleDrops]):
             self.show_details()
 
         if key not in self._details:
-            self.run_task("details", lambda session, _cancel: drop_details(session, cookie, row.owner), show)
+            self.run_task("details", lambda session, _cancel: drop_details(session, row), show)
 
     def action_trace(self) -> None:
         """Fill in the trace form from the match of the selected rule."""

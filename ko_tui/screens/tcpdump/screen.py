@@ -12,10 +12,10 @@ from textual.widget import Widget
 from textual.widgets import Input
 
 from ko_tui.backend.commands.query_fields import given_fields
-from ko_tui.backend.model.flows.pipeline import cached_endpoints
 from ko_tui.backend.model.names.lookup import find_nic
 from ko_tui.backend.model.names.trace_names import trace_names
 from ko_tui.backend.model.packets.capture import CaptureRequest, capture, check_filter
+from ko_tui.backend.model.unread import read_or
 from ko_tui.command_line.query_parser import CommandLineParser
 from ko_tui.errors import KoError, UsageError
 from ko_tui.ovn.packet import split_port
@@ -212,7 +212,8 @@ class TcpdumpScreen(FormScreen):
                 check_free(Path(file), advice=tr("Choose another name."))
             endpoints = tuple(find_nic(session, name, session.default_namespace) for name in names)
             vpcs = {"", *(endpoint.vpc for endpoint in endpoints)}  # other VPCs can have the same addresses
-            packets.names = trace_names([other for other in cached_endpoints(session) if other.vpc in vpcs])
+            known = read_or((), lambda: session.inventory(cancel=cancel).endpoints)
+            packets.names = trace_names([other for other in known if other.vpc in vpcs])
             return capture(
                 session,
                 CaptureRequest(endpoints, check_filter(expression.split()), count, seconds, file=file),

@@ -29,13 +29,11 @@ async def test_acls_that_deny_are_drops_and_their_hints_are_not(running: Running
 async def test_the_drop_that_is_hit_leads_to_its_table_on_the_busiest_node(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         await driven.command("flows ovn-default")
-        await driven.sees("3 of 3 nodes")
+        await driven.sees("packets on all nodes")
         await driven.press("exclamation_mark")
         await driven.until(lambda: driven.app.screen.browser.table.packets == 337)
         await driven.settled()
         await driven.press("F")
-        await driven.sees("337 packets")
-        await driven.press("enter")
         await driven.until(
             lambda: driven.app.current_mode == "openflow" and getattr(driven.app.screen, "shown", ())
         )
@@ -53,13 +51,20 @@ async def test_the_first_list_opens_a_node(running: Running) -> None:
 
 
 @pytest.mark.slow
-async def test_a_traced_flow_has_its_packets_by_node_and_offers_every_node(running: Running) -> None:
+@drives("flows.openflow", "openflow.node")
+async def test_a_traced_flow_has_its_packets_by_node_and_leads_to_every_node(running: Running) -> None:
     async with running((80, 24), open_session=open_demo) as driven:
         await driven.traced("server prod/api tcp 80")
         await driven.press("P")
         await driven.sees("kube-ovn-worker2: 337 packets", "F OpenFlow")
         await driven.press("F")
-        await driven.sees("node:")
-        await driven.paste("control")
-        await driven.press("enter")
-        await driven.until(lambda: getattr(driven.app.screen, "node", None) == "kube-ovn-control-plane")
+        await driven.sees("flows · kube-ovn-worker2")
+        first = driven.app.screen
+        await driven.press("F")
+        await driven.sees("kube-ovn-control-plane has no OpenFlow flow with this cookie", "Press F")
+        assert not driven.app.screen.browser.details.region.height
+        await driven.press("F")
+        await driven.until(lambda: driven.app.screen.node == "kube-ovn-worker")
+        assert driven.app.screen.filter_text() == first.filter_text()
+        await driven.press("escape", "escape")
+        await driven.until(lambda: driven.app.screen is first)

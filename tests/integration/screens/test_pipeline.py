@@ -84,12 +84,12 @@ async def test_a_pane_keeps_the_focus_if_it_is_hidden_late(running: Running) -> 
         assert (driven.app.focused, screen.in_rules) == (screen.browser.tables, False)
 
 
-async def test_the_key_bar_follows_the_pane(running: Running) -> None:
-    async with pipeline(running, line="flows vpc2", screen=FlowsScreen) as driven:
+async def test_the_key_bar_follows_the_card(running: Running) -> None:
+    async with pipeline(running, line="flows vpc2 lr_in_policy", screen=FlowsScreen) as driven:
         bar = driven.app.screen.query_one(KeyBar)
-        for key, has_register_keys in (("enter", True), ("escape", False)):
+        for key, is_open in (("enter", True), ("escape", False)):
             await driven.press(key)
-            await driven.until(lambda wanted=has_register_keys: ("register" in plain(bar.shown)) is wanted)
+            await driven.until(lambda wanted=is_open: ("close" in plain(bar.shown)) is wanted)
 
 
 @pytest.mark.slow
@@ -135,10 +135,8 @@ async def test_a_pod_opens_its_flows(running: Running) -> None:
         pods = driven.app.screen
         pods.filter_changed("api-6b9f7")
         await driven.press("P")
-        await driven.sees("15 of 268 flows", "ls_out_acl", "router ovn-cluster")
-        await driven.press("tab", "G", "enter")
-        await driven.sees("4 of 225 flows")
-        await driven.press("escape", "escape", "escape")
+        await driven.sees("15 of 268 flows", "ls_out_acl")
+        await driven.press("escape")
         await driven.until(lambda: driven.app.screen is pods)
         await driven.press("F")
         await driven.sees("kube-ovn-worker2 › /prod/api-6b9f7")
@@ -168,10 +166,10 @@ async def test_stages_are_completed(running: Running) -> None:
 async def test_a_rule_is_explained_below_the_lists(running: Running) -> None:
     async with pipeline(running, line="lflow ovn-default ls_in_acl", screen=FlowsScreen) as driven:
         browser = driven.app.screen.browser
-        await driven.press("g", "j")
-        await driven.sees("(ct.est && ct.rpl && ct_mark.blocked == 1)", "dropped")
+        await driven.press("z", "g", "j")
+        await driven.sees("(ct.est && ct.rpl && ct_mark.blocked == 1)", "→ blocked")
         await driven.press("enter")
-        await driven.sees("sender's ACLs", "When")
+        await driven.sees("sender's ACLs", "Table Applies")
         await driven.press("escape", "tab")
         assert driven.app.focused is browser.tables
         await driven.sees("Kube-OVN:")
@@ -227,7 +225,7 @@ async def test_flows_of_a_load_balancer_name_their_service(running: Running) -> 
         await driven.sees(" of 268 flows")
         assert all("10.96.0.10" in f.match or "ip6" in f.match for f in driven.app.screen.shown_flows())
         await driven.press("enter")
-        await driven.sees("Load_Balancer cluster-", "created from Service kube-system/kube-dns")
+        await driven.sees("Owner Service kube-system/kube-dns")
         await driven.press("escape", "o")
         await driven.sees("kind: Service", "name: kube-dns")
 
@@ -235,6 +233,7 @@ async def test_flows_of_a_load_balancer_name_their_service(running: Running) -> 
 @pytest.mark.slow
 async def test_registers_mean_what_they_do_in_the_release_that_made_the_flows(running: Running) -> None:
     async with pipeline(running, (160, 48), "lflow ovn-default ls_in_lb", FlowsScreen) as driven:
+        await driven.press("g")
         await driven.sees("reg4=10.16.0.12 remembered backend")
 
 
@@ -251,22 +250,6 @@ async def test_the_object_behind_a_flow_is_found(running: Running) -> None:
         await driven.sees("kind: SecurityGroup", "name: sg1")
         await driven.press("escape")
         await driven.until(lambda: isinstance(driven.app.screen, FlowsScreen))
-
-
-@pytest.mark.slow
-@drives("flows.openflow")
-async def test_the_openflow_of_a_flow_is_asked_of_a_node(running: Running) -> None:
-    async with pipeline(running, line="lflow ovn-default ls_in_lb", screen=FlowsScreen) as driven:
-        await driven.press("F")
-        await driven.sees("node:", "kube-ovn-worker2  ", "kube-ovn-control-plane")
-        await driven.paste("nowhere")
-        await driven.press("enter")
-        await driven.sees("Unknown node: nowhere")
-        await driven.press("F")
-        await driven.until(lambda: driven.app.screen.typing)
-        await driven.paste("kube-ovn-worker2")
-        await driven.press("enter")
-        await driven.until(lambda: driven.app.current_mode == "openflow")
 
 
 @pytest.mark.slow
@@ -326,19 +309,6 @@ async def test_the_line_takes_datapath_stage_and_filter(running: Running) -> Non
         await driven.sees("Table 'lr_in_pol' not found.", "lr_in_policy")
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("size", [(60, 15), (80, 24)])
-async def test_a_prompt_shows_its_whole_sign_and_its_own_keys(
-    running: Running, size: tuple[int, int]
-) -> None:
-    async with pipeline(running, size, "lflow ovn-default ls_in_lb", FlowsScreen) as driven:
-        await driven.press("F")
-        shown = await driven.sees("node:")
-        assert "tab complete" in shown and "esc back" in shown and "/filter" not in shown
-        await driven.press("escape")
-        assert "esc back" not in await driven.sees("? help")
-
-
 async def opened(driven: Driven, *keys: str) -> FlowsScreen:
     before = driven.app.screen
     await driven.press(*keys)
@@ -348,20 +318,17 @@ async def opened(driven: Driven, *keys: str) -> FlowsScreen:
 
 
 @pytest.mark.slow
-@drives("flows.setter", "flows.reader", "flows.register")
-async def test_from_a_trace_along_the_cross_references_and_back(running: Running) -> None:
+async def test_from_a_trace_along_a_register_and_back(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         trace = await driven.traced("server prod/api tcp 80")
         flows = await opened(driven, "P")
         egress = [table.number for table in flows.shown if table.taken and table.pipeline == "egress"]
         assert egress == list(range(9)), "also the tables that the trace omits, and none after the drop"
-        assert flows.browser.marked == "reg0[9]"
-        setters = await opened(driven, "<")
-        assert setters.browser.table.stage == "ls_out_acl_hint"
-        readers = await opened(driven, ">")
-        assert [table.stage for table in readers.shown] == ["ls_out_acl_eval"]
-        await driven.press("escape", "escape", "x", ">")
-        await driven.sees("api-6b9f7.prod")
+        await driven.press("slash")
+        await driven.paste("reg0[9]")
+        await driven.press("enter")
+        egress_stages = [table.stage for table in flows.shown if table.pipeline == "egress"]
+        assert egress_stages[:2] == ["ls_out_acl_hint", "ls_out_acl_eval"]
         await driven.press("escape", "escape")
         assert driven.app.screen is trace
 
@@ -372,10 +339,11 @@ async def test_a_group_unfolds_and_every_row_can_be_reached(running: Running) ->
     async with pipeline(running, line="lflow ovn-default ls_in_arp_rsp", screen=FlowsScreen) as driven:
         browser = driven.app.screen.browser
         rules = browser.rules
+        await driven.press("g")
         folded = rules.line_count()
         await driven.press("enter")
         assert rules.line_count() == folded + len(rules.selected)
-        await driven.press("z", "z")
+        await driven.press("z")
         for key in ("G", "pageup", *"kkkkkkkk", "g", "pagedown", *"jjjjjjjj"):
             await driven.press(key)
             assert rules.cursor in map(rules.row_at, range(rules.size.height)), key

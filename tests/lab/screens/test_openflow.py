@@ -37,7 +37,7 @@ async def test_the_flows_of_a_real_node_by_their_keys(running: Running, running_
         await driven.settled()
         await driven.sees("sent to default/web-0")
         await driven.press("enter")
-        await driven.sees("Created by ovn-controller from", "Port_Binding web-0.default")
+        await driven.sees("Origin Port_Binding web-0.default")
         await driven.press("escape")
         await driven.press("o")
         await driven.sees("ovn-controller created this flow from Port_Binding ")

@@ -124,7 +124,7 @@ def test_a_policy_has_one_row_for_each_rule(switch: Pipelines) -> None:
     [table] = switch.matching(flow_test("@np1.prod"))
     rows = map(LogicalRules(switch).row, table.rules)
     assert [len(twins) for twins in table.rules] == [4, 2]
-    assert [(row.priority, row.action) for row in rows] == [(3001, "allowed"), (3000, "dropped")]
+    assert [(row.priority, row.action) for row in rows] == [(3001, "allowed"), (3000, "blocked")]
 
 
 @pytest.mark.sweep
@@ -229,9 +229,7 @@ def test_openflow_registers_have_the_names_and_values_of_their_logical_flows() -
 @pytest.mark.parametrize(
     ("text", "stages"),
     [
-        ("ingress sets:reg0[2]", ["ls_in_pre_lb"]),
-        ("egress reads:reg0[2]", ["ls_out_pre_stateful"]),
-        ("reads:reg0[2]", ["ls_in_pre_stateful", "ls_out_pre_stateful"]),
+        ("reg0[2]", ["ls_in_pre_lb", "ls_in_pre_stateful", "ls_out_pre_lb", "ls_out_pre_stateful"]),
         ("reg0[2] = 1", ["ls_in_pre_lb", "ls_out_pre_lb"]),
     ],
 )
@@ -295,3 +293,9 @@ def test_every_word_of_a_filter_must_match() -> None:
     assert test(line("tcp.dst == 80", ALLOW))
     assert not test(line("tcp.dst == 8080", ALLOW))
     assert not test(line("udp.dst == 80", ALLOW))
+
+
+def test_a_register_finds_the_flows_that_use_any_of_its_bits() -> None:
+    test = flow_test("reg8[17]")
+    assert test(line("ip", "reg8[16..18] = 0; next;"))
+    assert not test(line("ip", ALLOW))

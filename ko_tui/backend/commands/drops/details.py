@@ -11,14 +11,11 @@ from ko_tui.backend.access.source import NETWORK_POLICIES
 from ko_tui.backend.commands.drops.counters import RuleDrops
 from ko_tui.backend.commands.drops.rules import DESTINATION_ADDRESS, CookieRows
 from ko_tui.backend.model.facts.port_bindings import port_with_key
-from ko_tui.backend.model.flows.logical import datapaths, stage_name
+from ko_tui.backend.model.flows.logical import datapaths
 from ko_tui.backend.model.names.lookup import endpoint_of_port, owners_of_address
 from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.backend.network.policies.explanations import describe_rules
 from ko_tui.backend.network.policies.selected_pods import selected_pods
-from ko_tui.ovn.explain.flow import explain_flow
-from ko_tui.ovn.explain.model import ExplainedFlow
-from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.dump_flows import logical_keys
 from ko_tui.ovn.ovs_flow import match_fields, matched_transport
 from ko_tui.ovn.ovsdb.rows import many
@@ -38,34 +35,24 @@ class DroppedTraffic(Struct, frozen=True):
 
 
 class DropDetails(Struct, frozen=True):
-    """The logical flow of a rule, and what the NetworkPolicy or port security behind it allows."""
+    """What the NetworkPolicy or port security behind a rule allows."""
 
-    flow: ExplainedFlow | None = None
-    match: str = ""
     allows: tuple[str, ...] = ()  # the rules of the NetworkPolicy
     pods: tuple[str, ...] = ()  # that the NetworkPolicy selects
     addresses: tuple[str, ...] = ()  # that port security allows, as ovn-nb(5) writes them
 
 
-def drop_details(cluster: Cluster, cookie: str, owner: ObjectRef | None) -> DropDetails:
-    """Return the details of the rule with this cookie and owner, from a report. Raises ClusterError."""
-    rows = CookieRows.of(cluster)
-    if port := rows.ports.get(cookie):
+def drop_details(cluster: Cluster, drops: RuleDrops) -> DropDetails:
+    """Return the details of a rule from a report. Raises ClusterError."""
+    if port := CookieRows.of(cluster).ports.get(drops.flow.cookie):
         return DropDetails(addresses=_allowed_addresses(cluster, port))
-    flow = None
-    stage = ""
-    match = ""
-    if (row := rows.logical_flows.get(cookie)) is not None:
-        stage = stage_name(row)
-        match = str(row["match"])
-        flow = explain_flow(stage, match, str(row["actions"]), priority=int(row["priority"]))
-    policy = (owner.owner or owner) if owner else None
+    policy = (drops.owner.owner or drops.owner) if drops.owner else None
     if policy is None or policy.kind != "NetworkPolicy":
-        return DropDetails(flow, match)
+        return DropDetails()
     item = cluster.source.get(NETWORK_POLICIES, policy.namespace, policy.name)
-    direction = "ingress" if stage.startswith("ls_out") else "egress"
+    direction = "ingress" if drops.stage.startswith("ls_out") else "egress"
     allows = describe_rules(decode_policy(policy.kind, item), direction)
-    return DropDetails(flow, match, tuple(allows), tuple(selected_pods(cluster, policy)))
+    return DropDetails(tuple(allows), tuple(selected_pods(cluster, policy)))
 
 
 def trace_form_line(cluster: Cluster, drops: RuleDrops) -> str:

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.all_nodes import map_parallel
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -22,7 +23,7 @@ from ko_tui.backend.model.node_limit import MAX_NODES
 from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.openflow.tables import table_numbers
-from ko_tui.ovn.output.dump_flows import Rate, Traffic, parse_dump, rates, total_traffic
+from ko_tui.ovn.output.dump_flows import Rate, Traffic, logical_keys, parse_dump, rates, total_traffic
 from ko_tui.util.clock import now
 
 _DUMP_SECONDS = 15
@@ -95,15 +96,43 @@ def count_packets(
     if cluster.live and len(nodes) > MAX_NODES:
         nodes = (flows.nodes or nodes_of_match(cluster, match, datapath))[:MAX_NODES]
     selector = openflow_selector(cluster, datapath, flows.table)
-    earlier = previous.nodes if previous else {}
+    counts = _read_nodes(cluster, nodes, selector, previous.nodes if previous else {}, cancel)
+    return replace(counts, places=_places(cluster, counts.nodes))
 
+
+def datapath_packets(cluster: Cluster, cancel: Cancel) -> tuple[Counter[int], FlowCounts]:
+    """Return the packets that entered each datapath, by its tunnel key, and the reading. Raises ClusterError.
+
+    Of many nodes, those with the most ports are read.
+    """
+    nodes = ovs_nodes(cluster)
+    if cluster.live and len(nodes) > MAX_NODES:
+        ports = Counter(endpoint.node for endpoint in cluster.inventory().endpoints)
+        nodes = sorted(nodes, key=lambda node: -ports[node])[:MAX_NODES]
+    counts = _read_nodes(
+        cluster, nodes, f"table={table_numbers(ovn_version(cluster))['ingress']}", {}, cancel
+    )
+    packets = Counter[int]()
+    for reading in counts.nodes.values():
+        for rate in reading.rates:
+            packets[logical_keys(rate.flow.match).get("metadata", -1)] += rate.flow.packets or 0
+    return packets, counts
+
+
+def _read_nodes(
+    cluster: Cluster,
+    nodes: Sequence[str],
+    selector: str,
+    earlier: Mapping[str, NodeReading],
+    cancel: Cancel | None,
+) -> FlowCounts:
     def read(node: str) -> NodeReading:
         return _read_node(cluster, node, selector, earlier.get(node, NodeReading()), cancel)
 
     results = dict(map_parallel(nodes, read, cancel=cancel))
     readings = {node: result for node, result in results.items() if not isinstance(result, KoError)}
     error = next((result.what for result in results.values() if isinstance(result, KoError)), None)
-    return FlowCounts(readings, len(all_nodes), error, _places(cluster, readings))
+    return FlowCounts(readings, len(ovs_nodes(cluster)), error)
 
 
 def openflow_selector(cluster: Cluster, datapath: DatapathInfo, table: tuple[str, int] | None) -> str:

@@ -14,7 +14,9 @@ from ko_tui.ovn.output.listings import OpenFlowGroup, parse_groups
 MAX_AGE = 300.0  # seconds
 
 
-def node_groups(cluster: Cluster, node: str, cancel: Cancel | None) -> Sequence[OpenFlowGroup]:
+def node_groups(
+    cluster: Cluster, node: str, cancel: Cancel | None, max_age: float = MAX_AGE
+) -> Sequence[OpenFlowGroup]:
     """Return the groups of a node; none if they cannot be read. Background work queries no further node."""
     from ko_tui.backend.model.flows.openflow import DUMP_GROUPS  # loads the parsers of OpenFlow
 
@@ -29,4 +31,4 @@ def node_groups(cluster: Cluster, node: str, cancel: Cancel | None) -> Sequence[
 
     if not node or (is_background_work() and cluster.cache.peek(("groups", node)) is None):
         return ()
-    return cluster.cache.get(("groups", node), read, max_age=MAX_AGE).value
+    return cluster.cache.get(("groups", node), read, max_age=max_age).value

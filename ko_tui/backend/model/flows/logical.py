@@ -67,12 +67,6 @@ def datapaths(cluster: Cluster, *, refresh: bool = False) -> Cached[list[Datapat
     return cluster.cache.get("datapaths", read, max_age=0.0 if refresh else 60.0)
 
 
-def known_datapaths(cluster: Cluster) -> list[DatapathInfo]:
-    """Return the last result of :func:`datapaths`, if any. Nothing is read."""
-    cached = cluster.cache.peek("datapaths")
-    return cached.value if cached else []
-
-
 def has_all_flows(cluster: Cluster) -> bool:
     """Return whether all flows can be searched without a request, for at least another minute."""
     return not cluster.live or cluster.cache.recent(("flows", ""), 240.0) is not None

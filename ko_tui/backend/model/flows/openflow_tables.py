@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 
 from ko_tui.backend.model.flows.openflow import NodeFlows
 from ko_tui.backend.model.flows.pipeline import RuleTable
 from ko_tui.ovn.explain.openflow.tables import openflow_table
-from ko_tui.ovn.explain.rule_groups import RuleGroup, RuleShape, group_rules
+from ko_tui.ovn.explain.rule_groups import RuleShape, group_rules
 from ko_tui.ovn.output.dump_flows import OpenFlow, Rate, logical_keys
 from ko_tui.util.regex import regex
 
-BUSIEST = "busiest"  # the stage of the list of the flows with the most packets
-MAX_BUSIEST = 100
 _SECTIONS = ("node", "ls_in", "ls_out", "lr_in", "lr_out", "output")
 _VALUE = regex(
     r"""(?<=[=:])(
@@ -46,12 +44,6 @@ def openflow_tables(dump: NodeFlows, rates: Iterable[Rate]) -> list[RuleTable[Ra
         for (number, stage), rules in sorted(flows.items())
     ]
     return sorted(tables, key=lambda table: _SECTIONS.index(table.pipeline))
-
-
-def busiest_table(rates: Sequence[Rate]) -> RuleTable[Rate]:
-    """Return the first of the ``rates`` that have packets. ``dump_flows.rates`` sorts the highest first."""
-    groups = [RuleGroup([rate]) for rate in rates[:MAX_BUSIEST] if rate.flow.packets]
-    return RuleTable("node", None, BUSIEST, groups, len(groups))
 
 
 def _section(number: int, stage: str) -> str:

@@ -31,7 +31,7 @@ class RuleTable(Struct, Generic[R], frozen=True):
     """
 
     pipeline: str
-    number: int | None
+    number: int
     stage: str
     groups: Sequence[RuleGroup[R]]
     count: int

@@ -15,7 +15,7 @@ from ko_tui.util.regex import regex
 
 PLAIN_WORDS = regex(r"[\w./:@$-]+(?: [\w./:@$-]+)+")  # several, without the operators of a match
 _PORT = regex(r'port == "([^"]+)"')
-_PORT_GROUP = regex(r"port == (@[\w.]+)")
+_PORT_GROUP = regex(r"port == @([\w.]+)")
 _MIN_PREFIX = 3  # characters from which the start of a name finds a pod
 _MAX_ENDPOINTS = 200
 _GROUPS_MAX_AGE = 60  # seconds
@@ -30,12 +30,6 @@ class Subjects(Struct, frozen=True):
 
     endpoints: Sequence[Endpoint] = ()
     names: Sequence[str] = ()
-
-    @property
-    def datapaths(self) -> set[str]:
-        """The names of their switches and routers."""
-        nics = (nic for endpoint in self.endpoints for nic in (endpoint, *endpoint.attached))
-        return {name for nic in nics for name in (nic.switch, nic.vpc) if name}
 
 
 def find_subjects(cluster: Cluster, text: str) -> Subjects:
@@ -104,16 +98,6 @@ def _with_groups(cluster: Cluster, identifiers: set[str]) -> list[str]:
     return [*sorted(identifiers), *address_sets, *port_groups]
 
 
-def set_members(cluster: Cluster, name: str, tunnel_key: int) -> list[str] | None:
-    """Return the addresses of ``$NAME``, or the ports that ``@NAME`` has in the datapath with this key.
-
-    Returns None if the southbound database has no such set. Raises ClusterError.
-    """
-    if name.startswith("$"):
-        return _members(cluster, "Address_Set", "addresses", name[1:])
-    return _members(cluster, "Port_Group", "ports", f"{tunnel_key}_{name[1:]}")
-
-
 def nodes_of_match(cluster: Cluster, match: str, datapath: DatapathInfo) -> list[str]:
     """Return the nodes of the ports and port groups in a match. Raises ClusterError.
 
@@ -121,8 +105,10 @@ def nodes_of_match(cluster: Cluster, match: str, datapath: DatapathInfo) -> list
     ovn-controller installs a flow for a port only on the node of that port.
     """
     ports = set(_PORT.findall(match))
-    for group in _PORT_GROUP.findall(match):
-        ports.update(set_members(cluster, group, datapath.tunnel_key) or ())
+    # In the southbound database, the name of a port group starts with the key of its datapath.
+    if groups := {f"{datapath.tunnel_key}_{name}" for name in _PORT_GROUP.findall(match)}:
+        rows = cluster.rows("sb", "Port_Group", ("name", "ports"), max_age=_MEMBERS_MAX_AGE).value
+        ports.update(port for row in rows if row["name"] in groups for port in many(row["ports"]))
     endpoints = cluster.inventory().endpoints
     nodes = {endpoint.node for endpoint in endpoints if endpoint.lsp in ports and endpoint.node}
     sizes = Counter(
@@ -132,8 +118,3 @@ def nodes_of_match(cluster: Cluster, match: str, datapath: DatapathInfo) -> list
         nodes or (endpoint.name for endpoint in endpoints if endpoint.kind == "node"),
         key=lambda node: (-sizes[node], node),
     )
-
-
-def _members(cluster: Cluster, table: str, column: str, name: str) -> list[str] | None:
-    rows = cluster.rows("sb", table, ("name", column), max_age=_MEMBERS_MAX_AGE).value
-    return next((sorted(many(row[column])) for row in rows if row["name"] == name), None)
