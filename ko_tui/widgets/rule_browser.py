@@ -111,7 +111,7 @@ class RuleBrowser(Vertical, Generic[R]):
         height = self.rules.room + LIST_FRAME
         if self.is_open:
             height = max(LIST_FRAME + 1, self.size.height - MAX_OPEN_DETAILS)
-        rows = max(len(self.rules.contents), len(self.tables.entries) if self._tables_panel.display else 0)
+        rows = max(self.rules.wanted_height(), len(self.tables.entries) if self._tables_panel.display else 0)
         self._lists.styles.height = min(height, rows + LIST_FRAME) if self.table else "1fr"
 
     def _meaning(self, rule: R) -> str:
@@ -130,6 +130,9 @@ class RuleBrowser(Vertical, Generic[R]):
         self.rules.room = max(1, height - min(MAX_DETAILS, height * 35 // 100) - LIST_FRAME)
         self.rules.fold(self.rules.position)
         self.show_details()
+
+    def on_rule_list_resized(self) -> None:
+        self._share_height()
 
     def on_line_view_moved(self, event: LineView.Moved) -> None:
         if (self.table or NO_TABLE) is not self.rules.table:

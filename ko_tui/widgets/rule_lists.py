@@ -15,6 +15,7 @@ from textual.strip import Strip
 
 from ko_tui.backend.model.flows.pipeline import RuleTable
 from ko_tui.ovn.output.dump_flows import Traffic
+from ko_tui.render.cells import share_rows
 from ko_tui.render.flows.layout import PRIORITY, RuleLayout, rule_layout
 from ko_tui.render.flows.outline import Outline, listed_groups, unfolded_groups
 from ko_tui.render.flows.rows import Position, TableRows
@@ -24,6 +25,7 @@ from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line
 from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.widgets.line_view import LineView
+from ko_tui.widgets.wrapping_view import WrappingView
 
 R = TypeVar("R")
 
@@ -103,13 +105,16 @@ class TableList(PaneList):
         return counter_headings(self._counters, self.scrollable_content_region.width)
 
 
-class RuleList(PaneList, Generic[R]):
+class RuleList(PaneList, WrappingView, Generic[R]):
     """The rules of a table in columns. What does not fit in ``room`` rows is folded, unless ``shows_all`` is set.
 
     Similar rules fold into their group. With ``folds_idle``, the rules without packets fold into one row.
     """
 
     header_rows = 1
+
+    class Resized(Message):
+        """Its rows may need another number of lines."""
 
     def __init__(self, renderer: RuleRenderer[R], *, id: str) -> None:
         super().__init__(id=id)
@@ -222,7 +227,23 @@ class RuleList(PaneList, Generic[R]):
     def header(self, row: int) -> Line:
         return self._rule_layout().heading() if self._rows.groups else ()
 
+    def wanted_height(self) -> int:
+        """Return the lines in which all rows are whole. A list that fills its room has one for each."""
+        count = len(self.contents)
+        return sum(self._heights()) if count < self.room else count
+
+    def _heights(self) -> list[int]:
+        positions = map(self.contents.position, range(len(self.contents)))
+        return [self._rule_layout().height(self._rows.row(each)) if each else 1 for each in positions]
+
+    def wrapped_lines(self, available: int) -> list[tuple[int, Line]]:
+        heights = share_rows(self._heights(), available) if len(self.contents) < available else ()
+        return [(row, line) for row, height in enumerate(heights) for line in self._lines(row, height)]
+
     def line(self, index: int) -> Line:
+        return self._lines(index, 1)[0]
+
+    def _lines(self, index: int, height: int) -> list[Line]:
         position = self.contents.position(index)
         if position is None:
             text = plural(
@@ -230,7 +251,7 @@ class RuleList(PaneList, Generic[R]):
                 "{count:,} more rule, without packets",
                 "{count:,} more rules, without packets",
             )
-            return [(f"{'':{PRIORITY}}{glyphs().closed} ", "accent"), (text, "dim")]
+            return [[(f"{'':{PRIORITY}}{glyphs().closed} ", "accent"), (text, "dim")]]
         row = self._rows.row(position)
         if position.member is None and self._rows.groups[position.group].examples:
             sign = glyphs().open if position.group in self.contents.unfolded else glyphs().closed
@@ -241,7 +262,8 @@ class RuleList(PaneList, Generic[R]):
             if self.renderer.is_counted
             else ()
         )
-        return [*layout.line(row), *counts]
+        first, *others = layout.lines(row, height)
+        return [[*first, *counts], *others]
 
     @property
     def _width(self) -> int:
@@ -253,6 +275,7 @@ class RuleList(PaneList, Generic[R]):
 
     def on_resize(self, _: events.Resize) -> None:
         self.lines_changed()
+        self.post_message(self.Resized())
 
     def render_line(self, y: int) -> Strip:
         message = () if self._rows.groups else wrapped(tr(self._empty), self._width)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from itertools import chain, repeat
 from statistics import median_high
 from typing import NamedTuple
 
@@ -11,8 +12,9 @@ from rich.cells import cell_len
 from ko_tui.ovn.output.dump_flows import Traffic
 from ko_tui.render.flows.rows import RuleRow
 from ko_tui.render.flows.traffic import packets_text, rate_text
+from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import adapt_glyphs
-from ko_tui.render.lines import Line, cut, padded
+from ko_tui.render.lines import Line, Piece, Tone, cut, padded
 from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import one_line
 
@@ -42,18 +44,30 @@ class RuleLayout(NamedTuple):
         middle = "".join(padded(title, width) for title, width in titles if width)
         return [(f"{first}  {middle}{_right(tr('PACKETS'), PACKETS)}{_right(tr('RATE'), self.rate)}", "dim")]
 
-    def line(self, row: RuleRow) -> Line:
-        """Return a row up to its counts."""
+    def height(self, row: RuleRow) -> int:
+        """Return the lines in which no cell of a row is cut."""
+        return max(len(_cell_lines(text, width)) for text, width, _ in self._cells(row))
+
+    def lines(self, row: RuleRow, height: int = 1) -> list[Line]:
+        """Return a row up to its counts, in ``height`` lines."""
         priority = "" if row.priority is None else str(row.priority)
+        lines: list[list[Piece]] = [[(_right(priority, PRIORITY), "dim"), row.sign, (" ", "")]]
+        lines += ([(" " * (PRIORITY + GAP), "")] for _ in range(1, height))
+        for text, width, tone in self._cells(row):
+            texts = _cell_lines(text, width) if height > 1 else [text]
+            texts[height - 1 :] = [" ".join(texts[height - 1 :])]
+            for line, part in zip(lines, chain(texts, repeat("")), strict=False):
+                line.append((_cell(part, width), tone))
+        return list(lines)
+
+    def _cells(self, row: RuleRow) -> list[tuple[str, int, Tone]]:
         when = row.when
         if self.owner and row.owner and cell_len(when) > self.match - GAP:
             when = when.replace(tr("pods of {owner}", owner=row.owner), tr("its pods"))
         return [
-            (_right(priority, PRIORITY), "dim"),
-            row.sign,
-            (f" {_cell(when, self.match)}", ""),
-            (_cell(row.action, self.action), row.tone),
-            (_cell(row.owner, self.owner), "warn" if row.warning else "dim"),
+            (when, self.match, ""),
+            (row.action, self.action, row.tone),
+            (row.owner, self.owner, "warn" if row.warning else "dim"),
         ]
 
     def counts(self, traffic: Traffic | None) -> Line:
@@ -101,3 +115,7 @@ def _right(text: str, width: int) -> str:
 
 def _cell(text: str, width: int) -> str:
     return padded(cut(adapt_glyphs(one_line(text)), width - GAP), width) if width else ""
+
+
+def _cell_lines(text: str, width: int) -> list[str]:
+    return wrapped(adapt_glyphs(one_line(text)), width - GAP) if width and text else [""]

@@ -82,7 +82,7 @@ class PipelineScreen(TableScreen[Place]):
 
     def _columns(self) -> list[Column[Place]]:
         return [
-            Column(N_("KIND"), lambda row: row.kind, "accent", 6, 6),
+            Column(N_("KIND"), lambda row: row.kind, "accent", 6, 7),
             Column(N_("NAME"), lambda row: row.name, "", 20, 60, middle=True),
             Column(N_("OBJECT"), lambda row: row.kubernetes, "name", 12, 50, rank=2),
             Column(

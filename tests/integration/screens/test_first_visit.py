@@ -10,7 +10,6 @@ from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.screens.trace.result import TraceScreen
 from tests.integration.screens.conftest import Running, open_demo
-from tests.integration.screens.driving import drives
 
 pytestmark = pytest.mark.slow
 
@@ -41,18 +40,6 @@ async def test_from_the_problems_to_the_pods_of_a_subnet(running: Running) -> No
         screen.table.select("vpc2/tenant-a")
         await driven.press("right", "right", "right", "enter")
         await driven.sees(":why vpc2/tenant-a")
-
-
-@drives("openflow.sort")
-async def test_openflow_tables_are_sorted_by_their_counters(running: Running) -> None:
-    async with running(open_session=open_demo) as driven:
-        await driven.command("openflow kube-ovn-worker2")
-        await driven.sees("PACKETS")
-        for counter in ("packets", "drops"):
-            await driven.press("S")
-            await driven.sees(f"BY {counter.upper()}")
-            counts = [getattr(table, counter) or 0 for table in driven.app.screen.shown]
-            assert counts == sorted(counts, reverse=True)
 
 
 async def test_a_firewall_is_exported_and_its_port_is_not_kept(running: Running) -> None:

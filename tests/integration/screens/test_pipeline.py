@@ -169,7 +169,7 @@ async def test_a_rule_is_explained_below_the_lists(running: Running) -> None:
         await driven.press("z", "g", "j")
         await driven.sees("(ct.est && ct.rpl && ct_mark.blocked == 1)", "→ blocked")
         await driven.press("enter")
-        await driven.sees("sender's ACLs", "Table Applies")
+        await driven.sees("sender's ACLs", "Table The highest matching ACL")
         await driven.press("escape", "tab")
         assert driven.app.focused is browser.tables
         await driven.sees("Kube-OVN:")

@@ -39,7 +39,7 @@ from ko_tui.ovn.versions import DEFAULT
 from ko_tui.render.flows.layout import rule_layout
 from ko_tui.render.flows.openflow_rules import OpenFlowRules
 from ko_tui.render.flows.pipeline import LogicalRules, flows_of
-from ko_tui.render.flows.rows import Position, TableRows
+from ko_tui.render.flows.rows import Condition, Position, RuleRow, TableRows
 from ko_tui.render.lines import plain
 from ko_tui.screens.flows.loaded_flows import load_flows
 from ko_tui.screens.flows.logical_filter import FlowSearch, flow_test
@@ -48,7 +48,7 @@ from tests.support.saved import open_model
 from tests.support.stored_flows import stored_flows
 
 SNAPSHOTS = [Path(demo_path()), *sorted(FIXTURES.rglob("*.kosnap"))]
-WIDTHS = (53, 77)  # cells of a row in a terminal of 80 columns: beside the tables, and alone
+WIDTHS = (52, 77)  # cells of a row in a terminal of 80 columns: beside the tables, and alone
 
 
 @pytest.fixture(scope="module")
@@ -150,7 +150,7 @@ def repeated_rows(rows: TableRows[Any]) -> list[str]:
             row = rows.row(Position(index, member))
             for width in WIDTHS:
                 layout = rule_layout([row], width, has_rates=True)
-                cells = [*layout.line(row), *layout.counts(Traffic(999_999, 0.01))]
+                cells = [*layout.lines(row)[0], *layout.counts(Traffic(999_999, 0.01))]
                 assert cell_len(plain(cells)) == cell_len(plain(layout.heading())) == width
             texts[None if member is None else index, f"{row.priority} {row.text}"] += 1
     return [text for (_, text), count in texts.items() if count > 1]
@@ -299,3 +299,13 @@ def test_a_register_finds_the_flows_that_use_any_of_its_bits() -> None:
     test = flow_test("reg8[17]")
     assert test(line("ip", "reg8[16..18] = 0; next;"))
     assert not test(line("ip", ALLOW))
+
+
+def test_a_row_is_whole_in_the_lines_that_it_needs() -> None:
+    row = RuleRow(
+        100, [Condition("from default/client, to pods of prod/np1, TCP 80")], "rerouted via 2001:db8::1"
+    )
+    layout = rule_layout([row], WIDTHS[0], has_rates=False)
+    assert "…" in plain(layout.lines(row)[0])
+    words = " ".join(map(plain, layout.lines(row, layout.height(row)))).split()
+    assert sorted(words) == sorted(f"100 {row.when} {row.action}".split())
