@@ -108,7 +108,7 @@ class LogicalRules(Struct):
         return dotted(*parts)
 
     def card(self, twins: Twins) -> Card:
-        flow, *others = self._taken_first(twins)
+        flow = self._taken_first(twins)[0]
         if not flow.known:
             return {tr("Flow"): text_lines(flow.raw.strip())}
         stage = self._stage(flow)
@@ -119,7 +119,6 @@ class LogicalRules(Struct):
             tr("Sets"): [register_pieces(register, "") for register in values_first(stage)],
             tr("Reads"): [register_pieces(register, "") for register in stage.reads],
             tr("Owner"): text_lines(owner_label(self.owners.of(flow)), stage.use),
-            tr("Also"): [highlight(one_line(twin.match), "match") for twin in others],
         }
 
     def drops(self, twins: Twins) -> bool:
@@ -143,7 +142,12 @@ class LogicalRules(Struct):
             dropped, decided, passed = (
                 self.traffic(some) or Traffic(0, None) for some in (list(filter(self.drops, own)), own, rules)
             )
-            hits = (dropped.per_second or 0.0, dropped.packets, decided.packets, bool(passed.packets))
+            hits = (
+                dropped.per_second or 0.0,
+                dropped.packets,
+                decided.packets,
+                table.packets or bool(passed.packets),
+            )
             return *hits, has_policies, index if has_policies else -index
 
         return tables[max(range(len(tables)), key=rank)]

@@ -111,8 +111,10 @@ class BrowserScreen(BaseScreen, Generic[R]):
     def show_details(self) -> None:
         """Give the rules the room that the tables do not need, and look up their owners around the cursor."""
         lists_results = self.text and (len(self.shown) != 1 or self.typing) and not self._entered_rules
-        self.browser.set_class(self.in_rules and not lists_results, "-only-rules")
+        self.browser.set_class(self.browser.is_open or (self.in_rules and not lists_results), "-only-rules")
         self.browser.show_details()
+        if self.browser.table is not None and not self.typing and self.focused is not self.list_view():
+            self.focus_list()  # the tables were hidden while no flow matched
         rules = self.browser.rules
         owners = rules.renderer.owners
         uuids = sorted(set(rules.renderer.uuids(rules.nearby_rules())) - owners.requested)
@@ -167,7 +169,7 @@ class BrowserScreen(BaseScreen, Generic[R]):
     def watch_focused(self, old: Widget | None, new: Widget | None) -> None:
         """Show the pane that gets the focus at once: while it is hidden, a late Hide event would blur it."""
         super().watch_focused(old, new)
-        if new in (self.browser.rules, self.browser.tables):
+        if new in (self.browser.rules, self.browser.tables) and self.browser.table is not None:
             self.in_rules = new is self.browser.rules
             self._entered_rules = self._entered_rules and self.in_rules
             self.show_details()

@@ -157,3 +157,15 @@ async def test_an_openflow_group_names_its_backends(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         await driven.command("openflow kube-ovn-worker nw_dst=10.96.0.100 stage=ls_in_lb")
         await driven.sees("group:14", "web-0:8080", "web-1:8080")
+
+
+@pytest.mark.slow
+async def test_the_tables_get_the_focus_back_after_a_filter_without_flows(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.command("flows ovn-default")
+        tables = (await counted(driven)).browser.tables
+        await driven.press("slash", *"zzz", "enter")
+        assert "Tables" not in await driven.sees("No match for 'zzz'. Esc clears the filter.")
+        await driven.press("escape")
+        await driven.sees("Tables")
+        assert driven.app.focused is tables
