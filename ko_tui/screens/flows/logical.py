@@ -204,8 +204,8 @@ class FlowsScreen(BrowserScreen[Twins]):
 
     def _show_counts(self) -> None:
         """Show a new reading. The first one moves the cursor to what is hit, unless the user has moved it."""
-        self._mark_counts()
-        if "filter" in self.tasks:
+        if "filter" in self.tasks or not (self._guess or self.only_drops):
+            self.show_details()
             return
         self.keep_table()
         if self.stage == self._guess and (self.text or not self.in_rules):
