@@ -21,7 +21,7 @@ async def test_enter_on_a_rival_traces_its_packet_and_marks_the_fork(
 ) -> None:
     async with running(size, open_session=open_demo) as driven:
         screen = await driven.traced(BLOCKED)
-        await driven.sees("3000 drop", "needs ip4.src in {default/client}", "packets on 1 of 3 nodes")
+        await driven.sees("3000 drop", "needs ip4.src in {default/client}", "packets on kube-ovn-worker2")
         await driven.press("w", "enter")
         await driven.sees("default/client -> prod/api", "▷ Allowed", "◆ last trace: blocked by NetworkPolicy")
         assert driven.app.screen.stages.current.stage.priority == 3001
