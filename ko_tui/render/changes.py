@@ -6,10 +6,9 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
-from rich.cells import cell_len
 
 from ko_tui.render.database_log import change_line, moment_text, origin_notes
-from ko_tui.render.lines import BLANK, Line, Piece, cut_line, text_lines
+from ko_tui.render.lines import BLANK, Line, Piece, text_lines
 from ko_tui.texts.i18n import plural, tr
 from ko_tui.util.escaping import one_line
 
@@ -62,16 +61,16 @@ def change_notes(changes: ChangeSet, log: DatabaseLog, now: float) -> list[str]:
     return notes + origin_notes(log, now)
 
 
-def change_rows(changes: Sequence[ObjectChange], now: float, width: int) -> list[Line]:
+def change_rows(changes: Sequence[ObjectChange], now: float) -> list[Line]:
     """Return a row for each change, without its commands. All have a date if one needs it."""
     has_dates = any(len(moment_text(change.time, now)) > TIME_CELLS for change in changes)
-    return [_change_row(change, 0.0 if has_dates else now, width) for change in changes]
+    return [_change_row(change, 0.0 if has_dates else now) for change in changes]
 
 
-def _change_row(change: ObjectChange, now: float, width: int) -> Line:
+def _change_row(change: ObjectChange, now: float) -> Line:
     _, *description = change_line(replace(change, commands=[], writer=""), now)
     when = moment_text(change.time, now)
     short = when[5:-3] if len(when) > TIME_CELLS else when[:-3]  # without the year and the seconds
     author: Piece = (f"  {tr('by nbctl')}", "warn") if change.commands else ("", "")
     writer: Piece = (f"  {one_line(change.writer)}" if change.writer and not change.commands else "", "dim")
-    return [*cut_line([(f"{short}  ", "dim"), *description, writer], width - cell_len(author[0])), author]
+    return [(f"{short}  ", "dim"), *description, writer, author]

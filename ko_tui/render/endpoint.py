@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from ko_tui.backend.commands.pod_states.row_state import RowState
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import BLANK, Line, Piece, padded, text_lines, warnings
+from ko_tui.render.lines import Line, Piece, padded, text_lines, warnings
 from ko_tui.render.links import link
 from ko_tui.render.status.signs import RANKS, sign
 from ko_tui.texts.i18n import N_, tr
@@ -54,46 +54,57 @@ def state_rank(state: Finding | None) -> tuple[int, str]:
 
 
 def endpoint_lines(endpoint: Endpoint, state: Finding | None = None) -> list[Line]:
-    """Return the title of an endpoint, the state of its network, and the facts from its annotations."""
+    """Return the title of an endpoint, the state of its network, and what a trace needs."""
     kind = tr(_KIND_TITLES.get(endpoint.kind, endpoint.kind))
     lines: list[Line] = [[(f"{kind} ", "dim"), (one_line(endpoint.title), "strong")]]
     if state is not None:
         lines.append([state_piece(state)])
     if endpoint.why_untraceable and endpoint.kind != "service":
         lines += warnings([endpoint.why_untraceable], "")
-    lines.append(BLANK)
-    places = (
-        (tr("node"), "Node", endpoint.node),
-        (tr("subnet"), "Subnet", endpoint.switch),
-        ("VPC", "Vpc", endpoint.vpc),
-    )
-    lines += [[*_fact_line(label, ""), link(of_kind, name)] for label, of_kind, name in places if name]
-    lines += [_fact_line(label, value) for label, value in _facts(endpoint) if value.strip(", ")]
-    lines += [_fact_line("" if index else tr("ports"), port) for index, port in enumerate(endpoint.ports)]
-    return lines
-
-
-def _facts(endpoint: Endpoint) -> list[tuple[str, str]]:
-    is_ready = endpoint.ready or endpoint.kind == "service"
-    return [
-        ("VM", endpoint.vm if endpoint.vm != endpoint.name else ""),
-        (tr("addresses"), ", ".join(endpoint.ips)),
-        ("external", ", ".join(endpoint.outside)),
+    lines += _fact_lines(
+        (tr("address"), ", ".join(endpoint.ips)),
+        (tr("external"), ", ".join(endpoint.outside)),
         ("MAC", endpoint.mac),
-        (tr("logical port"), endpoint.lsp),
+        (tr("port"), endpoint.lsp),
+    )
+    lines += labelled(tr("ports"), text_lines(*endpoint.ports))
+    places = (
+        (tr("switch"), "Subnet", endpoint.switch),
+        ("VPC", "Vpc", endpoint.vpc),
+        (tr("node"), "Node", endpoint.node),
+    )
+    return lines + [
+        line for label, of_kind, name in places if name for line in labelled(label, [[link(of_kind, name)]])
+    ]
+
+
+def other_fact_lines(endpoint: Endpoint) -> list[Line]:
+    """Return the facts about an endpoint that are needed less often."""
+    is_ready = endpoint.ready or endpoint.kind == "service"
+    return _fact_lines(
+        ("VM", endpoint.vm if endpoint.vm != endpoint.name else ""),
         (tr("gateway"), endpoint.gateway.replace(",", ", ")),
         ("CIDR", endpoint.cidr.replace(",", ", ")),
         ("VLAN", endpoint.vlan),
         ("provider", endpoint.provider if endpoint.kind == "attachment" else ""),
-        (tr("network"), tr("node network (hostNetwork)") if endpoint.host_network else ""),
         (tr("state"), endpoint.phase if is_ready else endpoint.phase + tr(", not ready")),
         (tr("restarts"), str(endpoint.restarts or "")),
         ("UID", endpoint.uid),
+    )
+
+
+def _fact_lines(*facts: tuple[str, str]) -> list[Line]:
+    return [
+        line
+        for label, value in facts
+        if value.strip(", ")
+        for line in labelled(label, [[(one_line(value), "")]])
     ]
 
 
-def _fact_line(label: str, value: str) -> Line:
-    return [(f"{padded(label, 13)} ", "dim"), (one_line(value), "")]
+def labelled(label: str, lines: Sequence[Line]) -> list[Line]:
+    """Return lines in a column to the right of a label."""
+    return [[(f"{padded('' if index else label, 9)}  ", "dim"), *line] for index, line in enumerate(lines)]
 
 
 def related_lines(related: Sequence[RelatedObject], none: str) -> list[Line]:
@@ -109,8 +120,8 @@ def related_lines(related: Sequence[RelatedObject], none: str) -> list[Line]:
 def interface_lines(interfaces: Sequence[Mapping[str, Any]], node: str) -> list[Line]:
     """Return the state and the counters of each Interface row that a port has on its node."""
     if not interfaces:
-        text = tr("No interface on {node} has this port: packets cannot reach it.", node=one_line(node))
-        return text_lines(text, tone="bad")
+        text = tr("None on {node} has this port as its iface-id.", node=one_line(node))
+        return text_lines(text, tone="warn")
     lines: list[Line] = []
     for interface in interfaces:
         lines.append(_interface_state(interface))

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from ko_tui.backend.model.finding import Finding, Severity, is_consequence
 from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import BLANK, Line, Tone, padded, section
+from ko_tui.render.lines import BLANK, Line, Tone, padded
 from ko_tui.texts.i18n import N_, for_shell, join, tr
 from ko_tui.util.escaping import one_line
 
@@ -44,15 +44,15 @@ def finding_lines(finding: Finding, width: int, location: str = "") -> list[Line
     ]
 
 
-def detail_lines(finding: Finding, width: int) -> list[Line]:
+def detail_lines(finding: Finding, width: int, *, indent: int = 10) -> list[Line]:
     """Return the evidence, the effect and the next step of a finding, wrapped to ``width``."""
     lines: list[Line] = []
     parts = finding_parts(finding)
     for number, (label, text) in enumerate(parts, 1):
         is_next_step = bool(finding.next_step) and number == len(parts)
         tone: Tone = "head" if is_next_step else "dim"
-        for index, row in enumerate(wrapped(text, max(20, width - 20))):
-            lines.append([(f"          {padded('' if index else label, 7)} ", tone), (row, "")])
+        for index, row in enumerate(wrapped(text, max(20, width - indent - 10))):
+            lines.append([(f"{' ' * indent}{padded('' if index else label, 7)} ", tone), (row, "")])
     return lines
 
 
@@ -78,15 +78,6 @@ def not_checked_lines(names: Sequence[str], width: int) -> list[Line]:
     return (
         note_lines(tr("Not checked: {names}", names=join("; ", dict.fromkeys(names))), width) if names else []
     )
-
-
-def finding_page(finding: Finding) -> list[Line]:
-    """Return the finding with a heading above each part, not wrapped."""
-    title = one_line(finding.title)
-    lines: list[Line] = [[(_severity_label(finding), _tone(finding)), (f" {title}", "strong")]]
-    for label, text in finding_parts(finding):
-        lines += section(label, [[(text, "")]])
-    return lines
 
 
 def finding_text(finding: Finding) -> str:

@@ -154,3 +154,14 @@ def _can_break_between(before: str, token: str) -> bool:
     if token[0] in _CLOSING:
         return False
     return _is_chinese(before[-1]) or before[-1] in _CLOSING or _is_chinese(token.lstrip(_OPENING)[:1])
+
+
+def packed(parts: Iterable[Line], width: int) -> list[Line]:
+    """Return parts side by side, in as few rows as possible. Only one that is wider than a row is wrapped."""
+    rows: list[Line] = []
+    for part in parts:
+        if rows and cell_len(plain([*rows[-1], *part])) + 2 <= width:
+            rows[-1] = [*rows[-1], ("  ", ""), *part]
+        else:
+            rows += fold(part, width)
+    return rows

@@ -5,20 +5,19 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from itertools import groupby, zip_longest
 
+from msgspec.structs import replace
 from rich.cells import cell_len
 
-from ko_tui.backend.access.source import MAX_LOG_BYTES
 from ko_tui.backend.model.facts.logged_errors import quoted
-from ko_tui.backend.model.facts.pod_messages import LOG_LINES
 from ko_tui.backend.model.finding import RANK
-from ko_tui.backend.network.messages.collect import LOG_SECONDS, ObjectMessage, ReadSource
+from ko_tui.backend.network.messages.collect import ObjectMessage, ReadSource
 from ko_tui.backend.network.object_view import ObjectView
 from ko_tui.backend.network.settings.fields import FieldEffect, Setting
 from ko_tui.render.folding import WrappedRow, wrapped
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, padded, text_lines, warnings
 from ko_tui.render.status.signs import sign
-from ko_tui.texts.i18n import N_, abbreviate, tr
+from ko_tui.texts.i18n import N_, abbreviate, plural, tr
 from ko_tui.util.escaping import one_line
 
 NEIGHBOURS_TITLE = N_("Related objects")
@@ -27,6 +26,7 @@ MESSAGES_TITLE = N_("Events and logs")
 MAX_ERRORS = 6  # that are shown while the rest is folded
 MAX_NEIGHBOURS = 3  # likewise, of one kind
 MAX_PROBLEMS = 3
+LAST_LOG_LINES = 2
 _STATES = {
     FieldEffect.DIFFERS: "warning",
     FieldEffect.NONE: "warning",
@@ -43,8 +43,22 @@ def view_sections(view: ObjectView, width: int, *, is_unfolded: bool) -> dict[st
     return {
         NEIGHBOURS_TITLE: list(_neighbour_lines(view, is_unfolded)),
         SETTINGS_TITLE: _table(view, settings, width),
-        MESSAGES_TITLE: _message_lines(view, is_unfolded),
+        MESSAGES_TITLE: [*message_lines(view, is_unfolded=is_unfolded), *failed_read_lines(view)],
     }
+
+
+def without_stated(view: ObjectView, stated: str) -> ObjectView:
+    """Return a view without the messages and failed reads whose text is already ``stated`` in a problem."""
+    return replace(
+        view,
+        messages=[each for each in view.messages if not (each.lines and each.lines[-1] in stated)],
+        sources=[each for each in view.sources if not (each.error and each.error in stated)],
+        settings=[
+            each
+            for each in view.settings
+            if each.effect is not FieldEffect.READ_FAILED or each.result.split(": ", 1)[-1] not in stated
+        ],
+    )
 
 
 def other_problem_lines(view: ObjectView, *, is_unfolded: bool) -> list[Line]:
@@ -107,13 +121,22 @@ def _rows(setting: Setting, label: str, column: int, width: int) -> Iterator[Lin
         ]
 
 
-def _message_lines(view: ObjectView, is_unfolded: bool) -> list[Line]:
-    """Return the latest errors and the failed reads. If it ``is_unfolded``, return all messages and what was read."""
+def message_lines(view: ObjectView, *, is_unfolded: bool = False, is_cut_off: bool = False) -> list[Line]:
+    """Return the latest errors, or all messages. Without errors, a pod that ``is_cut_off`` gets its last lines."""
     errors = [message for message in view.messages if message.is_error]
     shown = view.messages if is_unfolded else errors[:MAX_ERRORS]
+    if is_cut_off and not errors:
+        errors = [message for message in view.messages if message.source != tr("condition")]
+        shown = errors[:LAST_LOG_LINES]
     lines = [line for message in shown for line in _message_rows(message, view.read_at, is_whole=is_unfolded)]
-    notes = (*(_limits(view.sources) if is_unfolded else ()), *_failed_reads(view.sources))
-    return [*lines, *_rest(max(len(errors) - len(shown), 0)), *text_lines(*notes, tone="dim", indent=" ")]
+    hidden = len(errors) - len(shown)
+    rest = plural(hidden, "{count:,} more log line (--all)", "{count:,} more log lines (--all)")
+    return [*lines, *text_lines(rest if hidden > 0 else "", tone="dim", indent="   ")]
+
+
+def failed_read_lines(view: ObjectView) -> list[Line]:
+    """Return a line for each reason why logs or events were not read."""
+    return text_lines(*_failed_reads(view.sources), tone="dim", indent=" ")
 
 
 def _message_rows(message: ObjectMessage, now: str, *, is_whole: bool) -> Iterator[Line]:
@@ -133,17 +156,6 @@ def _message_rows(message: ObjectMessage, now: str, *, is_whole: bool) -> Iterat
 def _clock(time: str, now: str) -> str:
     """Return the time of day, after the date unless that is today's."""
     return time[11:19] if time[:10] == now[:10] else time[:16].replace("T", " ")
-
-
-def _limits(sources: Sequence[ReadSource]) -> Iterator[str]:
-    if logs := [source for source in sources if source.error is None]:
-        yield tr(
-            "Logs read: {count} (each up to {lines:,} lines, {size} MiB, {seconds:g} s).",
-            count=len(logs),
-            lines=LOG_LINES,
-            size=MAX_LOG_BYTES >> 20,
-            seconds=LOG_SECONDS,
-        )
 
 
 def _failed_reads(sources: Sequence[ReadSource]) -> Iterator[str]:

@@ -8,6 +8,7 @@ from itertools import takewhile
 from msgspec.structs import replace
 
 from ko_tui.backend.commands.report_result import ReportResult
+from ko_tui.backend.commands.status.consequences import POD_KEYS
 from ko_tui.backend.commands.whois.query import WhoisResult
 from ko_tui.backend.commands.why.connections import PATH_NOT_CHECKED
 from ko_tui.backend.commands.why.doubts import is_only_allowed
@@ -15,13 +16,18 @@ from ko_tui.backend.commands.why.objects import VIEW_KEYS, ObjectReport, Service
 from ko_tui.backend.commands.why.query import Why, WhyResult
 from ko_tui.backend.commands.why.sources import SourcesResult
 from ko_tui.backend.model.finding import PASSED, RANK, Finding, Severity
-from ko_tui.backend.model.findings import is_of_problem
+from ko_tui.backend.model.findings import in_brief, is_of_problem
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.network.ports.subject import PortProblem
 from ko_tui.render.finding import detail_lines
 from ko_tui.render.lines import BLANK, Line, section, spaced, text_lines
 from ko_tui.render.object_view import (
+    MESSAGES_TITLE,
+    failed_read_lines,
+    message_lines,
     other_problem_lines,
     view_sections,
+    without_stated,
 )
 from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.page import Block, Page
@@ -30,30 +36,36 @@ from ko_tui.render.sources import port_lines, source_lines, trace_advice
 from ko_tui.render.status.signs import sign
 from ko_tui.render.trace.command import render_trace
 from ko_tui.render.whois import whois_lines
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import english, tr
 
 
 def render_why(result: WhyResult, query: Why, page: Page) -> Iterator[Block]:
-    """Yield the verdict and the checks, and for an object its fields and messages. A screen has panes for these."""
-    yield from _checks(result, query, page)
-    if isinstance(result, ObjectReport | ServiceReport) and not page.is_screen:
-        for title, lines in view_sections(result.view, page.text_width, is_unfolded=query.all).items():
-            yield from section(tr(title), lines)
+    """Yield the verdict and the checks, and for an object its neighbours, fields and messages."""
+    view = result.view if isinstance(result, ObjectReport | ServiceReport) else None
+    if view and isinstance(result, ReportResult) and not query.all:
+        view = without_stated(view, " ".join(f"{step.title} {step.evidence}" for step in result.checks))
+    sections = view_sections(view, page.text_width, is_unfolded=query.all) if view else {}
+    evidence: list[Line] = []
+    if view and isinstance(result, ReportResult) and result.ok is False and not query.all:
+        evidence = message_lines(view, is_cut_off=any(step.key == "pod.step" for step in result.checks))
+        sections[MESSAGES_TITLE] = failed_read_lines(view)
+    yield from _checks(result, query, page, evidence)
+    for title, lines in sections.items():
+        yield from section(tr(title), lines)
     if isinstance(result, ReportResult):
         yield from _next_step(result, page)
 
 
-def _checks(result: WhyResult, query: Why, page: Page) -> Iterable[Block]:
+def _checks(result: WhyResult, query: Why, page: Page, messages: Sequence[Line]) -> Iterable[Block]:
     words = (query.pod, *query.words)
     view = result.view if isinstance(result, ObjectReport | ServiceReport) else None
     others = other_problem_lines(view, is_unfolded=query.all) if view else []
     match result:
         case ReportResult():
             shown = _with_done_steps_folded(result) if page.is_screen else result
-            return [
-                _verdict(result),
-                *_steps(result if query.all else _with_setup_folded(shown), others, page),
-            ]
+            return _report(
+                result if query.all else _with_setup_folded(shown), messages, others, page.text_width
+            )
         case SourcesResult():
             causes = [
                 finding
@@ -100,30 +112,61 @@ def _with_done_steps_folded(result: ReportResult) -> ReportResult:
     )
 
 
-def _steps(result: ReportResult, other_problems: Sequence[Line], page: Page) -> list[Line]:
-    """Return the problems, those of dependencies that are not known to matter, and then the other steps."""
+def _report(
+    result: ReportResult, messages: Sequence[Line], related: Sequence[Line], width: int
+) -> list[Line]:
+    """Return the fault with its log lines and its next step, the other problems, and then the other steps."""
     problems = [
         step
         for step in result.checks
         if RANK[step.severity] < RANK[Severity.INFO] and step.key != PATH_NOT_CHECKED
     ]
-    first = [*_problem_lines(problems, result.title, page.text_width), *other_problems]
-    others = step_lines([step for step in result.checks if step not in problems], page.text_width)
-    return [*first, *spaced(others)] if problems else [*first, *others]
+    steps = [step for step in result.checks if step not in problems]
+    problems = list(_without_repeats(problems, result.title))
+    fault = next(iter(problems or [step for step in steps if step.severity is Severity.INFO]), None)
+    if fault and (title := _joined_title(result, fault)):
+        first = [
+            _verdict(result, title),
+            *detail_lines(replace(fault, next_step=""), width, indent=2),
+            *messages,
+            *detail_lines(replace(fault, evidence="", effect=""), width, indent=2),
+            *step_lines(problems[1:], width),
+        ]
+        steps = [step for step in steps if step is not fault]
+    else:
+        first = [_verdict(result, result.title), *step_lines(problems, width), *messages]
+    others = step_lines(steps, width)
+    return [*first, *related, *(spaced(others) if problems else others)]
 
 
-def _problem_lines(problems: Sequence[Finding], headline: str, width: int) -> list[Line]:
-    """Return the problems without repeating the title of the first, if the headline has it."""
-    if problems and headline.endswith(problems[0].title) and "records" not in problems[0].facts:
-        return [*detail_lines(problems[0], width), *step_lines(problems[1:], width)]
-    return step_lines(problems, width)
+def _without_repeats(problems: Sequence[Finding], headline: str) -> Iterator[Finding]:
+    """Yield each problem without the evidence and the effect that the headline or an earlier one has."""
+    effects = {tr(PortProblem.effect)} if "has no network" in english(headline) else set()
+    quoted = ""
+    for problem in problems:
+        evidence = "" if problem.evidence in quoted else problem.evidence.removesuffix(quoted).rstrip()
+        yield replace(problem, evidence=evidence, effect="" if problem.effect in effects else problem.effect)
+        effects.add(problem.effect)
+        quoted = quoted or problem.evidence
 
 
-def _verdict(result: ReportResult) -> Line:
+def _joined_title(result: ReportResult, fault: Finding) -> str:
+    """Return one title for the headline and the first problem; "" if they state different things."""
+    if "records" in fault.facts:
+        return ""
+    if fault.title in result.title:
+        return result.title
+    if result.title.endswith(brief := in_brief(fault).title):
+        names_pod = fault.object and fault.object in fault.title
+        return fault.title if names_pod else result.title.removesuffix(brief) + fault.title
+    return f"{result.source} {fault.title}" if fault.key in POD_KEYS.values() and result.source else ""
+
+
+def _verdict(result: ReportResult, title: str) -> Line:
     glyph, tone = sign("info" if result.worst == "skipped" else result.worst)
     if result.worst in PASSED and is_only_allowed(result.checks):
         glyph, tone = outcome_sign(Outcome.ALLOWED)
-    return [(f"{glyph} ", tone), (result.title, "strong")]
+    return [(f"{glyph} ", tone), (title, "strong")]
 
 
 def _next_step(result: ReportResult, page: Page) -> list[Line]:

@@ -30,7 +30,6 @@ _MODE_SCREENS = {
 }
 _SCREENS = _MODE_SCREENS | {
     "trace result": "trace.result:TraceScreen",
-    "status tables": "status.tables:StatusTablesScreen",
     "logical flows": "flows.logical:FlowsScreen",
     "node flows": "flows.openflow:NodeFlowsScreen",
     "names": "frame.output:NamesScreen",

@@ -42,18 +42,6 @@ class Bar(Static):
         self.update(content([self.shown]), layout=False)
 
 
-class SentenceBar(Bar):
-    """A text below a list. It always has two lines, so that the list does not move."""
-
-    def draw(self) -> None:
-        rows = list(fold(self.shown, self.room - 2, hanging=0))
-        if len(rows) > 2:
-            rows[1] = [*rows[1], (glyphs().ellipsis, "dim")]
-        self.update(content(rows[:2]), layout=False)
-
-    on_resize = draw
-
-
 class FoldedBar(Bar):
     """A text over the whole width, in up to three lines."""
 
@@ -85,8 +73,9 @@ class ModeBar(Tabs, can_focus=False):
         self._own_tab = next((f"tab-{tab.mode}" for tab in tabs if tab.title == title), "")
 
     def mark_status(self, mark: str) -> None:
-        """Show the number of problems in the tab of Status."""
-        label = f"{BY_MODE['status'].key} {tr(BY_MODE['status'].title)} {mark}".rstrip()
+        """Show the number of problems in the tab of Status. That screen has it in its summary, and keeps the room."""
+        mark = " " * cell_len(mark) if getattr(self.screen, "topic", "") == "health" else mark
+        label = f"{BY_MODE['status'].key} {tr(BY_MODE['status'].title)}{' ' if mark else ''}{mark}"
         for tab in self.query("#tab-status").results(Tab):
             if tab.label_text != label:
                 tab.label = label

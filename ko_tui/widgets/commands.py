@@ -63,14 +63,12 @@ def bindings(commands: Iterable[Command]) -> list[BindingType]:
 
 def object_command(id_prefix: str) -> Command:
     """Return the command of a screen that opens the object behind the current line."""
-    return Command(
-        f"{id_prefix}.object", Shortcut.OBJECT, tr("Show the object behind this line as YAML"), N_("object")
-    )
+    return Command(f"{id_prefix}.object", Shortcut.OBJECT, tr("Show its object as YAML"), N_("object"))
 
 
 def logs_command(id_prefix: str) -> Command:
     """Return the command of a screen that shows the logs of the current line's node."""
-    summary = tr("Follow the logs of ovn-controller and kube-ovn-cni on its node")
+    summary = tr("Follow the logs of its node")
     return Command(f"{id_prefix}.logs", Shortcut.LOGS, summary, N_("logs"), colon=("logs",))
 
 
@@ -206,6 +204,7 @@ KINDS_BY_NAME = {
     "service": "svc",
     "vm": "vm",
 }
+ALL_NAMESPACES = "all"
 FORM_WORDS = ("from", "to", "edit", "only")  # these only fill in the form of a trace
 BY_MODE = {screen_mode.mode: screen_mode for screen_mode in SCREEN_MODES}
 EVERYWHERE: tuple[Command, ...] = (
@@ -221,14 +220,16 @@ EVERYWHERE: tuple[Command, ...] = (
     Command("app.copy", Shortcut.COPY, N_("Copy the current line or the selection"), colon=("copy", "y")),
     Command(
         "app.save",
-        Shortcut.SAVE,
+        None,
         N_("Save the view to a file"),
         colon=("save", "w"),
         usage="[FILE]",
         complete="file",
     ),
-    Command("app.exact", None, N_("Show the shell commands behind this view"), colon=("shell",)),
-    Command("app.raw", Shortcut.RAW, N_("Show raw output")),
+    Command(
+        "app.exact", None, N_("Show the shell commands behind this view, such as ovn-trace"), colon=("shell",)
+    ),
+    Command("app.raw", None, N_("Show the raw output of the tools, such as ovn-trace"), colon=("raw",)),
     Command(
         "app.explain",
         None,

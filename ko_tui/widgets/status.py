@@ -1,16 +1,14 @@
-"""The widgets of the Status screen. Each is given a function that returns its lines for a size."""
+"""The widgets of the Status screen."""
 
 from __future__ import annotations
 
 from bisect import bisect
-from collections.abc import Callable, Hashable, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Sequence
 from itertools import accumulate
 from typing import Generic, TypeVar
 
 from rich.segment import Segment
 from textual import events
-from textual.message import Message
 from textual.strip import Strip
 from textual.widget import Widget
 
@@ -43,85 +41,42 @@ class StatusBanner(Widget):
         return Strip([Segment(text, self.rich_style)]).adjust_cell_length(width, self.rich_style)
 
 
-class StatusPart(TextView):
-    """Lines that are drawn for their size. At its edges the arrow keys lead to the next part."""
-
-    @dataclass
-    class Left(Message):
-        """An arrow key led out of ``part``: by ``columns`` to the right, or by ``rows`` down."""
-
-        part: StatusPart
-        columns: int = 0
-        rows: int = 0
-
-    def __init__(self, draw: Callable[[StatusPart], None], text: str = "", *, id: str) -> None:
-        super().__init__(text, id=id)
-        self.draw = draw
-
-    def on_resize(self, _: events.Resize) -> None:
-        self.draw(self)
-
-    def show_changed(self, lines: Sequence[Line]) -> None:
-        """Show these lines, unless they are shown already."""
-        if lines != self.lines:
-            self.show_lines(lines, stay=True)
-
-    def action_shift(self, columns: int) -> None:
-        self.post_message(self.Left(self, columns=1 if columns > 0 else -1))
-
-
-class Summary(StatusPart):
-    """A part without a cursor: it is chosen as a whole."""
-
-    @property
-    def shows_cursor(self) -> bool:
-        return False
-
-    def action_step(self, step: int) -> None:
-        self.post_message(self.Left(self, rows=step))
-
-    def on_click(self, event: events.Click) -> None:
-        event.prevent_default()
-        if event.chain > 1:
-            self.action_choose()
-
-
-class BlockList(StatusPart, Generic[T]):
-    """A block of lines for each item. It is drawn again when another one is selected, and keeps that one in sight."""
+class BlockList(TextView, Generic[T]):
+    """A block of lines for each item. ``draw`` is called for a new size or selection, which is kept in sight."""
 
     items: Sequence[T] = ()
     block = 0  # the number of the selected item
     _starts: Sequence[int] = ()
+
+    def __init__(self, draw: Callable[[], None]) -> None:
+        super().__init__()
+        self.draw = draw
 
     @property
     def selected(self) -> T | None:
         """The item under the cursor."""
         return self.items[self.block] if self.items else None
 
-    @property
-    def text_width(self) -> int:
-        """The cells of a line beside the scroll bar."""
-        return (self.outer_size.width or self.app.size.width) - 1
+    def on_resize(self, _: events.Resize) -> None:
+        self.draw()
 
-    @property
-    def shows_cursor(self) -> bool:
-        return bool(self._starts) and self.has_focus
-
-    def set_items(self, items: Sequence[T], identity: Callable[[T], Hashable]) -> None:
-        """Replace the items. The cursor stays on the first or, once moved down, on the item that it was moved to."""
-        previous = identity(self.items[self.block]) if self.block else None
-        self.items = items
-        self.block = next((index for index, item in enumerate(items) if identity(item) == previous), 0)
-
-    def show_blocks(self, blocks: Sequence[Sequence[Line]], empty: Line) -> None:
-        """Show a block for each item, or else the line ``empty``."""
-        *self._starts, _ = 0, *accumulate(map(len, blocks))
+    def show_blocks(self, blocks: Sequence[tuple[T, Sequence[Line]]]) -> None:
+        """Show each item with its lines."""
+        self.items = [item for item, _ in blocks]
+        *self._starts, _ = 0, *accumulate(len(lines) for _, lines in blocks)
         top = round(self.scroll_y)
-        self.show_changed([line for block in blocks for line in block] or [empty])
+        if (rows := [line for _, lines in blocks for line in lines]) != self.lines:
+            self.show_lines(rows, stay=True)
+        self.block = min(self.block, max(0, len(blocks) - 1))
         if blocks:
             self.cursor = start = self._starts[self.block]
-            top = min(start, max(top, start + len(blocks[self.block]) - self.page))
+            top = min(start, max(top, start + len(blocks[self.block][1]) - self.page))
             self.scroll_to(y=top, animate=False, force=True)
+
+    def block_text(self) -> str:
+        """Return the lines of the selected item as one."""
+        start, end, *_ = *self._starts[self.block :], len(self.texts), 0
+        return " ".join(text.strip() for text in self.texts[start:end])
 
     def selectable(self, index: int) -> bool:
         return not self._starts or index in self._starts
@@ -132,13 +87,7 @@ class BlockList(StatusPart, Generic[T]):
         if block == self.block and index > self.cursor and step > 0:
             block += 1
         self.block = max(0, min(block, len(self.items) - 1))
-        self.draw(self)
+        self.draw()
 
     def keep_cursor_in_sight(self) -> None:
         """Leave the scrolling to :meth:`show_blocks`."""
-
-    def action_step(self, step: int) -> None:
-        before = self.block
-        super().action_step(step)
-        if self.block == before:
-            self.post_message(self.Left(self, rows=step))

@@ -42,19 +42,17 @@ def test_the_console_refuses_what_changes_something(running_lab: RunningLab, tmp
 
 
 @pytest.mark.slow
-def test_the_dashboard_says_who_leads_and_who_is_active(running_lab: RunningLab, tmp_path: Path) -> None:
+def test_the_dashboard_shows_the_control_plane(running_lab: RunningLab, tmp_path: Path) -> None:
     command = [*PROGRAM, "--dashboard"]
     with Terminal(command, tmp_path, environment=running_lab.environment()) as terminal:
-        terminal.wait("NB 3/3", "northd active", "Dropping now")
-        terminal.keys("d")
-        terminal.wait("leader", "follower", "active", "standby")
+        terminal.wait("NB 3/3", "✔ northd", "Dropping now")
 
 
 @pytest.mark.slow
 def test_a_dashboard_takes_no_acting_keys(running_lab: RunningLab, tmp_path: Path) -> None:
     command = [*PROGRAM, "--dashboard"]
     with Terminal(command, tmp_path, width=120, height=40, environment=running_lab.environment()) as terminal:
-        terminal.wait("Databases", "NB 3/3", "Nodes", "Dropping now")
+        terminal.wait("NB 3/3", "nodes", "Dropping now")
         terminal.keys("2", ":", "4")
         assert "Status" in terminal.wait("4 is turned off").splitlines()[0]
 

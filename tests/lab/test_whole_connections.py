@@ -26,7 +26,6 @@ from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.network.nodes import foreign_flows
 from ko_tui.backend.paths.trace import ofproto, outdated
-from ko_tui.render.lines import plain
 from ko_tui.render.status.model import StatusModel
 from tests.support.faults.making import at
 from tests.support.generated_faults.grades import Answer
@@ -438,10 +437,10 @@ def test_a_wrong_tunnel_address_is_counted_and_listed(lab: RunningLab) -> None:
 
         def is_counted() -> bool:
             model.add(read_overview(session))
-            return "1/3 no tunnel" in plain(model.tile("nodes", 17, 3).lines[0])
+            return model.figures()[-1].state in ("warning", "critical")
 
         with changed(lab, f"{setting}172.18.0.99", f"{setting}{address}"):
-            until(is_counted, "the tile")
+            until(is_counted, "the figure of the nodes")
             until(
                 lambda: any("172.18.0.99" in str(item.parts) for item in read_changes(session).listed),
                 "the change",

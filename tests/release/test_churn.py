@@ -91,7 +91,7 @@ class Dashboard:
         while not stop.wait(1):
             screen = self.screen()
             banner = screen.splitlines()[2:5]
-            if banner != last_banner and "No problems found" not in screen:
+            if banner != last_banner and "No problems" not in screen:
                 self.alarms.append(screen)
                 print(screen, flush=True)
             last_banner = banner

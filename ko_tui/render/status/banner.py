@@ -1,4 +1,4 @@
-"""Render the banner of Status: the state in one word, in large letters if there is room, and its reason."""
+"""Render the banner of the dashboard: the state in one word, in large letters if there is room, and its reason."""
 
 from __future__ import annotations
 

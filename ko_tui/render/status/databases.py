@@ -24,13 +24,11 @@ HIGH_LAG = 100  # log entries
 _ROLE = FixedColumn("ROLE", 11)
 _TERM = FixedColumn("TERM", 5)
 _LAG = FixedColumn("LAG", 5)
-_DISCONNECTIONS = FixedColumn("DISC", 5)
 _ELECTED = FixedColumn(N_("ELECTED"), 11)
 _ALL_COLUMNS = (
     _ROLE,
     _TERM,
     _LAG,
-    _DISCONNECTIONS,
     FixedColumn(N_("LEADER"), 8),
     _ELECTED,
     FixedColumn(N_("STORAGE"), 9),
@@ -95,7 +93,7 @@ def leader_table(health: Health, width: int) -> list[Line]:
 def _columns_for(width: int) -> Sequence[FixedColumn]:
     if width >= WIDE:
         return _ALL_COLUMNS
-    return (_ROLE, _TERM) if width < NARROW else (_ROLE, _TERM, _LAG, _DISCONNECTIONS)
+    return (_ROLE, _TERM) if width < NARROW else (_ROLE, _TERM, _LAG)
 
 
 def _total(columns: Sequence[FixedColumn]) -> int:
@@ -147,7 +145,6 @@ def _status_cells(member: RaftMember, storage_width: int, *, is_leader_agreed: b
         "ROLE": (role, _ROLE_TONES.get(role, "warn")),
         "TERM": (str(status.term), "dim"),
         "LAG": (str(lag), "warn" if lag > HIGH_LAG else ""),
-        "DISC": (str(status.disconnections), "dim"),
         "LEADER": (one_line(status.leader_nick) or tr("none"), "" if is_leader_agreed else "bad"),
         "ELECTED": (age_text(status.election_won_ms) if status.is_leader else "", "dim"),
         "STORAGE": (
@@ -166,7 +163,7 @@ def _northd_cell(northd: NorthdHealth | None) -> Piece:
 
 
 def _pod_notes(members: Mapping[str, RaftMember], northd: NorthdHealth | None, width: int) -> Iterator[Line]:
-    """Yield each problem of a pod once, with the daemons that have it, and then the databases that were slow."""
+    """Yield each problem of a pod once, with the daemons that have it, then slow replies and lost connections."""
     daemons_by_problem: dict[str, list[str]] = {}
     slow = []
     for database, member in sorted(members.items()):
@@ -181,3 +178,10 @@ def _pod_notes(members: Mapping[str, RaftMember], northd: NorthdHealth | None, w
             yield from problem_lines(f"{', '.join(daemons)}: {problem}", 3, width)
     if slow:
         yield [("   " + tr("{names}: slow to respond", names=", ".join(slow)), "dim")]
+    lost = [
+        f"{name.upper()} {count}"
+        for name, member in members.items()
+        if (count := member.status.disconnections)
+    ]
+    if lost:
+        yield [("   " + tr("lost connections to other members: {counts}", counts=", ".join(lost)), "dim")]

@@ -4,12 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from rich.cells import cell_len
-
 from ko_tui.render.cells import short_hosts
 from ko_tui.render.flows.traffic import rate_text
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import Line, Piece, cut, padded
+from ko_tui.render.lines import Line, Piece
 from ko_tui.render.sparkline import sparkline
 from ko_tui.render.status.signs import sign, signed
 from ko_tui.render.status.times import age_text, clock_time
@@ -21,9 +19,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.commands.drops.details import DroppedTraffic
     from ko_tui.backend.commands.status.drops import CurrentDrops, DropTrend
 
-# In cells.
-_RATE = 7
-_NOVELTY = 9
+_RATE = 7  # cells
 _WIDE = 100
 
 
@@ -38,20 +34,15 @@ def _row(trend: DropTrend, traffic: DroppedTraffic, host: str, width: int) -> Li
     glyph, tone = _sign(trend)
     bars = 12 if width >= _WIDE else 4
     rate = rate_text(drops.per_second).rjust(_RATE)
-    room = max(0, width - len(rate) - bars - _NOVELTY - 5)
     subject = _traffic_text(traffic) or (drops.owner.path if drops.owner else "")
     subject = "" if subject in _rule_text(drops) or subject == drops.node else f"{subject}  "
-    subject = cut(one_line(subject), room // 2 + 2, middle=True)
-    rule = cut(one_line(_rule_text(drops)), room - cell_len(subject))
-    room -= cell_len(subject + rule)
-    node = one_line(f"  {host}")
     return [
         (glyph, tone),
         (f"{rate} ", "strong"),
         (f"{sparkline(trend.rates, bars):>{bars}} ", tone),
-        (subject, "name"),
-        (rule, tone if drops.is_foreign else ""),
-        (padded(node if cell_len(node) <= room else "", room + 1), "dim"),
+        (one_line(subject), "name"),
+        (one_line(_rule_text(drops)), tone if drops.is_foreign else ""),
+        (one_line(f"  {host}  "), "dim"),
         (_novelty_text(trend), tone),
     ]
 

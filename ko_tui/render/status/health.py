@@ -32,7 +32,6 @@ MAX_RECORDED = 5
 _LEGEND = (
     ("LAG", N_("members: log entries not committed or applied yet")),
     ("", N_("nodes: configuration changes (nb_cfg) not applied yet")),
-    ("DISC", N_("lost connections to other members")),
     ("TERM", N_("Raft term: the number of the last election")),
     (N_("CONTROLLER"), N_("ovn-controller's connection to the southbound database")),
     (N_("FLOWS"), N_("OpenFlow flows in the node's br-int")),
@@ -84,21 +83,19 @@ def _not_checked(health: Health) -> Iterator[str]:
         yield join(": ", (tr("Connections from pods"), connections.not_checked))
 
 
-def health_lines(health: Health, width: int, *, cluster: str = "", current: bool = True) -> list[Line]:
-    """Return all sections. ``cluster`` is the name for the first line; see :func:`headline_line` for ``current``."""
-    sections = health_sections(health, width, cluster=cluster, current=current)
+def health_lines(health: Health, width: int, *, cluster: str = "") -> list[Line]:
+    """Return all sections. ``cluster`` is the name for the first line."""
+    sections = health_sections(health, width, cluster=cluster)
     return [line for lines in sections.values() for line in lines]
 
 
-def health_sections(
-    health: Health, width: int, *, cluster: str = "", current: bool = True
-) -> dict[str, list[Line]]:
+def health_sections(health: Health, width: int, *, cluster: str = "") -> dict[str, list[Line]]:
     """Return the lines of each section by its name, in order."""
     legend: list[Line] = [
         [(f" {padded(tr(column), 12)}", ""), (tr(meaning), "dim")] for column, meaning in _LEGEND
     ]
     return {
-        "findings": list(_finding_lines(health, width, cluster, current)),
+        "findings": list(_finding_lines(health, width, cluster)),
         "summary": [with_version(summary_line(health, width), health, width), *age_lines(health)],
         "unread": [line for text in health.partial for line in _unread_lines(text, width)],
         "notes": spaced(line for note in _notes(health) for line in note_lines(note, width)),
@@ -116,12 +113,12 @@ def health_sections(
     }
 
 
-def _finding_lines(health: Health, width: int, cluster: str, current: bool) -> Iterator[Line]:
+def _finding_lines(health: Health, width: int, cluster: str) -> Iterator[Line]:
     """Yield the headline and the findings. The title of the first problem is the headline, and is not repeated."""
     has_headline = health.severity is not None and not health.is_unknown
     first = health.findings[0] if has_headline else None
     yield [
-        *headline_line(health, cluster=cluster, current=current),
+        *headline_line(health, cluster=cluster),
         *([(_new_mark(first), "warn")] if first else ()),
     ]
     for finding in health.findings:
@@ -244,12 +241,12 @@ def _leader_lines(health: Health) -> list[Line]:
 def _count_lines(health: Health) -> list[Line]:
     plane = health.plane
     counts = (
-        (tr("logical flows"), "<" if plane.flows_estimated else "", plane.logical_flows),
-        (tr("MAC bindings"), "", plane.mac_bindings),
+        (tr("logical flows"), None if plane.flows_estimated else plane.logical_flows),
+        (tr("MAC bindings"), plane.mac_bindings),
     )
     lines: list[Line] = [
-        [(f" {padded(label, 15)}", ""), (f"{bound}{count:,}".rjust(9), "strong")]
-        for label, bound, count in counts
+        [(f" {padded(label, 15)}", ""), (f"{count:>9,}", "strong")]
+        for label, count in counts
         if count is not None
     ]
     return section(tr(" COUNTS"), lines)

@@ -1,28 +1,40 @@
-"""The state of the Status screen, and each of its parts as lines."""
+"""What the Status screen shows: a summary, and one list of problems, drops and changes."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from collections.abc import Hashable, Iterator, Sequence
+from typing import TYPE_CHECKING, NamedTuple
 
+from ko_tui.backend.commands.status.consequences import UNREACHABLE
 from ko_tui.render.changes import change_rows
-from ko_tui.render.lines import Line
-from ko_tui.render.status import problem_list, problems, tiles
-from ko_tui.render.status.banner import LARGE_HEIGHT, Headline
+from ko_tui.render.folding import fold, folded, packed
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import Line, Piece
+from ko_tui.render.status import problem_list, problems
+from ko_tui.render.status.banner import Headline
+from ko_tui.render.status.connections import connection_summary
 from ko_tui.render.status.drops import drop_rows, drops_note, no_drops_line
-from ko_tui.render.status.heights import Heights, share_heights
 from ko_tui.render.status.observations import StatusObservations
 from ko_tui.render.status.signs import is_problem, sign, signed
-from ko_tui.render.status.times import clock_time
-from ko_tui.texts.i18n import join, plural, tr
+from ko_tui.render.status.summary import Figure, age_lines, figures
+from ko_tui.texts.i18n import tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.commands.drops.counters import RuleDrops
     from ko_tui.backend.commands.status.overview import Overview, RecentChanges
     from ko_tui.ovn.explain.changes.northbound import ObjectChange
 
-MAX_ROWS = 6  # of drops, and of changes
 MAX_CHANGES = 20
+
+
+class StatusItem(NamedTuple):
+    """A problem, a drop or a change; with none of them, the heading of the ``section`` "drops" or "changes"."""
+
+    section: str
+    key: Hashable = None
+    problem: problems.ListedProblem | None = None
+    drops: RuleDrops | None = None
+    change: ObjectChange | None = None
 
 
 class StatusModel:
@@ -40,72 +52,11 @@ class StatusModel:
 
     @property
     def entries(self) -> Sequence[problems.ListedProblem]:
-        """The problems, the worst first."""
-        return [entry for entry in self.assessment.entries if is_problem(entry.check.severity)]
-
-    @property
-    def drops(self) -> Sequence[RuleDrops]:
-        """The rules that drop packets now, the most notable first."""
-        return [trend.drops for trend, _ in self.assessment.overview.drops.listed]
-
-    @property
-    def listed_changes(self) -> Sequence[ObjectChange]:
-        """The last changes, the newest first."""
-        return self.changes.listed[:MAX_CHANGES] if self.changes else ()
-
-    def heights(self, width: int, height: int, selected: int) -> Heights:
-        """Return the rows of each part, for problems of this ``width``."""
-        full = self._full_heights()
-        entries = self.entries
-        required = len(problem_list.whole_entry(entries[selected], width)) if entries else 1
-        return share_heights(height, full, problem_list.wanted_height(entries, width, height), required)
-
-    def _full_heights(self) -> Heights:
-        min_drops = 1 if self.assessment.overview.drops.age is None else 2  # live ones come and go
-        return Heights(
-            banner=LARGE_HEIGHT,
-            tiles=tiles.SUMMARY_ROWS,
-            drops=min(MAX_ROWS, max(min_drops, len(self.drops))),
-            changes=min(MAX_ROWS, max(1, len(self.listed_changes))),
-        )
-
-    def drop_rows(self, width: int) -> list[Line]:
-        """Return a row for each of the ``drops``."""
-        return drop_rows(self.assessment.overview.drops, width)
-
-    def no_drops(self) -> Line:
-        """Return the line that is shown in place of these rows."""
-        return no_drops_line(self.assessment.overview.drops)
-
-    def drops_footer(self, height: int) -> str:
-        """Return what a panel of this ``height`` leaves out, and the age of its counters."""
-        if self.is_old:
-            return tr("No new result since {time}", time=clock_time(self.assessment.overview.time))
-        return drops_note(self.assessment.overview.drops, height)
-
-    def change_rows(self, width: int) -> list[Line]:
-        """Return a row for each of the ``listed_changes``."""
-        return change_rows(self.listed_changes, self.assessment.overview.time, width)
-
-    def changes_title(self) -> str:
-        """Return the title of these rows, with what they leave out."""
-        is_partial = self.changes is not None and self.changes.lacks_bindings
-        return tr("Changed, without port bindings") if is_partial else tr("Changed")
-
-    def no_changes(self) -> Line:
-        """Return the line that is shown in place of these rows."""
-        return signed("info", tr("No changes in the log.") if self.changes else tr("The log was not read."))
-
-    def list_footer(self, *, overflows: bool) -> str:
-        """Return the number of notes, which are shown with the tables, and that of the entries if they do not fit."""
-        listed = len(self.entries)
-        parts = [tr("{count:,} entries", count=listed)] if overflows else []
-        if notes := len(self.assessment.entries) - listed:
-            parts.append(plural(notes, "[d] show {count:,} note", "[d] show {count:,} notes"))
-        return join(", ", parts)
+        """The problems, the worst first, and then the notes."""
+        return sorted(self.assessment.entries, key=lambda entry: not is_problem(entry.check.severity))
 
     def headline(self) -> Headline:
-        """Return what the banner shows."""
+        """Return the state and its reason."""
         return problems.headline_of(self.assessment, old=self.is_old)
 
     def tab_mark(self) -> str:
@@ -114,15 +65,62 @@ class StatusModel:
         count = "" if self.is_old else self.assessment.problems or ""
         return f"{sign(state)[0]}{count}" if is_problem(state) or state == "checking" else ""
 
-    def tile(self, name: str, width: int, height: int) -> tiles.Tile:
-        """Return the tile "databases", "control", "nodes" or "pods"."""
-        return tiles.tile(name, self.assessment, width, height, old=self.is_old)
+    def figures(self) -> list[Figure]:
+        """Return the figures of the control plane and the nodes. One that was not read is unknown."""
+        read = {figure.label: figure for figure in figures(self.assessment.overview.health)}
+        if "northd" in read and read["northd"].state == "ok":
+            read["northd"] = Figure("northd", "", "ok")
+        labels = ("NB", "SB", "northd", tr("components"), tr("nodes"))
+        return [read.get(label, Figure(label, "", "unknown")) for label in labels]
 
-    def problem_blocks(self, width: int, height: int, selected: int = 0) -> list[list[Line]]:
-        """Return the lines of each entry."""
-        return problem_list.entry_blocks(self.entries, width, height, selected)
+    def has_ticks(self) -> bool:
+        """Return whether the result is complete and current."""
+        return not self.is_old
 
-    def no_problems(self) -> Line:
-        """Return the line that is shown in place of an empty list."""
-        is_certain = self.headline().state == "ok"
-        return signed("ok" if is_certain else "info", tr("No problems found"))
+    def summary(self, width: int, *, has_banner: bool = False) -> list[Line]:
+        """Return the headline, unless a banner shows it, and the figures. Failed connections are in the list."""
+        parts = [] if has_banner else [signed(*self.headline())]
+        for label, value, state in self.figures():
+            parts.append(
+                signed(state if state != "ok" or self.has_ticks() else "info", f"{label} {value}".strip())
+            )
+        health = self.assessment.overview.health
+        is_listed = any(entry.check.key.startswith(UNREACHABLE) for entry in self.assessment.entries)
+        allowed = [] if is_listed or self.assessment.dns_age else connection_summary(health.connections)
+        return [*packed(parts, width), *folded([*allowed, *age_lines(health)], width)]
+
+    def blocks(self, width: int, height: int, selected: int = 0) -> list[tuple[StatusItem, Sequence[Line]]]:
+        """Return each item of the list with its lines."""
+        entries = self.entries
+        items = (StatusItem("problems", entry.subject, problem=entry) for entry in entries)
+        others = [
+            (item, fold(line, width)) for item, line in self.drops_and_changes(width, max(2, height // 5))
+        ]
+        blocks = problem_list.entry_blocks(
+            entries, width, height, selected, sum(len(rows) for _, rows in others)
+        )
+        return [*zip(items, blocks, strict=True), *others]
+
+    def drops_and_changes(self, width: int, max_drops: int) -> Iterator[tuple[StatusItem, Line]]:
+        """Yield the rules that drop packets now and the last changes, each below its heading."""
+        overview = self.assessment.overview
+        drops = overview.drops
+        remark = [] if drops.listed else no_drops_line(drops)
+        title = tr("Dropping at the last result") if self.is_old else tr("Dropping now")
+        yield StatusItem("drops"), _heading(title, remark, drops_note(drops, max_drops))
+        for (trend, _), row in zip(drops.listed[:max_drops], drop_rows(drops, width), strict=False):
+            yield StatusItem("drops", trend.drops.key, drops=trend.drops), row
+        changes = self.changes.listed[:MAX_CHANGES] if self.changes else ()
+        why_empty = tr("No changes in the log.") if self.changes else tr("The log was not read.")
+        note = tr("without port bindings") if self.changes and self.changes.lacks_bindings else ""
+        yield (
+            StatusItem("changes"),
+            _heading(tr("Changed"), [] if changes else signed("info", why_empty), note),
+        )
+        for change, row in zip(changes, change_rows(changes, overview.time), strict=True):
+            yield StatusItem("changes", (change.time, change.object.path), change=change), row
+
+
+def _heading(title: str, remark: Line, note: str) -> Line:
+    rule: Piece = (f"{glyphs().line * 2} ", "dim")
+    return [rule, (f"{title} ", "head"), *remark, (f" {note}".rstrip(), "dim")]

@@ -111,16 +111,19 @@ def _findings(overview: Overview) -> Iterator[Finding]:
     yield from health.findings
     for names, why in health.not_read:
         yield Finding(Severity.UNKNOWN, "unread", tr("Could not read: {names}", names=names), why)
-    if health.doubt and health.severity is None:
-        yield Finding(Severity.INFO, "database.stale", health.doubt)
-    yield from (replace(note, severity=Severity.INFO) for note in health.comparison_notes)
-    yield from cluster_findings(health.empty_services, {}, health.namespace)
+    for note in health.comparison_notes:
+        title = (
+            tr("Not checked: {names}", names=note.title) if note.severity is Severity.SKIPPED else note.title
+        )
+        yield replace(note, severity=Severity.INFO, title=title)
+    empty = cluster_findings(health.empty_services, {}, health.namespace)
+    yield from (replace(note, next_step="") for note in empty)  # Enter runs it
     if health.skipped:
         yield Finding(Severity.INFO, "node.not_asked", tr("Some nodes were not queried"), health.skipped)
 
 
 def headline_of(assessment: Assessment, *, old: bool = False) -> Headline:
-    """Return what the banner shows. If the result is ``old``, the state is unknown."""
+    """Return the state and its reason. If the result is ``old``, the state is unknown."""
     state = assessment.state
     if state == "ok" or all(entry.check.severity != state for entry in assessment.entries):
         headline = _headline_without_problem(assessment)
@@ -133,7 +136,7 @@ def headline_of(assessment: Assessment, *, old: bool = False) -> Headline:
 
 
 def _count_headline(assessment: Assessment) -> Headline:
-    """The first entry of the list states the worst problem, so the banner only counts them."""
+    """The first entry of the list states the worst problem, so the headline only counts them."""
     roots = (entry.check for entry in assessment.entries if not is_consequence(entry.check))
     new = sum(NEW_SINCE in root.facts and is_problem(root.severity) for root in roots)
     count = plural(assessment.problems, "{count} problem", "{count} problems")
@@ -145,4 +148,4 @@ def _headline_without_problem(assessment: Assessment) -> Headline:
         return Headline("checking", tr("No problems so far"), tr("checking DNS"))
     if assessment.state != "ok":
         return Headline("unknown", assessment.overview.health.headline)
-    return Headline("ok", tr("Control plane"), assessment.overview.health.coverage)
+    return Headline("ok", tr("No problems found"), assessment.overview.health.coverage)

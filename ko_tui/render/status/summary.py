@@ -7,9 +7,11 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rich.cells import cell_len
 
+from ko_tui.backend.commands.status.model import NODE_CONDITIONS, TUNNELS
+from ko_tui.backend.network.control_plane.raft_state import is_unknown
 from ko_tui.render.lines import Line, Piece
 from ko_tui.render.status.databases import NARROW
-from ko_tui.render.status.signs import sign
+from ko_tui.render.status.signs import is_problem, sign, worst
 from ko_tui.texts.i18n import join, plural, tr
 from ko_tui.util.escaping import visible
 
@@ -20,24 +22,21 @@ if TYPE_CHECKING:
 OLD_SECONDS = 60.0
 
 
-class _Figure(NamedTuple):
+class Figure(NamedTuple):
+    """How many of something are healthy, and the state that follows from that."""
+
     label: str
     value: str
-    is_healthy: bool
+    state: str
 
 
-def headline_line(health: Health, *, cluster: str = "", current: bool = True) -> Line:
-    """Return "Healthy" or the first finding, after the name of the ``cluster``.
-
-    A state that is not ``current`` is marked as unknown.
-    """
+def headline_line(health: Health, *, cluster: str = "") -> Line:
+    """Return "Healthy" or the first finding, after the name of the ``cluster``."""
     state = health.severity if health.severity in ("critical", "warning") else "ok"
     if state == "ok" and health.not_queried:
         state = "info"
-    glyph, tone = sign("unknown" if health.is_unknown or not current else str(state))
+    glyph, tone = sign("unknown" if health.is_unknown else str(state))
     text = visible(health.headline)
-    if not current:
-        text = f"{text} - {tr('at the last query')}"
     text = tr("{name}: {text}", name=visible(cluster), text=text) if cluster else text[:1].upper() + text[1:]
     return [(f" {glyph} ", tone), (text, tone)]
 
@@ -46,9 +45,9 @@ def summary_line(health: Health, width: int) -> Line:
     """Return how many members, ovn-northd, components and nodes are healthy."""
     gap = "  " if width < NARROW else "   "
     pieces: list[Piece] = []
-    for figure in _figures(health):
+    for figure in figures(health):
         pieces.append((f"{gap if pieces else ' '}{figure.label} ", "dim"))
-        pieces.append((figure.value, "" if figure.is_healthy else "bad"))
+        pieces.append((figure.value, sign(figure.state)[1] if is_problem(figure.state) else ""))
     return pieces
 
 
@@ -78,7 +77,8 @@ def age_notes(health: Health) -> list[str]:
     return notes
 
 
-def _figures(health: Health) -> Iterator[_Figure]:
+def figures(health: Health) -> Iterator[Figure]:
+    """Yield the figures of the databases, ovn-northd, the components and the nodes, as far as they were read."""
     for database in health.plane.members:
         yield _database_figure(health, database)
     if health.plane.northd:
@@ -89,24 +89,31 @@ def _figures(health: Health) -> Iterator[_Figure]:
         yield _node_figure(health)
 
 
-def _node_figure(health: Health) -> _Figure:
+def _node_figure(health: Health) -> Figure:
     """Return how many of the nodes that were queried, or have a fault, are healthy, and the number of the others."""
     working = health.working_nodes()
     known = [
         chassis.node in working for chassis in health.chassis if chassis.was_queried or not chassis.is_healthy
     ]
     figure = _ratio(tr("nodes"), known)
+    if figure.state == "ok":
+        is_unread = not health.unread.keys().isdisjoint((TUNNELS, NODE_CONDITIONS))
+        states = ["unknown" if is_unread else "ok", *(problem.severity for problem in health.node_problems)]
+        figure = figure._replace(state=worst(states))
+    elif all(chassis.node in working or chassis.unreached for chassis in health.chassis):
+        figure = figure._replace(state="unknown")
     if others := len(health.chassis) - len(known):
         note = tr("{count:,} not queried", count=others)
-        return figure._replace(value=join(", ", (figure.value, note)) if known else note)
+        value = join(", ", (figure.value, note)) if known else note
+        return Figure(figure.label, value, worst((figure.state, "info")))
     return figure
 
 
-def _ratio(label: str, healthy: list[bool]) -> _Figure:
-    return _Figure(label, f"{sum(healthy)}/{len(healthy)}", all(healthy))
+def _ratio(label: str, healthy: list[bool]) -> Figure:
+    return Figure(label, f"{sum(healthy)}/{len(healthy)}", "ok" if all(healthy) else "warning")
 
 
-def _database_figure(health: Health, database: DatabaseName) -> _Figure:
+def _database_figure(health: Health, database: DatabaseName) -> Figure:
     members = health.plane.members[database]
     responding = sum(not member.problem for member in members)
     leaders = sum(member.status.is_leader for member in members)
@@ -118,10 +125,15 @@ def _database_figure(health: Health, database: DatabaseName) -> _Figure:
             value += tr(" reachable")
     elif lacks_single_leader:
         value += plural(leaders, ", {count} leader", ", {count} leaders", none=", no leader")
-    return _Figure(database.upper(), value, 0 < responding == len(members) and not lacks_single_leader)
+    if not members or is_unknown(members):
+        return Figure(database.upper(), value, "unknown")
+    if (leaders > 1 and is_clustered) or not health.plane.has_leader(database):
+        return Figure(database.upper(), value, "critical")
+    is_healthy = all(member.is_healthy for member in members) and not lacks_single_leader
+    return Figure(database.upper(), value, "ok" if is_healthy else "warning")
 
 
-def _northd_figure(health: Health) -> _Figure:
+def _northd_figure(health: Health) -> Figure:
     states = [northd.state for northd in health.plane.northd]
     active = states.count("active")
     paused = states.count("paused")
@@ -130,8 +142,10 @@ def _northd_figure(health: Health) -> _Figure:
         and any(northd.unreached for northd in health.plane.northd)
         and health.plane.has_leader("sb")
     ):
-        return _Figure("northd", tr("not queried"), is_healthy=False)
+        return Figure("northd", tr("not queried"), "unknown")
     value = tr("{active} active", active=active)
     if paused:
         value += tr(", {paused} paused", paused=paused)
-    return _Figure("northd", value, active == 1 and not paused)
+    return Figure(
+        "northd", value, "ok" if active == 1 and not paused else "warning" if active else "critical"
+    )

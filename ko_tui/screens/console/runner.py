@@ -208,7 +208,7 @@ class ToolRunner:
             self._unexplained = None
             return
         if self.last_run is None or self.watching or "tool" in screen.tasks:
-            screen.notices.show(tr("Run a command first, then press d to explain its output."))
+            screen.notices.show(tr("Run a command first, then press z to explain its output."))
             return
         texts = screen.view.texts
         command = " ".join(self.last_run.argv)
@@ -228,7 +228,7 @@ class ToolRunner:
             return
         self._unexplained = texts
         self._screen.view.show_lines(explanation, fold=True)
-        self._screen.notices.show(tr("Explained. Press d to see the raw output."))
+        self._screen.notices.show(tr("Explained. Press z to see the raw output."))
 
 
 def _split(command: str) -> list[str]:

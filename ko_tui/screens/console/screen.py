@@ -53,7 +53,7 @@ class ConsoleScreen(BaseScreen):
         Command("console.type", Shortcut.EDIT, N_("Type a command"), N_("type")),
         Command(
             "console.explain",
-            Shortcut.DETAILS,
+            Shortcut.UNFOLD,
             N_("Explain the output, or show it as printed"),
             N_("explain"),
         ),

@@ -30,7 +30,7 @@ class AppCommands:
 
     def take_pick_namespace(self, namespace: str) -> None:
         """Show a namespace in Pods; with ``all``, every namespace."""
-        self._navigator.begin_visit("pods", "/" if namespace == "all" else f"-n {namespace}")
+        self._navigator.begin_visit("pods", f"-n {namespace}")
 
     def action_pick_theme(self) -> None:
         self._screen.app.action_change_theme()

@@ -28,7 +28,6 @@ class Loader:
         self._screen = screen
         self._error_banner = error_banner
         self.paused = False
-        self.keeps_interval = False  # if set, ``refresh`` waits until the content is one interval old
         self._fetched_at = 0.0  # when the last fetch began
         self._timer: Timer | None = None
 
@@ -93,18 +92,12 @@ class Loader:
 
     def refresh(self) -> None:
         """Load again, unless the screen is paused, or rests behind another one."""
-        if not self.keeps_interval:
-            self._load_if_shown()
-        elif interval := self._screen.refresh_interval():
-            self._schedule(max(self._screen.taken_at + interval - now(), 0.01), self._load_if_shown)
-
-    def _load_if_shown(self) -> None:
         screen = self._screen
         if self.paused or not (is_shown(screen) or screen.hidden_interval()):
             return
         if seconds := seconds_until_due(screen, self._fetched_at):
             # A key may end the wait, so check again after the usual interval.
-            self._schedule(min(seconds, screen.refresh_interval()), self._load_if_shown)
+            self._schedule(min(seconds, screen.refresh_interval()), self.refresh)
         else:
             screen.load()
 

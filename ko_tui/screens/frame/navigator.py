@@ -98,8 +98,9 @@ class Navigator:
         """Stop long work, or else clear a filter, or else return to the previous screen."""
         screen = self._screen
         app = screen.app
-        if screen.stop_long_tasks():
-            return
+        is_pushed = len(app.screen_stack) > 1
+        if screen.stop_long_tasks() and (screen.taken_at or screen.tasks or not is_pushed):
+            return  # otherwise an empty screen would be left
         if screen.back_clears_filter() or (
             screen.filter_text() and not (screen.came_from or screen.transient)
         ):
@@ -111,7 +112,7 @@ class Navigator:
                 if screen.opened_by_command:
                     await self._pop_to_first()
                 await app.switch_mode(mode)
-        elif len(app.screen_stack) > 1:
+        elif is_pushed:
             await app.pop_screen()
         else:
             screen.notices.explain_key(tr("This is the first screen. Press q to quit."))

@@ -19,7 +19,6 @@ from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.clock import now
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import Command
-from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
@@ -46,7 +45,7 @@ class NodeLogsScreen(TextScreen):
     topic = "logs"
     activity = N_("reading logs")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("logs.details", Shortcut.DETAILS, N_("Explain the messages"), N_("explain")),
+        Command("logs.explain-all", None, N_("Explain all messages"), colon=("explain",)),
     )
 
     def __init__(self, mode: str, node: str, port: str = "") -> None:
@@ -123,9 +122,10 @@ class NodeLogsScreen(TextScreen):
 
     def show_details(self) -> None:
         message = self._messages.get(self.view.copied(self.view.cursor)) if self._shown else None
+        self.pane.display = message is not None
         self.pane.show(text_lines(*message.explained()) if message else [])
 
-    def action_details(self) -> None:
+    def action_explain_all(self) -> None:
         self.inspector.explain("\n".join(line.text for lines in self.logs.values() for line in lines))
 
     def exact_commands(self) -> list[str]:

@@ -112,11 +112,9 @@ class DetailsScreen(TableScreen[R]):
 
     def activate_line(self) -> None:
         if self.pane.display:
-            self.notices.explain_key(
-                tr("The details are open and follow the cursor. Press Tab to scroll them.")
-            )
+            self.pane.focus()
         elif self.selected_row() is not None:
-            self.action_details()
+            self.open_pane()
 
     def open_details_of(self, is_wanted: Callable[[R], bool]) -> None:
         """Select the first row that passes a test, and open its details."""
@@ -125,22 +123,25 @@ class DetailsScreen(TableScreen[R]):
             self.notices.warn(tr("That row is no longer listed."))
             return
         self.table.move_to(index)
-        if not self.pane.display:
-            self.action_details()
+        self.open_pane()
 
-    def action_details(self) -> None:
-        self.pane.display = not self.pane.display
+    def open_pane(self) -> None:
+        """Show the details of the current row."""
+        self.pane.display = True
         self.share_height()
         self.show_details()
         self.table.keep_cursor_in_sight()
 
     def action_other_pane(self) -> None:
-        if not self.pane.display:
-            self.action_details()
-        (self.table if self.focused is self.pane else self.pane).focus()
+        if self.pane.display:
+            (self.table if self.focused is self.pane else self.pane).focus()
+        else:
+            self.open_pane()
 
     async def action_back(self) -> None:
-        if self.focused is self.pane or (self.pane.display and self.has_class("-narrow")):
+        if self.focused is self.pane:
+            self.table.focus()
+        elif self.pane.display:
             self.close_pane()
         else:
             await super().action_back()

@@ -98,7 +98,7 @@ class CommandsScreen(TextScreen):
         self.update_title()
 
     def hints(self) -> Sequence[tuple[str, str]]:
-        return (("y", tr("copy the command")), ("s", tr("save all")))
+        return (("y", tr("copy the command")),)
 
 
 def line_count_text(count: int) -> str:

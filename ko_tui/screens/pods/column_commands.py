@@ -44,7 +44,7 @@ class ColumnCommands:
         self._save()
 
     def action_sort_by(self) -> None:
-        self._screen.notices.warn(tr("Usage: :sort COLUMN [down]. Keys: S, I."))
+        self._screen.notices.warn(tr("Usage: :sort COLUMN [down]."))
 
     def take_sort_by(self, args: str) -> None:
         """Sort for ``:sort COLUMN [down]``. ``:sort none`` restores the order of the API server."""

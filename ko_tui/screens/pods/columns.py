@@ -62,7 +62,6 @@ def default_columns(states: Mapping[str, PodCells]) -> list[Column[Endpoint]]:
         Column(N_("STATE"), _phase, _phase_tone, 9, 12, rank=3),
         Column(N_("SUBNET"), lambda row: row.switch, "", 11, 24, rank=3),
         Column(N_("VPC"), lambda row: row.vpc, "", 11, 20, rank=4),
-        Column(N_("PORTS"), lambda row: ", ".join(row.ports), "dim", 8, 24, rank=5),
         Column(
             N_("NETWORK"),
             problem,
@@ -124,6 +123,7 @@ def _fixed(column: Column[Endpoint], size: int) -> Column[Endpoint]:
 def optional_columns() -> list[Column[Endpoint]]:
     """Return the columns that are shown only if they are chosen."""
     return [
+        Column(N_("PORTS"), lambda row: ", ".join(row.ports), "dim", 8, 24),
         Column(N_("MAC"), lambda row: row.mac, "dim", 17, 17, is_id=True),
         Column(N_("LSP"), lambda row: row.lsp, "dim", 12, 40, middle=True),
         Column(N_("CIDR"), lambda row: row.cidr, "dim", 12, 40),

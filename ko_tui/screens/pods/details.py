@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 from textual.timer import Timer
 
 from ko_tui.errors import KoError
-from ko_tui.render.endpoint import endpoint_lines
+from ko_tui.render.endpoint import endpoint_lines, labelled, other_fact_lines
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import BLANK, Line
+from ko_tui.render.lines import Line
 from ko_tui.screens.frame.worker import WorkerScreen
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.link_pane import LinkPane
@@ -27,9 +27,9 @@ SECTIONS = {
     "detail-backends": N_("Backends"),
     "detail-services": N_("Services"),
     "detail-policies": N_("Policies"),
-    "detail-interface": N_("Interface on the node"),
+    "detail-interface": N_("Interface"),
 }
-"""The headings of the sections that are read from the cluster, in order, by the topic of their task."""
+"""The labels of the sections that are read from the cluster, in order, by the topic of their task."""
 _POD_SECTIONS = {"detail-services", "detail-policies"}
 _SECTIONS_BY_KIND = {"service": {"detail-backends"}, "address": set(), "node": set()}
 
@@ -45,14 +45,18 @@ class EndpointDetails(LinkPane):
         self._sections: dict[str, Sequence[Line]] = {}  # those that have arrived
         self._rest_timer: Timer | None = None
 
+    def show_sentence(self, title: str, sentence: Line) -> None:
+        """Show one sentence in place of an endpoint."""
+        self._stop_reading()
+        self.show_titled([[(title, "")], sentence])
+
     def show_endpoint(self, endpoint: Endpoint | None, state: Finding | None = None) -> None:
         """Show another endpoint, or a change of the same one. A closed pane reads nothing."""
         if not self.display:
             self._stop_reading()
             return
         if endpoint is None:
-            self._stop_reading()
-            self.show_titled([[(tr("Details"), "")], [(tr("No row selected."), "dim")]], stay=True)
+            self.show_sentence(tr("Details"), [(tr("No row selected."), "dim")])
             return
         if state != self._state:
             self._state = state
@@ -99,8 +103,8 @@ class EndpointDetails(LinkPane):
         waiting: Line = [(f"{tr('loading')}{glyphs().ellipsis}", "dim")]
         lines = endpoint_lines(self._endpoint, self._state)
         for section in sections_of(self._endpoint):
-            lines += [BLANK, [(tr(SECTIONS[section]), "head")], *self._sections.get(section, [waiting])]
-        self.show_titled(lines, stay=stay)
+            lines += labelled(tr(SECTIONS[section]), self._sections.get(section, [waiting]))
+        self.show_titled([*lines, *other_fact_lines(self._endpoint)], stay=stay)
 
 
 def sections_of(endpoint: Endpoint) -> list[str]:

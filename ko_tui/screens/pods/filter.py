@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace  # noqa: TID251  # msgspec is loaded after the first paint
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -115,16 +115,23 @@ class PodTableFilter:
         self._screen = screen
         self._states = states
         self._on_lookup = on_lookup
+        self.namespace = ""  # stays while the filter changes
         self._selector = ""
         self._selected_uids: frozenset[str] | None = (
             None  # None without a selector, and while it is looked up
         )
+
+    def implied_namespace(self, given: PodFilter) -> str:
+        """Return the chosen namespace; "" for a filter that has its own, or names something outside of any."""
+        is_global = given.kind == "node" or "/" in given.text or canonical_address(given.text)
+        return "" if given.namespace or is_global else self.namespace
 
     def apply(self, text: str) -> None:
         """Show the rows that match; if there are none, look for the closest."""
         table = self._screen.table
         table.typed = text
         pod_filter = parse_pod_filter(text)
+        pod_filter = replace(pod_filter, namespace=pod_filter.namespace or self.implied_namespace(pod_filter))
         self._select_by_labels(pod_filter.selector)
         allows = partial(pod_filter.allows, self._selected_uids, self._states)
         has_options = pod_filter != PodFilter(

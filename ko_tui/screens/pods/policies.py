@@ -20,7 +20,6 @@ from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.link_pane import LinkPane
-from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
@@ -38,7 +37,6 @@ class PoliciesScreen(DetailsScreen["Owner"]):
     heading = N_("Policies, with what they select and allow")
     kinds: ClassVar[tuple[str, ...]] = POLICY_KINDS[:-1]
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("policies.details", Shortcut.DETAILS, N_("Toggle details pane")),
         object_command("policies"),
         filter_command("policies"),
         pane_command("policies"),
@@ -83,7 +81,8 @@ class PoliciesScreen(DetailsScreen["Owner"]):
             self.table.empty = tr("{name} does not exist.", name=self._only.path)
         self.table.show(result)
         if self._only and result and not self.taken_at:
-            self.action_other_pane()
+            self.open_pane()
+            self.pane.focus()
         self.mark_loaded(plural(len(result), "{count} item", "{count:,} items"))
         self.show_details()
 
@@ -107,12 +106,6 @@ class PoliciesScreen(DetailsScreen["Owner"]):
                 [*lines, *section(tr("Pods"), ([link("Pod", pod)] for pod in pods))], stay=True
             ),
         )
-
-    def activate_line(self) -> None:
-        if self.pane.display:
-            self.pane.focus()
-        else:
-            super().activate_line()
 
     def on_link_pane_opened(self, event: LinkPane.Opened) -> None:
         self.navigator.open_above("pods", rows_of(event.link.kind, event.link.path))

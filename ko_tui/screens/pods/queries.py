@@ -129,11 +129,11 @@ def _backends(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:
 
 
 def _services(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:
-    return related_lines(services_of(session, endpoint), tr("No Service selects it."))
+    return related_lines(services_of(session, endpoint), tr("none"))
 
 
 def _policies(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:
-    return related_lines(policies_of(session, endpoint), tr("No policy selects it."))
+    return related_lines(policies_of(session, endpoint), tr("none"))
 
 
 def _interface(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:

@@ -115,16 +115,11 @@ def _label(group: PodGroup, width: int) -> Line:
     return line
 
 
-def row_sentence(end: Endpoint, state: PodCells | None, cell: str) -> Line:
-    """Return the reason for the selected cell, or else the state of the row with its addresses."""
-    if state and cell in state.cells:
-        from ko_tui.render.pod_cells import cell_sentence  # not before the first paint
+def cell_sentence(state: PodCells, cell: str) -> Line:
+    """Return the title of a cell, and the reason for its outcome."""
+    from ko_tui.render import pod_cells  # not before the first paint
 
-        return cell_sentence(state.cells[cell])
-    is_remark = state is not None and state.state.severity not in ("ok", "skipped")
-    if state and is_remark:
-        return _spaced([(next(iter(end.ips), ""), "name"), state_piece(state.state)])
-    return _spaced([(", ".join(end.ips), "name"), (end.switch, "dim"), (", ".join(end.ports), "dim")])
+    return [(f"{tr(CELL_TITLES[cell])}  ", "dim"), *pod_cells.cell_sentence(state.cells[cell])]
 
 
 def group_sentence(group: PodGroup, cell: str) -> Line:

@@ -6,7 +6,6 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace  # noqa: TID251  # msgspec is loaded after the first paint
 from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
-from textual.containers import Container
 from textual.timer import Timer
 from textual.widget import Widget
 
@@ -20,19 +19,19 @@ from ko_tui.screens.pods.column_commands import ColumnCommands
 from ko_tui.screens.pods.commands import EndpointCommands, shell_commands
 from ko_tui.screens.pods.details import EndpointDetails
 from ko_tui.screens.pods.filter import PodFilter, PodTableFilter, parse_pod_filter
-from ko_tui.screens.pods.groups import GroupKey, problem_count
+from ko_tui.screens.pods.groups import problem_count
 from ko_tui.screens.pods.links import open_policy, rows_of
-from ko_tui.screens.pods.rows import group_sentence, row_sentence
+from ko_tui.screens.pods.rows import cell_sentence, group_sentence
 from ko_tui.screens.pods.states import StateReader
 from ko_tui.screens.pods.table import PodTable
 from ko_tui.screens.pods.updates import InventoryChanged, InventoryUpdates
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.clock import now
-from ko_tui.widgets.bars import KeyBar, SentenceBar
-from ko_tui.widgets.commands import Command, logs_command, object_command
+from ko_tui.widgets.bars import KeyBar
+from ko_tui.widgets.commands import ALL_NAMESPACES, Command, logs_command, object_command
 from ko_tui.widgets.line_table import haystack_of
 from ko_tui.widgets.link_pane import LinkPane
-from ko_tui.widgets.panel import ListPanel
+from ko_tui.widgets.panel import Group, ListPanel
 from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
@@ -41,7 +40,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.inventory import Inventory
     from ko_tui.backend.access.kinds.subnets import Subnet
     from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.commands.pod_states.cells import Cell, PodCells
+    from ko_tui.backend.commands.pod_states.cells import PodCells
     from ko_tui.ovn.object_ref import ObjectRef
     from ko_tui.screens.frame.links import ObjectLookup
 
@@ -52,13 +51,11 @@ HEADINGS = {
     "namespace": N_("Pods by namespace"),
     "workload": N_("Pods by workload"),
 }
-_NEXT_GROUPING = {"": "node", "node": "subnet", "subnet": "namespace"}
-_ENTER_HINTS = {"": N_("open"), "port": N_("why"), "policy": N_("policy")}
+_ENTER_HINTS = {"": N_("details"), "port": N_("why"), "policy": N_("policy")}
 SUBNET_SECONDS = 30.0  # between two readings of the free addresses
 COMPLETION_DELAY = 10.0  # seconds until new endpoints are offered for completion
 FIRST_ROWS = 100  # of a long list are shown while the rest is loading
 GROWTH_FACTOR = 8  # and again whenever it is this many times longer, since showing takes time for every row
-_PASSED = ("ok", "skipped")
 
 
 class PodListing(NamedTuple):
@@ -68,15 +65,6 @@ class PodListing(NamedTuple):
     rows: Sequence[Endpoint]
     row_texts: list[str]
     warning: str = ""
-
-
-class _View(NamedTuple):
-    """What Esc restores after Enter has opened other rows."""
-
-    filter: str
-    by: str
-    selected: str | GroupKey
-    has_pane: bool
 
 
 class PodsScreen(DetailsScreen["Endpoint"]):
@@ -96,42 +84,28 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         "▸ ▾": N_("folded, unfolded"),
     }
     commands: ClassVar[tuple[Command, ...]] = (
-        Command(
-            "pods.groups",
-            Shortcut.GROUP,
-            N_("Group by node, by VPC and subnet, or by namespace"),
-            N_("group"),
-        ),
         Command("pods.trace-from", Shortcut.TRACE, N_("Trace from this endpoint"), N_("trace from")),
         Command("pods.trace-to", Shortcut.TRACE_TO, N_("Trace to this endpoint"), N_("trace to")),
-        Command(
-            "pods.why-not",
-            Shortcut.WHY,
-            N_("Show its network setup steps, and the first that is missing"),
-            N_("why"),
-            action="why",
-        ),
-        Command(
-            "pods.problems", Shortcut.PROBLEMS, N_("Sort by network state, problems first"), N_("problems")
-        ),
-        Command(
-            "pods.unfold", Shortcut.UNFOLD, N_("Unfold or fold all groups, or the pods on the host network")
-        ),
+        Command("pods.why-not", Shortcut.WHY, N_("Show why its network fails"), N_("why"), action="why"),
+        Command("pods.problems", Shortcut.PROBLEMS, N_("Show only problems, or all"), N_("problems")),
+        Command("pods.unfold", Shortcut.UNFOLD, N_("Unfold or fold")),
         Command("pods.logical", Shortcut.LOGICAL_FLOWS, N_("Show its logical flows"), N_("flows")),
-        Command("pods.openflow", Shortcut.OPENFLOW, N_("Show its OpenFlow flows on its node")),
-        Command("pods.capture", Shortcut.CAPTURE, N_("Capture its packets"), N_("capture")),
-        Command(
-            "pods.since",
-            Shortcut.HISTORY,
-            N_("Show the changes that affect it"),
-            N_("history"),
-            action="changes",
-        ),
+        Command("pods.openflow", Shortcut.OPENFLOW, N_("Show its OpenFlow flows")),
         logs_command("pods"),
         object_command("pods"),
-        Command("pods.details", Shortcut.DETAILS, N_("Toggle details pane"), N_("details")),
-        filter_command("pods", N_("Filter: -n NAMESPACE, -l LABELS, then text, ~regex or !text")),
+        filter_command("pods", N_("Filter: text, ~regex, -l LABELS")),
         pane_command("pods"),
+        Command(
+            "pods.groups",
+            None,
+            N_("Group by node, by VPC and subnet, by namespace or by workload"),
+            colon=("group",),
+            usage="[node | subnet | namespace | workload | none]",
+        ),
+        Command("pods.capture", None, N_("Capture its packets"), colon=("capture", "tcpdump")),
+        Command(
+            "pods.since", None, N_("Show the changes that affect it"), action="changes", colon=("history",)
+        ),
         Command(
             "pods.columns",
             None,
@@ -155,14 +129,14 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         self.add_commands(self._columns, EndpointCommands(self))
         self._notice_is_on_list = False  # so it may be cleared, unlike a message from another screen
         self._hints: Sequence[tuple[str, str]] = ()
-        self._views: list[_View] = []
+        self._is_card_open = False
         self._completion_timer: Timer | None = None
 
     def body(self) -> Iterable[Widget]:
         details = EndpointDetails(self)
         details.display = False
-        panel = ListPanel(PodTable(self.states), SentenceBar(), title=HEADINGS[""])
-        yield Container(panel, details, classes="panes")
+        panel = ListPanel(PodTable(self.states), title=HEADINGS[""])
+        yield Group(panel, details)
 
     @property
     def table(self) -> PodTable:
@@ -172,13 +146,20 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         if hints := self.query_one(LinkPane).hints():
             return (*hints, *super().hints())
         action = _ENTER_HINTS.get(self.table.cell, N_("trace"))
+        if self._is_card_open and not self.table.cell:
+            action = N_("links")
         if group := self.table.current_group:
             action = N_("fold") if group.is_open else N_("unfold")
         return (("enter", tr(action)), ("← →", tr("cell")))
 
     def share_height(self) -> None:
-        super().share_height()
-        self.query_one(SentenceBar).display = not (self.pane.display and self.is_stacked)
+        """Leave it to the style sheet: the card is below the list, and as high as its text."""
+
+    def crumbs(self) -> Sequence[str]:
+        namespace = (
+            self._filter.implied_namespace(parse_pod_filter(self.filter_text())) if self.is_mounted else ""
+        )
+        return (f"-n {namespace}" if namespace else "",)
 
     def set_up(self) -> None:
         self._columns.restore()
@@ -245,7 +226,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
             return
         options = self.session.options
         if options.namespace:
-            self.filter_changed(f"-n {options.namespace}")
+            self.apply_args(f"-n {options.namespace}")
         elif options.demo and not self.table.by:
             self.table.select(FIRST_POD)
 
@@ -305,10 +286,6 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         folded = tr("[z] {count:,} on the host network", count=table.folded) if table.folded else ""
         self.query_one(ListPanel).set_titles(title, f"{folded}  {legend(distinct.values())}".strip())
 
-    def unavailable_actions(self) -> Sequence[str]:
-        """Return the actions that the key bar leaves out."""
-        return ("capture",) if self.session and not self.session.live else ()
-
     def on_screen_resume(self) -> None:
         show_hint(self, "pods")
 
@@ -334,26 +311,32 @@ class PodsScreen(DetailsScreen["Endpoint"]):
             self.table.select_first_row()
 
     def apply_args(self, args: str) -> None:
-        text = args.removeprefix("/")
-        pod_filter = parse_pod_filter(text)
-        self._views.clear()
-        self.filter_changed(str(replace(pod_filter, by="")) if pod_filter.by else text)
+        """Show the rows of a filter. Its namespace stays until another one is given, or ``all``."""
+        pod_filter = parse_pod_filter(args.removeprefix("/"))
+        if pod_filter.namespace and not pod_filter.name:
+            self._filter.namespace = "" if pod_filter.namespace == ALL_NAMESPACES else pod_filter.namespace
+            self.came_from = self.came_from if self.opened_by_command else ""
+            pod_filter = replace(pod_filter, namespace="")
+        self.filter_changed(str(pod_filter))
         self.table.focus()
         if pod_filter.by or pod_filter.subnet or pod_filter.vpc:
             self._group_by(_grouping(pod_filter))
 
     def action_problems(self) -> None:
-        """Sort by the state of the network, and clear a filter that hides every problem."""
-        serious = {key for key, row in self.states.items() if row.has_problem}
-        problems = serious or {key for key, row in self.states.items() if row.state.severity not in _PASSED}
-        if problems and problems.isdisjoint(row.key for row in self.table.shown()):
-            self.filter_changed("")
-        self._columns.take_sort_by("NETWORK")
-        self.table.select_first_row()
-        self.show_details()
+        pod_filter = parse_pod_filter(self.filter_text())
+        self.is_own_filter = True
+        self.filter_changed(str(replace(pod_filter, problems=not pod_filter.problems)))
 
     def action_groups(self) -> None:
-        self._group_by(_NEXT_GROUPING.get(self.table.by, ""))
+        self._group_by("" if self.table.by else "node")
+
+    def take_groups(self, by: str) -> None:
+        if by in (*HEADINGS, "none"):
+            self._group_by(by if by in HEADINGS else "")
+        else:
+            self.notices.warn(
+                tr("Unknown group: {name}. Use node, subnet, namespace, workload or none.", name=by)
+            )
 
     def _group_by(self, by: str) -> None:
         self.table.group_by(by)
@@ -387,17 +370,31 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         self._describe_rows()
 
     def show_details(self) -> None:
-        """Show the sentence of the selected cell, and the current row in the pane."""
+        """Show the reason for the selected cell in the card, or else the current row if the card was opened."""
         table = self.table
         row = table.current
         state = self.states.get(row.key) if row is not None else None
-        sentence = row_sentence(row, state, table.cell) if row is not None else ()
-        group = table.current_group
-        self.query_one(SentenceBar).set_line(group_sentence(group, table.cell) if group else sentence)
-        self.query_one(EndpointDetails).show_endpoint(row, state.state if state else None)
+        card = self.query_one(EndpointDetails)
+        card.display = self._is_card_open or bool(table.cell)
+        if group := table.current_group:
+            card.show_sentence(group.title, group_sentence(group, table.cell))
+        elif row and state and table.cell in state.cells:
+            card.show_sentence(row.display_key, cell_sentence(state, table.cell))
+        else:
+            card.show_endpoint(row, state.state if state else None)
         if (hints := self.hints()) != self._hints:
             self._hints = hints
             self.query_one(KeyBar).lay_out()
+
+    def open_pane(self) -> None:
+        self._is_card_open = True
+        self.table.select_cell("")
+        self.show_details()
+
+    def close_pane(self) -> None:
+        self._is_card_open = False
+        self.table.select_cell("")
+        self.show_details()
 
     def selected_row(self) -> Endpoint | None:
         if self.table.current_group is None:
@@ -409,25 +406,18 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         if group := self.table.current_group:
             self.table.toggle_group(group)
             self.show_details()
-        elif (row := self.selected_row()) is not None:
-            self.open_row(row)
-
-    def open_row(self, row: Endpoint) -> None:
-        name = self.table.cell
-        cells = self.states[row.key].cells if row.key in self.states else {}
-        if name == "port" or (name and not cells):
-            self.action_why()
-        elif name:
-            self._open_cell(row, name, cells[name])
-        elif row.kind == "node" and self.filter_text() != rows_of("Node", row.name):
-            self._open_rows(rows_of("Node", row.name))
+        elif self.table.cell and (row := self.table.current) is not None:
+            self._open_cell(row, self.table.cell)
         else:
-            self.action_why()
+            super().activate_line()
 
-    def _open_cell(self, row: Endpoint, name: str, cell: Cell) -> None:
+    def _open_cell(self, row: Endpoint, name: str) -> None:
         from ko_tui.screens.frame.jumps import open_trace  # loads the backend
 
-        if name == "policy" and cell.policies:
+        cell = self.states[row.key].cells.get(name) if row.key in self.states else None
+        if cell is None or name == "port":
+            self.action_why()
+        elif name == "policy" and cell.policies:
             open_policy(self, cell.policies[0])
         elif request := cell.request(row):
             open_trace(self, request, lambda: self.run_line(f"why {row.key}"))
@@ -438,26 +428,9 @@ class PodsScreen(DetailsScreen["Endpoint"]):
 
     def on_link_pane_opened(self, event: LinkPane.Opened) -> None:
         if text := rows_of(event.link.kind, event.link.path):
-            self._open_rows(text)
+            self.navigator.open_above("pods", text)
         else:
             open_policy(self, _reference(event.link.kind, event.link.path))
-
-    def _open_rows(self, text: str) -> None:
-        """List the rows of a filter, until Esc."""
-        entry = self.table.entry
-        self._views.append(
-            _View(self.filter_text(), self.table.by, entry.key if entry else "", self.pane.display)
-        )
-        self.close_pane()
-        self.filter_changed(text)
-        self._group_by(_grouping(parse_pod_filter(text)))
-
-    def _restore(self, view: _View) -> None:
-        self.filter_changed(view.filter)
-        self._group_by(view.by)
-        self.table.select(view.selected)
-        if view.has_pane:
-            self.action_other_pane()
 
     def action_why(self) -> None:
         """Run ``:why`` for the selected endpoint, node or subnet."""
@@ -466,14 +439,6 @@ class PodsScreen(DetailsScreen["Endpoint"]):
             self.run_line(f"why {group.kind.lower()} {group.key[-1]}")
         elif (endpoint := self.selected_row()) is not None:
             self.run_line(f"why {endpoint.key}")
-
-    async def action_back(self) -> None:
-        if self.pane.display:
-            self.close_pane()
-        elif not self._views:
-            await super().action_back()
-        elif not self.stop_long_tasks():
-            self._restore(self._views.pop())
 
     def current_object(self) -> ObjectLookup:
         group = self.table.current_group

@@ -167,15 +167,16 @@ class PodTable(LiveTable["Endpoint"]):
         self.widths()
         names = ["", *self._writer.cell_names]
         index = names.index(self.cell) + (1 if columns > 0 else -1)
-        self._select_cell(names[max(0, min(index, len(names) - 1))])
+        self.select_cell(names[max(0, min(index, len(names) - 1))])
 
     def on_click(self, event: events.Click) -> None:
         if (name := self._writer.cell_at(event.x)) != self.cell:
-            self._select_cell(name)
+            self.select_cell(name)
             if self.row_at(event.y) == self.cursor:
                 event.prevent_default()  # only a second click opens it
 
-    def _select_cell(self, name: str) -> None:
+    def select_cell(self, name: str) -> None:
+        """Select the cell with this key; with "", the whole row."""
         self.cell = name
         self.refresh()
         self.post_message(self.Moved(self, self.cursor))

@@ -43,7 +43,6 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
     topic = "changes"
     activity = N_("reading the log of the northbound database")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("changes.details", Shortcut.DETAILS, N_("Toggle details pane")),
         Command(
             "changes.unfold",
             Shortcut.UNFOLD,

@@ -54,7 +54,6 @@ class DropsScreen(DetailsScreen[RuleDrops]):
     enter_hint = N_("rule")
     activity = N_("reading the counters of all nodes")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("drops.details", Shortcut.DETAILS, N_("Toggle details of the selected drop")),
         Command("drops.trace", Shortcut.TRACE, N_("Trace a packet that the rule drops"), N_("trace it")),
         Command(
             "drops.unfold",
@@ -103,7 +102,7 @@ class DropsScreen(DetailsScreen[RuleDrops]):
             node_column(lambda row: row.node, rank=2),
             Column(N_("WHERE"), lambda row: row.where, "", 10, 48, rank=3, middle=True),
             Column(N_("RULE"), lambda row: tr(row.rule), drop_tone, 24, 90, is_answer=True),
-            Column(N_("OBJECT"), lambda row: row.owner_label, "name", 18, 44, middle=True),
+            Column(N_("OBJECT"), lambda row: row.owner_label, "name", 18, 44, is_answer=True),
             Column(N_("AGE"), age_text, "dim", 5, 6, rank=4, right=True, key=lambda row: row.seconds),
         ]
         table = LineTable(
@@ -182,7 +181,7 @@ class DropsScreen(DetailsScreen[RuleDrops]):
             self.notices.warn(join(". ", (report.faults[0].title, report.faults[0].next_step)))
         elif report.failed:
             self.notices.warn(
-                tr("Not read: {nodes}. Press R for the reasons.", nodes=", ".join(report.failed))
+                tr("Not read: {nodes}. Type :raw for the reasons.", nodes=", ".join(report.failed))
             )
         elif report.rules_error:
             self.notices.warn(tr("Rules and objects are not shown: {why}", why=report.rules_error))

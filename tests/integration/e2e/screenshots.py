@@ -56,7 +56,7 @@ class Step(NamedTuple):
 SCREENS = (
     Step("status", (), "cannot reach DNS"),
     Step("", ("2",), "web-0"),
-    Step("pods", ("B", "z", "z", "g", "j", "Right", "Right", "Right"), "cluster-internal"),
+    Step("pods", (":group", "Enter", "z", "z", "g", "j", "Right", "Right", "Right"), "cluster-internal"),
     Step("", ("3",), "From"),
     Step("builder", ("default/client", "Enter", "kube-dns", "Enter"), "coredns-7d9c4"),
     Step("trace", ("Enter",), "Allowed"),

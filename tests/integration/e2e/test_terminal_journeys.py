@@ -19,7 +19,7 @@ def test_the_demo_needs_nothing(tmp_path: Path) -> None:
         compose(terminal)
         terminal.keys("j")
         terminal.wait("lr_in_ip_routing", "the longest prefix wins")
-        terminal.keys("R")
+        terminal.keys(":raw", "Enter")
         terminal.wait('ingress(dp="ovn-default"')
         terminal.keys("Escape")
         terminal.wait("Allowed: 2 of 2 endpoints")

@@ -20,16 +20,16 @@ JOURNEYS = (
     (("4", "TUNNEL KEY"), ("\r", "› attach-net")),
     (("\x1b", "TUNNEL KEY"), ("jjjj\r", "› ovn-default"), ("\r", "o object")),
     ((":lflow ovn-default ls_in_lb\r", "ls_in_lb ·"), ("/np1\r", "› /np1")),
-    (("\x1b", "Flows › ovn-default"), ("\x1b", "TUNNEL KEY"), ("1", "northd active")),
+    (("\x1b", "Flows › ovn-default"), ("\x1b", "TUNNEL KEY"), ("1", "northd")),
     (("2", "NAMESPACE"), ("/web-1\r", "1 of 49"), ("t", "default/web-1")),
     (
         ("\x1b:trace default/client svc/kube-system/kube-dns udp 53\r", "Allowed"),
         ("j", "lr_in_ip_routing"),
     ),
-    (("R", "ingress(dp="), ("\x1b", "Allowed"), ("\x1b", "/web-1")),
+    ((":raw\r", "ingress(dp="), ("\x1b", "Allowed"), ("\x1b", "/web-1")),
     (
         ("\x1b", "49 items"),
-        ("\r", "Settings and actual state"),
+        ("w", "Related objects"),
         ("z", "Logical switch port"),
         ("\x1b", " cell "),
     ),
@@ -46,7 +46,7 @@ JOURNEYS = (
         ("\x10", "Search for commands"),
         ("\x1b", "np1"),
         (":vpcs\r", "ovn-cluster"),
-        ("\x1b1D", " counters, "),
+        ("\x1b1:drops\r", " counters, "),
     ),
 )
 

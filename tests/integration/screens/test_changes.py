@@ -28,19 +28,19 @@ def open_with_history() -> Cluster:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("size", [(80, 24), (160, 48)])
-@drives("go.changes", "changes.details", "changes.unfold", "changes.pane", "changes.filter", "changes.object")
+@drives("go.changes", "changes.unfold", "changes.pane", "changes.filter", "changes.object")
 async def test_changes_with_their_details(running: Running, size: tuple[int, int]) -> None:
     async with running(size, open_session=open_with_history) as driven:
         await driven.command("changes")
         await driven.sees("np1", "ovn-cluster")
         await driven.press("slash")
         await driven.type("8080")
-        await driven.press("enter", "d")
+        await driven.press("enter", "enter")
         await driven.sees("ingress rule 1 now allows TCP 8080, no longer TCP 80")
         await driven.press("down")
         assert driven.app.screen.pane.display, "the details follow the cursor"
-        await driven.press("tab", "escape")
-        assert not driven.app.screen.pane.display, "closed by one Esc"
+        await driven.press("tab", "escape", "escape")
+        assert not driven.app.screen.pane.display
         await driven.press("up", "o")
         await driven.sees("kind: NetworkPolicy")
         await driven.press("escape", "escape", "z")
@@ -52,13 +52,13 @@ async def test_changes_with_their_details(running: Running, size: tuple[int, int
 async def test_the_history_of_a_pod_and_of_a_service(running: Running) -> None:
     async with running((80, 24), open_session=open_with_history) as driven:
         await driven.command("pods api-6b9f7")
-        await driven.sees("10.16.0.20")
-        await driven.press("J")
+        await driven.sees("1 of 52")
+        await driven.command("history")
         await driven.sees("now allows TCP 8080")
         assert "ovn-cluster" not in driven.text()
         await driven.command("svc 10.96.0.100")
         await driven.sees("10.96.0.100")
-        await driven.press("J")
+        await driven.command("history")
         await driven.sees("2 changes", "endpoints 10.16.0.101:8080 removed")
 
 

@@ -90,13 +90,13 @@ async def test_the_output_is_explained_and_shown_again(running: Running) -> None
     async with console(running, groups, listing) as (driven, _source):
         await give(driven, "ofctl kube-ovn-worker dump-groups br-int")
         await driven.sees("group_id=")
-        await driven.press("d")
+        await driven.press("z")
         await driven.sees("OpenFlow groups:")
-        await driven.press("d")
+        await driven.press("z")
         await driven.sees("group_id=")
         await give(driven, "nbctl lb-list")
         await driven.sees("PROTO")
-        await driven.press("d")
+        await driven.press("z")
         await driven.sees("Only traces, flows and logs are explained.", "PROTO")
 
 
@@ -158,7 +158,8 @@ async def test_the_output_is_saved_and_its_command_shown(running: Running, tmp_p
         assert "\x1b" not in shown
         await driven.command("shell")
         await driven.sees("kubectl exec -n kube-system ovn-central-", "ovn-nbctl")
-        await driven.press("escape", "R")
+        await driven.press("escape")
+        await driven.command("raw")
         await driven.sees("raw", "[red]a\\x1b[31m")
         await driven.press("escape")
         await driven.command(f"save {tmp_path}/out.txt")

@@ -53,16 +53,14 @@ async def test_a_rule_has_its_total_on_all_nodes(running: Running) -> None:
 
 
 @pytest.mark.slow
-@drives(
-    "drops.details", "drops.pane", "drops.trace", "drops.object", "drops.logical", "drops.logs", "list.choose"
-)
+@drives("drops.pane", "drops.trace", "drops.object", "drops.logical", "drops.logs", "list.choose")
 async def test_the_rule_behind_a_drop_and_a_packet_for_it(running: Running) -> None:
     async with running((160, 48), open_session=open_model, settings=STARTS) as driven:
         table = driven.app.screen.table
         table.move_to([drop.owner_label for drop in table.shown()].index("Pod default/multi"))
         await driven.press("enter")
         await driven.sees("Counters", "OpenFlow", "last packet", "Allowed addresses", "10.20.0.5")
-        await driven.press("tab", "tab", "d")
+        await driven.press("tab", "tab", "escape")
         assert not driven.app.screen.pane.display
         await driven.press("P")
         await driven.until(lambda: type(driven.app.screen).__name__ == "NodeFlowsScreen")

@@ -176,14 +176,12 @@ async def test_a_list_is_filtered_by_expression_inverted_and_let_go(running: Run
 @drives("app.help")
 async def test_help_lists_the_current_keys(running: Running) -> None:
     async with running(
-        (120, 40), open_session=open_model, settings=Settings(start="pods", keys={"raw": "X"})
+        (120, 40), open_session=open_model, settings=Settings(start="pods", keys={"why": "W"})
     ) as driven:
         await driven.press("question_mark")
         summaries = [command.summary for command in PodsScreen.commands if command.shortcut]
         await driven.sees(*summaries, "⊘ Blocked")
-        await driven.press("G")
-        await driven.sees("Show raw output")
-        assert ("X", "", "Show raw output") in driven.app.screen.rows
+        assert [row.keys for row in driven.app.screen.rows if row.brief == "Why"] == ["W"]
 
 
 @drives("text.filter")
@@ -247,11 +245,12 @@ async def test_s_offers_a_path_and_saves_all_that_the_list_holds(
     monkeypatch.setenv("HOME", str(home))
     monkeypatch.chdir(here)
     async with running(open_session=open_model) as driven:
-        await driven.press("s")
+        await driven.command("save")
         assert prompt(driven).field.value.startswith("save ~/ko-tui-pods-")
         await driven.press("escape")
         assert not [*home.iterdir()], "nothing is written before Enter"
-        await driven.press("s", "enter")
+        await driven.command("save")
+        await driven.press("enter")
         await driven.sees("Saved to ")
         (saved,) = home.glob("ko-tui-pods-*.txt")
         text = saved.read_text()
@@ -263,7 +262,7 @@ async def test_s_offers_a_path_and_saves_all_that_the_list_holds(
         await driven.sees("Cannot write")
         await driven.command("save mine.txt")
         await driven.until(lambda: (here / "mine.txt").exists())
-        await driven.press("s")
+        await driven.command("save")
         assert prompt(driven).field.value.startswith(f"save {here}/ko-tui-pods-"), "the folder used last"
 
 
@@ -276,7 +275,8 @@ async def test_where_nothing_is_behind_it_that_is_said(running: Running) -> None
         await driven.until(
             lambda: len([m for m in driven.heard(TaskResult) if m.topic == "inventory"]) > before
         )
-        await driven.press("question_mark", "R")
+        await driven.press("question_mark")
+        await driven.command("raw")
         await driven.sees("No raw output")
         await driven.command("shell")
         await driven.sees("No command was run")
@@ -336,11 +336,11 @@ def test_keys_get_the_names_of_textual() -> None:
 @drives("pods.capture")
 async def test_a_clash_is_told_on_the_screen(running: Running) -> None:
     async with running(
-        (120, 40), open_session=open_model, settings=Settings(start="pods", keys={"capture": "t"})
+        (120, 40), open_session=open_model, settings=Settings(start="pods", keys={"logical-flows": "t"})
     ) as driven:
         await driven.until(lambda: [n for n in driven.app._notifications if "is assigned" in n.message])
         await driven.press("t")
-        await driven.until(lambda: driven.app.current_mode == "tcpdump")
+        await driven.until(lambda: driven.app.current_mode == "flows")
 
 
 # -- moving in any list -------------------------------------------------------------------------------------------
@@ -382,7 +382,7 @@ def test_the_mouse_is_left_to_the_terminal_when_that_is_wanted(tmp_path: Path) -
     settings = tmp_path / "config.toml"
     settings.write_text("mouse = false")
     with Terminal([*PROGRAM, ON_MODEL, "--config", str(settings)], tmp_path) as terminal:
-        terminal.wait("Problems", "snapshot")
+        terminal.wait("NB 3/3", "snapshot")
         assert terminal.flag("mouse_any_flag") == "0"
         terminal.type(":mouse")
         terminal.keys("Enter")

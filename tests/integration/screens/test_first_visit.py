@@ -19,7 +19,7 @@ FIREWALLED = "client host-agent tcp 9100"
 async def test_each_row_of_an_advised_command_gives_all_of_it(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         await driven.command("why web-0")
-        await driven.sees("CRITICAL")
+        await driven.sees("cannot reach DNS")
         await driven.press("slash", *"udp", "enter")  # the last row of the command
         await driven.press("enter")
         assert driven.app.screen.prompt.field.value == "trace default/web-0 svc/kube-system/kube-dns udp 53"

@@ -138,7 +138,7 @@ async def test_hostile_names_are_shown_and_not_obeyed(
             await driven.until(lambda w=wanted: driven.app.screen.filter_text() == w)
             await driven.until(lambda: driven.app.screen.table.current is not None)
             safe(f"pods, {what}")
-            await driven.press("d", "t")
+            await driven.press("enter", "t")
             await driven.until(lambda: driven.app.current_mode == "trace")
             await driven.settled()
             safe(f"builder, {what}")
@@ -194,6 +194,6 @@ async def test_hostile_flows_are_shown_and_not_obeyed(running: Running) -> None:
             shown = fits(driven, SMALL, "flows")
             assert not set(shown) & set(FORBIDDEN)
         assert "[/foo]" in driven.app.screen.query_one(CrumbBar).crumbs
-        await driven.press("R")
+        await driven.command("raw")
         await driven.until(lambda: isinstance(driven.app.screen, TextScreen))
         assert not set(driven.text()) & set(FORBIDDEN)

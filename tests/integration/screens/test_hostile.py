@@ -38,7 +38,7 @@ async def test_names_from_the_cluster_are_shown_and_not_obeyed(running: Running)
         shown = driven.text()
         assert "[/foo]" in shown and "[red]\\x1b[31" in shown
         assert "\x1b" not in shown
-        await driven.press("d")
+        await driven.press("enter")
         await driven.settled()
         await driven.sees("[/foo]/[red]\\x1b")
         await driven.press("T")

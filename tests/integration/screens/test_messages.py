@@ -27,7 +27,7 @@ async def test_a_long_message_is_read_whole_and_gives_its_room_back(running: Run
         driven.app.screen.notices.show(words, "bad")
         await driven.until(lambda: "directory-4" in driven.text(), "the end of the message")
         assert words.replace(" ", "") in driven.text().replace("\n", "").replace(" ", "")
-        assert driven.text().splitlines()[-1].lstrip().startswith("enter open")
+        assert driven.text().splitlines()[-1].lstrip().startswith("enter details")
         driven.app.screen.notices.show("short")
         await driven.until(lambda: driven.app.screen.table.size.height == height, "room for the list")
         driven.app.screen.notices.show("word " * 200)
@@ -164,38 +164,30 @@ async def test_a_text_that_is_cut_says_how_to_see_the_rest(running: Running) -> 
     async with running(open_session=open_model) as driven:
         driven.app.screen.run_line("trace default/client svc/kube-system/kube-dns udp 53")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
-        await driven.press("R")
+        await driven.command("raw")
         await driven.sees("h l scroll", "copy the line", "ingress(dp=")
         before = driven.text()
         await driven.press("l")
         await driven.until(lambda: driven.text() != before, "the text has moved")
         await driven.press("escape", "question_mark")
-        await driven.sees("Keys and commands")
+        await driven.sees("Anywhere")
         assert "h l scroll" not in driven.text()
 
 
 @pytest.mark.slow
 async def test_shifting_to_the_right_stops_at_the_widest_line(running: Running) -> None:
     async with running(open_session=open_model) as driven:
-        for line, shown in (("status", "northd 1 active"), ("pods", "client"), ("lflow", "TUNNEL KEY")):
+        for line, shown in (("pods", "client"), ("lflow", "TUNNEL KEY")):
             driven.app.screen.run_line(line)
-            if line == "status":  # there the arrow keys choose a tile
-                await driven.sees("northd active")
-                await driven.press("d")
-                await driven.sees("DATABASES")
-                await driven.press("g")
             await driven.sees(shown)
             await driven.settled()
             before = driven.text()
             await driven.press(*["right"] * 12)
-            if line == "status":  # its headline is too wide, and must not end under the scroll bar
-                assert driven.text().splitlines()[2].endswith("kube-ovn-worker2▐")
-            else:
-                after = driven.text().replace("[…]", " … ")  # in Pods, the keys select a cell
-                assert after.splitlines()[5:9] == before.splitlines()[5:9], line
+            after = driven.text().replace("[…]", " … ")  # in Pods, the keys select a cell
+            assert after.splitlines()[5:7] == before.splitlines()[5:7], line
         driven.app.screen.run_line("trace default/client svc/kube-system/kube-dns udp 53")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
-        await driven.press("R")
+        await driven.command("raw")
         await driven.sees("h l scroll")
         await driven.press(*["l"] * 60)
         view = driven.app.screen.list_view()

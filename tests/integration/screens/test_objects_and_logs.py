@@ -49,7 +49,7 @@ async def test_the_logs_start_at_the_pod_wrap_and_explain_the_current_line(runni
 
 
 @pytest.mark.slow
-@drives("logs.details", "pods.logs", "datapaths.logs", "trace.logs", "openflow.logs", "status.logs")
+@drives("logs.explain-all", "pods.logs", "datapaths.logs", "trace.logs", "openflow.logs", "status.logs")
 async def test_the_logs_of_the_right_node_are_followed(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -72,7 +72,7 @@ async def test_the_logs_of_the_right_node_are_followed(
             "✖ 07:08:09 kube-ovn-cni   E handler.go:12] no address for pod web-0",
             "▲ 07:08:09 ovn-controller binding|WARN|not claiming lport web-0",
         ]
-        await driven.press("d")
+        await driven.command("explain")
         await driven.sees("Log lines: 2", "no address for pod web-0")
         await driven.press("escape")
         ovn.append("2026-01-01T07:08:10Z claiming lport web-0")
@@ -107,12 +107,12 @@ async def test_the_view_of_an_object_leads_to_its_yaml_its_pods_and_other_object
         await driven.sees("Settings and actual state", "podSelector")
         await driven.press("o")
         await driven.sees("kind: NetworkPolicy")
-        await driven.press("escape", "tab")
+        await driven.press("escape")
         view = driven.app.screen.focused
         view.move_to(next(at for at, text in enumerate(view.texts) if "podSelector" in text))
         await driven.press("enter")
         await driven.sees(":why Pod/prod/api", "Setup")
-        await driven.press("d")
+        await driven.command("list")
         await driven.until(lambda: "api" in driven.app.screen.filter_text(), "its row")
         await driven.press("escape", "t")
         await driven.until(lambda: driven.app.current_mode == "trace", "the form")

@@ -260,7 +260,7 @@ async def test_the_commands_behind_it_its_text_and_its_age(running: Running, tmp
         await driven.sees("read from model-1.12.kosnap", "ovn-sbctl --uuid lflow-list ovn-cluster")
         await driven.press("escape", "g", "enter")
         await driven.sees("lr_in_admission", " 12 flows")
-        await driven.press("R")
+        await driven.command("raw")
         await driven.sees("raw", "table=0 (lr_in_admission), priority=")
         await driven.press("escape")
         await driven.command(f"save {tmp_path}/flows.txt")

@@ -46,37 +46,36 @@ async def test_columns_stay_and_enter_opens_a_cell(running: Running) -> None:
 async def test_groups_fold_and_keep_the_cursor(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         table = driven.app.screen.table
-        await driven.press("B", "z")
+        await driven.command("group")
+        await driven.press("z")
         assert len(table.entries) == 4
         await driven.press("enter", "down")
         selected = table.current
         assert selected.node == table.entries[0].key[0]
         table.apply({table.group(table.entries[2]): ()})
         assert table.current == selected
-        await driven.press("B")
+        await driven.command("group subnet")
         await driven.sees("VPC vpc2", "gw 10.16.0.1", " free")
-        await driven.press("B", "B")
+        await driven.command("group none")
         assert not table.entries
 
 
 async def test_names_open_their_pods_and_escape_returns(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         table = driven.app.screen.table
-        table.select("node/kube-ovn-worker")
-        await driven.press("enter")
-        assert {row.node for row in table.shown()} == {"kube-ovn-worker"}
         table.select("vpc2/tenant-a")
-        driven.app.screen.action_other_pane()
-        driven.app.screen.pane.action_step(1)  # as if typed ahead, before the pane is laid out
-        await driven.until(lambda: driven.app.screen.pane.has_focus)
-        await driven.press("enter")
-        await driven.until(lambda: {row.name for row in table.shown()} == {"tenant-a", "tenant-b"})
-        await driven.press("escape", "escape", "escape")
-        assert table.current.key == "node/kube-ovn-worker" and not table.narrowed
+        await driven.press("enter", "enter", "enter")  # the card, its links, its switch
+        await driven.until(
+            lambda: {row.name for row in driven.app.screen.table.shown()} == {"tenant-a", "tenant-b"}
+        )
+        await driven.press("escape")
+        assert (
+            driven.app.screen.table is table and table.current.key == "vpc2/tenant-a" and not table.narrowed
+        )
         await driven.command("sg")
         await opens(driven, "GroupsScreen")
         driven.app.screen.filter_changed("sg1")
-        await driven.press("tab")
+        await driven.press("enter", "tab")
         await driven.until(lambda: driven.app.screen.pane.selected)
         await driven.press("enter")
         await opens(driven, "PodsScreen")

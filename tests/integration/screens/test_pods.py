@@ -23,7 +23,7 @@ from ko_tui.widgets.commands import BY_MODE
 from ko_tui.widgets.line_table import haystack_of
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.prompt import PromptLine
-from tests.integration.screens.conftest import ALL_POD_STATES, Driven, Running, open_demo
+from tests.integration.screens.conftest import Driven, Running
 from tests.integration.screens.driving import drives
 from tests.integration.screens.recorded import OPTIONS, Recorded, kube
 from tests.support.saved import open_model
@@ -34,11 +34,6 @@ ROOM_FOR_KIND = (200, 30)
 def screen_of(driven: Driven) -> PodsScreen:
     assert isinstance(driven.app.screen, PodsScreen)
     return driven.app.screen
-
-
-async def all_states(driven: Driven) -> None:
-    """Wait for the last of the states, which changes what the worst problem is."""
-    await driven.until(lambda: "connections" in screen_of(driven).state_reader.parts_read)
 
 
 def titles(driven: Driven) -> list[str]:
@@ -69,7 +64,7 @@ class Slow(Recorded):
 @pytest.mark.slow
 async def test_details_and_the_typed_filter_belong_to_the_row_in_sight(running: Running) -> None:
     async with running() as driven:
-        await driven.press("d", "/")
+        await driven.press("enter", "/")
         await driven.paste("default web-0")
         await driven.sees("Pod default/web-0")
         await driven.press("enter", "/", "d", "b", "enter")
@@ -142,7 +137,7 @@ async def test_a_pod_is_traced_from_and_to_and_captured(running: Running) -> Non
         await driven.until(lambda: driven.app.current_mode == "trace")
         await driven.press("escape", "escape", "2")
         await driven.until(lambda: driven.app.current_mode == "pods")
-        await driven.press("c")
+        await driven.command("capture")
         await driven.until(lambda: driven.app.current_mode == "tcpdump")
 
 
@@ -160,29 +155,29 @@ async def test_a_service_sends_nothing(running: Running) -> None:
 async def test_the_view_of_a_pending_pod_tells_why_it_has_no_network(running: Running) -> None:
     async with running((160, 48), open_session=open_model) as driven:
         screen_of(driven).filter_changed("pending")
-        await driven.press("enter")
+        await driven.press("w")
         await driven.sees("pending is not scheduled", "3 Insufficient")
 
 
 @pytest.mark.slow
-@drives("pods.details", "pods.pane")
+@drives("pods.pane")
 async def test_details_come_part_by_part_and_errors_stand_in_their_place(running: Running) -> None:
     source = Recorded()
     async with running((120, 60), open_session=opened(source)) as driven:
-        await driven.press("d")
-        await driven.sees("Interface on the node", "Policies", "Services")
+        await driven.press("enter")
+        await driven.sees("Interface", "Policies", "Services")
         await driven.until(lambda: "loading" not in driven.text(), "every part has come")
         topics = {m.topic for m in driven.heard(TaskResult)}
         assert {"detail-services", "detail-policies"} <= topics
         shown = driven.text()
-        assert "No interface on" in shown
+        assert "as its iface-id" in shown
         source.broken = ApiUnavailableError("It is away.")
         await driven.press("j")
         # Lists fail, single objects do not.
-        await driven.sees("The API server cannot be reached", "Interface on the node")
+        await driven.sees("The API server cannot be reached", "Interface")
         await driven.press("tab")
         assert driven.app.focused is driven.app.screen.query_one("#details")
-        await driven.press("tab", "d")
+        await driven.press("tab", "escape")
         await driven.until(lambda: not driven.app.screen.query_one("#details").display)
 
 
@@ -211,7 +206,7 @@ async def test_a_pod_without_network_tells_the_missing_step(running: Running) ->
         await driven.press("w")
         await driven.sees("why vpc2/tenant-b", "tenant-b has no network")
         await driven.go(BY_MODE["status"])
-        await driven.sees("d tables", "1 problem")
+        await driven.sees("1 problem")
         await driven.press("enter")
         await driven.sees("Status › why", "why vpc2/tenant-b")
 
@@ -268,25 +263,6 @@ async def test_columns_and_order_by_name(running: Running) -> None:
         await driven.sees("Unknown column: COLOUR")
         await driven.command("columns name,colour")
         await driven.sees("Unknown column: COLOUR")
-
-
-@pytest.mark.slow
-@drives("pods.problems")
-async def test_problems_come_first_with_their_reason(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo, timing=ALL_POD_STATES) as driven:
-        await all_states(driven)
-        await driven.press("exclamation_mark", "j")
-        await driven.sees("10.16.0.11  ✖ no interface on the node")
-        assert driven.text().splitlines()[5].split()[1:4] == ["✖", "vpc2", "tenant-b"]
-        await driven.press("d")
-        await driven.until(
-            lambda: "✖ no interface on the node" in driven.text().splitlines()[13],
-            "in the pane",
-        )
-        await driven.press("escape", "G")
-        await driven.sees("Tour 2/7")
-        await driven.press("slash", *"/underlay", "enter", "1", "2", "exclamation_mark")
-        await driven.sees("10.16.0.12  ✖ cannot reach DNS")
 
 
 # -- rows that change ------------------------------------------------------------------------------------------
@@ -481,6 +457,7 @@ async def test_filters_by_namespace_labels_and_kind_as_kubectl_has_them(running:
         await shows("pods -n default -l 'app in (web)' web", "default/web-0", "default/web-1")
         await shows("svc -n default kube", "svc/default/kubernetes")
         await shows("no worker2", "node/kube-ovn-worker2")
+        await shows("ns all", *unfiltered)
         await shows("clients", "default/client")
         await driven.press("escape")
         assert [e.key for e in table.shown()] == unfiltered
@@ -501,7 +478,7 @@ async def test_a_pod_of_another_cni_is_traced_when_it_has_a_nic_of_kube_ovn(runn
 
 
 @pytest.mark.slow
-async def test_pods_without_arguments_shows_all_and_its_key_keeps_the_filter(running: Running) -> None:
+async def test_the_key_of_pods_keeps_the_namespace(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         await driven.sees("default")
         every = len(screen_of(driven).table.matching)
@@ -511,7 +488,7 @@ async def test_pods_without_arguments_shows_all_and_its_key_keeps_the_filter(run
         await driven.press("1", "2")
         await driven.until(lambda: driven.app.current_mode == "pods")
         assert len(screen_of(driven).table.matching) == few
-        driven.app.screen.run_line("pods")
+        driven.app.screen.run_line("pods -A")
         await driven.until(lambda: len(screen_of(driven).table.matching) == every, "all again")
 
 

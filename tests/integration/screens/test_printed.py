@@ -61,8 +61,10 @@ async def test_enter_opens_what_a_line_names_and_escape_returns(running: Running
         await driven.sees("Choose an object")
         await driven.press("G", "enter")
         await driven.sees(":why Node/kube-ovn-worker2", "Related objects")
-        await driven.press("tab", "enter")
-        await driven.sees(":why Pod/vpc2/tenant-b", "depends on")
+        view = driven.app.screen.view
+        view.move_to(next(at for at, text in enumerate(view.texts) if "Pod/vpc2/tenant-b" in text))
+        await driven.press("enter")
+        await driven.sees(":why Pod/vpc2/tenant-b", "has no network")
         await driven.press("escape", "escape", "escape")
         await driven.until(lambda: driven.app.screen is output)
 
@@ -106,7 +108,7 @@ async def test_the_form_has_help_and_replaces_an_abandoned_value(running: Runnin
         await driven.until(lambda: getattr(driven.app.screen, "focused_field", "") == "destination")
         form = driven.app.screen
         await driven.press("x", "question_mark")
-        await driven.sees("Keys and commands")
+        await driven.sees("Anywhere")
         await driven.press("escape", "escape")
         await driven.command("trace from default/server")
         await driven.until(lambda: driven.app.screen is form)

@@ -127,5 +127,5 @@ async def test_a_theme_reaches_the_screens_that_were_hidden(running: Running) ->
 @pytest.mark.slow
 async def test_a_snapshot_is_not_checked_again(running: Running) -> None:
     async with running(SIZE, open_session=open_demo, settings=Settings(start="status")) as driven:
-        await driven.sees("Problems", "tenant-b")
+        await driven.sees("tenant-b")
         assert driven.app.screen.refresh_interval() == 0

@@ -22,7 +22,6 @@ async def mode(driven: Driven, name: str) -> None:
 @drives(
     "go.netpol",
     "go.sg",
-    "policies.details",
     "policies.object",
     "policies.filter",
     "policies.pane",
@@ -32,11 +31,11 @@ async def test_policies_and_groups_are_listed_with_their_rules(running: Running)
     async with running((80, 24), open_session=open_model) as driven:
         await driven.command("netpol")
         await driven.sees("prod/np1", "app=api", "TCP 80 from", "1 item")
-        await driven.press("d")
+        await driven.press("enter")
         await driven.sees("TCP 80 from pods with role=client in namespace default", "prod/api-6b9f7")
         await driven.press("tab", "tab", "o")
         await driven.sees("kind: NetworkPolicy")
-        await driven.press("escape", "d", "slash")
+        await driven.press("escape", "escape", "slash")
         await driven.type("nosuch")
         await driven.sees("No match for 'nosuch'")
         await driven.press("escape", "escape")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.render.endpoint import endpoint_lines
+from ko_tui.render.endpoint import other_fact_lines
 from ko_tui.render.lines import plain
 from ko_tui.screens.frame.text import TextScreen
 from ko_tui.screens.pods.commands import shell_commands
@@ -18,10 +18,10 @@ from tests.support.saved import open_model
 
 async def test_vim_keys_scroll_the_details(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
-        await driven.press("d", "tab")
+        await driven.press("enter", "tab")
         pane = driven.app.screen.query_one(SidePane)
         await driven.sees("scroll", "back to the list")
-        await driven.until(lambda: pane.max_scroll_y > 5, "more than fits")
+        await driven.until(lambda: pane.max_scroll_y > 2, "more than fits")
         await driven.settled()  # what still came would move the end
         # In each direction, two steps select another name.
         for key, where in (("j", 0), ("j", 0), ("j", 1), ("j", 2), ("k", 2), ("k", 2), ("k", 1), ("g", 0)):
@@ -34,10 +34,10 @@ async def test_vim_keys_scroll_the_details(running: Running) -> None:
             await driven.handled()
             if pane.scroll_y == pane.max_scroll_y:
                 break
-        assert pane.scroll_y == pane.max_scroll_y > 5
+        assert pane.scroll_y == pane.max_scroll_y > 2
         await driven.press("question_mark")
-        await driven.sees("Keys and commands")
-        assert "back to the list" in (row.word for row in driven.app.screen.rows)
+        await driven.sees("Anywhere")
+        assert "Switch between list and details" in (row.summary for row in driven.app.screen.rows)
 
 
 @pytest.mark.slow
@@ -49,7 +49,7 @@ async def test_the_object_of_a_line_is_shown_as_yaml(running: Running, kind: str
         wanted = kind.lower()
         screen.table.move_to([e.kind for e in screen.table.shown()].index(wanted))
         name = screen.table.current.name
-        await driven.press("R")
+        await driven.command("raw")
         await driven.until(lambda: isinstance(driven.app.screen, TextScreen))
         await driven.sees(f"kind: {kind}", f"name: {name}")
         await driven.press("escape")
@@ -71,5 +71,5 @@ def test_addresses_of_both_families_are_apart() -> None:
     endpoint = Endpoint(
         "pod", "a", "b", gateway="10.16.0.1,fd00::1", cidr="10.16.0.0/16,fd00::/112", lsp="a.b"
     )
-    told = "\n".join(plain(line) for line in endpoint_lines(endpoint))
+    told = "\n".join(plain(line) for line in other_fact_lines(endpoint))
     assert "10.16.0.1, fd00::1" in told and "10.16.0.0/16, fd00::/112" in told

@@ -122,7 +122,7 @@ def test_a_wide_screen_says_whom_each_member_follows() -> None:
     assert all(len(line) <= 160 for line in shown if PODS[0][-4:] in line)
 
 
-def test_a_narrow_screen_says_it_below_and_what_the_columns_mean() -> None:
+def test_a_narrow_screen_says_it_below() -> None:
     found = health()
     found.plane.members["sb"][1] = replace(found.plane.members["sb"][1], storage="inconsistent data")
     shown = lines(found, 80)
@@ -132,7 +132,15 @@ def test_a_narrow_screen_says_it_below_and_what_the_columns_mean() -> None:
     assert table[0].count("ELECTED") == 2 and table[0].count("STORAGE") == 2
     assert table[1].count("2 h ago") == 2 and table[2].count("aaaa") == 2 and "inconsi" not in table[1]
     assert table[2].rstrip().endswith("incons…")
-    assert any("DISC" in line and "lost connections" in line for line in shown)
+
+
+def test_lost_connections_are_named_and_an_estimate_is_not_a_count() -> None:
+    found = health()
+    found.plane.members["sb"][1] = member(PODS[1], disconnections=2)
+    assert any(line.endswith("lost connections to other members: SB 2") for line in lines(found, 80))
+    assert any("logical flows" in line for line in lines(found, 80))
+    estimated = replace(found, plane=replace(found.plane, flows_estimated=True))
+    assert not any("logical flows" in line for line in lines(estimated, 80))
 
 
 @pytest.mark.parametrize(
@@ -189,7 +197,7 @@ async def at_status(driven: Driven) -> StatusScreen:
 
 
 @pytest.mark.slow
-@drives("status.filter", "status.pause")
+@drives("status.pause")
 async def test_findings_are_walked_found_and_the_looking_paused(running: Running) -> None:
     looked = Looked()
     async with running((100, 30), open_session=looked.open) as driven:
@@ -198,7 +206,7 @@ async def test_findings_are_walked_found_and_the_looking_paused(running: Running
         places = []
         for _ in range(2):
             await driven.press("j")
-            places.append(screen.board.selected.check.key)
+            places.append(screen.entries.selected.problem.check.key)
         assert places == ["f1", "f2"]
         await driven.press("slash")
         await driven.type("wrong")
@@ -229,7 +237,7 @@ async def test_the_control_plane_comes_first_and_a_hidden_check_loses_its_priori
     monkeypatch.setattr("ko_tui.backend.commands.status.overview.collect_health", check_slowly)
     async with running((80, 24), open_session=Looked().open) as driven:
         driven.app.screen.navigator.begin_visit("status", "")
-        shown = await driven.sees("CHECKING", "Partial result", "NB 3/3", "2/3 ready", "number 0")
+        shown = await driven.sees("Partial result", "NB 3/3", "2/3 ready", "number 0")
         assert "✔" not in shown and "No problems" not in shown
         await driven.until(lambda: has_priority and has_priority[0]())
         driven.app.screen.show_text("other", "text")
@@ -248,7 +256,7 @@ async def test_a_snapshot_cannot_be_paused(running: Running) -> None:
         assert not driven.app.screen.loader.paused
 
 
-async def test_y_copies_the_finding_whole_elsewhere_the_tile(running: Running) -> None:
+async def test_y_copies_the_finding_whole(running: Running) -> None:
     looked = Looked()
     command = "kubectl exec -n kube-system ovn-central-5f7b8d9c6d-2kx7p -- ovn-appctl -t ovn-northd resume"
     looked.health.findings[1] = replace(looked.health.findings[1], next_step=command)
@@ -256,8 +264,6 @@ async def test_y_copies_the_finding_whole_elsewhere_the_tile(running: Running) -
         screen = await at_status(driven)
         await driven.press("j")
         assert f"next: {command}\n" in screen.copy_text() and "number 1" in screen.copy_text()
-        await driven.press("left")
-        assert "NB 3/3" in screen.copy_text()
 
 
 @pytest.mark.slow
@@ -273,11 +279,11 @@ async def test_a_new_look_leaves_the_cursor_and_a_failed_one_all_that_is_there(r
         await driven.press("r")
         await driven.until(lambda: looked.looks > looks)
         await driven.settled()
-        assert screen.board.selected.check.key == "f2"
+        assert screen.entries.selected.problem.check.key == "f2"
         looked.error = ApiUnavailableError("The connection was refused.")
         await driven.press("r")
         await driven.sees("The connection was refused", "Something is wrong, number 0", "NB 3/3")
-        assert "✔" not in await driven.sees("UNKNOWN", "No new result since")
+        assert "✔" not in await driven.sees("No new result since")
         looked.error = None
         await driven.press("r")
         await driven.until(lambda: "No new result" not in driven.text())
@@ -291,9 +297,11 @@ async def test_what_is_behind_it(running: Running, monkeypatch: pytest.MonkeyPat
         await at_status(driven)
         await driven.command("shell")
         await driven.sees("ko-tui --kube-ovn-namespace kube-system status --json")
-        await driven.press("escape", "R")
+        await driven.press("escape")
+        await driven.command("raw")
         await driven.sees('"severity": "warning"')
-        await driven.press("escape", "s")
+        await driven.press("escape")
+        await driven.command("save")
         await driven.sees(":save ")
         await driven.press("enter")
         await driven.sees("Saved to")
@@ -304,7 +312,7 @@ async def test_a_dashboard_takes_no_keys_that_act(running: Running) -> None:
     looked = Looked()
     async with running((100, 30), open_session=looked.open, dashboard=True) as driven:
         assert isinstance(driven.app.screen, StatusScreen)
-        await driven.press("2", "f3", "D", "C", "colon", "s", "y")
+        await driven.press("2", "f3", "enter", "colon", "y")
         assert driven.app.current_mode == "status" and isinstance(driven.app.screen, StatusScreen)
         assert "Saved" not in driven.text() and "opied" not in driven.text()
         assert "Something is wrong, number 0" in driven.text()
@@ -319,7 +327,7 @@ async def test_the_dashboard_of_the_demo_suggests_no_key_that_it_refuses(running
     async with running(open_session=open_demo, dashboard=True) as driven:
         assert "Tour 1/7" not in driven.text()
         await driven.press("question_mark")
-        assert ":why" not in await driven.sees("All views")
+        assert ":why" not in await driven.sees("Anywhere")
 
 
 @pytest.mark.slow
@@ -332,32 +340,32 @@ async def test_another_look_sends_the_cells_that_changed_alone(running: Running)
         cells = ShownCells()
 
         def sent() -> list[int]:
-            """Return the lines of the terminal to which something is sent, above the drops."""
+            """Return the lines of the terminal to which something is sent, below the title."""
             update = screen._compositor.render_full_update()
             moves = re.findall(r"\x1b\[(\d+);\d+H", cells.changes(update.render_segments(driven.app.console)))
             return [line for line in map(int, moves) if line in rows]
 
         async def look(restarts: int) -> None:
-            components = [replace(looked.health.plane.components[0], restarts=restarts)]
-            looked.health = replace(looked.health, plane=replace(looked.health.plane, components=components))
+            looked.health.findings[0] = replace(looked.health.findings[0], evidence=f"{restarts:,} restarts")
             await driven.press("r")
             await driven.sees(f"{restarts:,}")
             await driven.settled()
 
         await look(1234)  # the first layout may show a scroll bar for a moment
-        rows = range(screen.board.region.y + 1, screen.board.drops.region.y)
+        rows = range(screen.summary.region.y + 1, screen.entries.region.bottom)
         assert {*sent()} == {*rows}
         await look(4321)
         assert len({*sent()}) == 1
 
 
 @pytest.mark.slow
-@drives("status.pane")
+@drives("status.tables")
 async def test_a_small_terminal_shows_every_member_whole(running: Running) -> None:
-    async with running((60, 30), open_session=open_model, settings=Settings(start="status")) as driven:
-        await driven.press("tab", "tab", "tab", "enter")  # drops, changes, the first tile
-        shown = await driven.sees("NORTHD", "ovn-centr")
-        rows = [line.split() for line in shown.splitlines() if line.startswith(" ovn-centr")]
+    async with running((80, 30), open_session=open_model, settings=Settings(start="status")) as driven:
+        await driven.command("tables")
+        await driven.until(lambda: any("NORTHD" in text for text in driven.app.screen.view.texts))
+        rows = [line.split() for line in driven.app.screen.view.texts if line.startswith(" ovn-centr")]
+        rows = [row for row in rows if row[1] in ("leader", "follower")]
         assert len(rows) == 3 and {row[-1] for row in rows} == {"active", "standby"}
 
 
@@ -368,7 +376,7 @@ async def test_what_is_old_has_no_tick(running: Running) -> None:
         await driven.sees("✔ NB 3/3")
         screen.taken_at -= 180
         screen.update_title()  # as its timer does
-        assert "✔" not in await driven.sees("UNKNOWN", "NB 3/3")
+        assert "✔" not in await driven.sees("No new result since", "NB 3/3")
         assert screen.has_class("-old")
         await driven.press("2")
         await driven.sees("client")
@@ -399,13 +407,13 @@ async def test_the_changes_are_read_again_when_a_difference_appears(
 async def test_the_cursor_stays_on_the_worst_problem_until_it_is_moved(running: Running) -> None:
     looked = Looked()
     async with running((80, 24), open_session=looked.open) as driven:
-        board = (await at_status(driven)).board
+        entries = (await at_status(driven)).entries
         for key, selected in (("worse", "worse"), ("worst", "f0")):
             finding = Finding(Severity.CRITICAL, key, f"Fault: {key}")
             looked.health = replace(looked.health, findings=[finding, *looked.health.findings])
             await driven.press("r")
             await driven.sees(finding.title)
-            assert board.selected.check.key == selected
+            assert entries.selected.problem.check.key == selected
             await driven.press("down")
 
 

@@ -11,20 +11,14 @@ from tests.support.saved import MODEL_COMMAND, open_model
 
 
 @pytest.mark.slow
-@drives("status.tables", "status.object", "status.filter", "app.raw", "app.exact")
+@drives("status.object", "app.raw", "app.exact")
 async def test_the_dashboard_by_its_keys(running: Running) -> None:
     async with running(open_session=open_model, settings=Settings(start="status")) as driven:
-        board = driven.app.screen.board
-        assert board.selected.check.key == "port.unbound"
+        assert driven.app.screen.entries.selected.problem.check.key == "port.unbound"
         await driven.press("o")
         await driven.sees("kind: Pod", "name: tenant-b")
-        await driven.press("escape", "d")
-        await driven.sees("NORTHD")
-        await driven.press("slash")
-        await driven.paste("ovn-central")
-        await driven.press("enter")
-        await driven.sees(" match")
-        await driven.press("R")
+        await driven.press("escape")
+        await driven.command("raw")
         await driven.sees("raw", "# NB on ovn-central-", "Role: leader")
         await driven.press("G")
         await driven.sees('"logical_flows": ')
@@ -34,20 +28,20 @@ async def test_the_dashboard_by_its_keys(running: Running) -> None:
         await driven.sees(f"{MODEL_COMMAND} status --json")
 
 
-@drives("status.drops", "status.changes")
+@drives("status.section")
 async def test_drops_and_changes_open_from_the_first_screen(running: Running) -> None:
     async with running(open_session=open_demo, settings=Settings()) as driven:
         status = driven.app.screen
         await driven.press("tab", "enter")
         await driven.sees("Allowed traffic")
-        assert driven.app.screen.table.current.key == status.board.drops.selected.key
+        assert driven.app.screen.table.current.key == status.entries.selected.drops.key
         await driven.press("escape", "tab", "down", "enter")
         await driven.until(lambda: driven.app.screen is not status and driven.app.screen.taken_at)
-        assert driven.app.screen.table.current.first == status.board.changes.items[1].first
+        assert driven.app.screen.table.current.first == status.entries.selected.change.first
         await driven.press("escape")
-        for key, mode in (("D", "drops"), ("C", "changes")):
-            await driven.press(key)
-            assert driven.app.current_mode == mode
+        for keys, mode in ((("g", "tab", "up"), "drops"), (("tab", "tab", "up"), "changes")):
+            await driven.press(*keys, "enter")  # on its heading
+            await driven.opened(mode)
             await driven.press("escape")
             assert driven.app.screen is status
 
@@ -57,7 +51,7 @@ async def test_the_selected_problem_is_in_sight(running: Running) -> None:
     async with running(
         (60, 15), timing=ALL_POD_STATES, open_session=open_demo, settings=Settings()
     ) as driven:
-        problems = driven.app.screen.board.problems
+        problems = driven.app.screen.entries
         await driven.until(lambda: len(problems.items) > 2)
         await driven.press("G")
         assert problems.selected is problems.items[-1]
@@ -70,3 +64,14 @@ async def test_a_snapshot_leads_to_its_recorded_failures(running: Running) -> No
         await driven.sees("Press 3")
         await driven.press("3")
         await driven.sees("172.18.0.3:9100", "failed  node/kube-ovn-worker")
+
+
+async def test_the_number_of_problems_is_shown_once(running: Running) -> None:
+    async with running(
+        (80, 24), timing=ALL_POD_STATES, open_session=open_demo, settings=Settings()
+    ) as driven:
+        shown = await driven.sees("2 problems")
+        assert shown.count("2 problems") == shown.count("no network") == 1 and "✖2" not in shown
+        await driven.press("enter")
+        shown = await driven.sees("has no iface-id", "Releasing lport", "next ")
+        assert shown.count("no network") == 1 and "✖2" in shown

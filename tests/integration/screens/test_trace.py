@@ -224,7 +224,7 @@ async def test_a_search_finds_a_folded_stage_and_explains_it(running: Running) -
 async def test_raw_and_exact_commands_are_one_key_away(running: Running) -> None:
     async with running((100, 40)) as driven:
         await driven.traced(DNS)
-        await driven.press("R")
+        await driven.command("raw")
         await driven.until(lambda: "raw" in driven.text().splitlines()[1])
         assert "ingress(dp=" in driven.text()
         await driven.press("escape")
@@ -267,7 +267,8 @@ async def test_it_is_saved_in_every_form(running: Running, tmp_path: Path) -> No
         assert facts["stages"]
         driven.app.screen.take_save(str(tmp_path / "kept.txt"))
         await driven.until(lambda: "File exists" in driven.text())
-        await driven.press("s", "tab", "enter")
+        await driven.command("save")
+        await driven.press("tab", "enter")
         await driven.until(lambda: [*tmp_path.glob("ko-tui-trace-*.md")], "saved as Markdown")
 
 

@@ -137,7 +137,7 @@ async def test_an_acl_that_drops_all_dns_is_critical_within_a_refresh(
             checks = screen.health.connections.checks if screen.health.connections else ()
             lost = {failure.pod for check in checks if check.target == "dns" for failure in check.failures}
             # The lab's web-0 has no DNS from the start.
-            return "default/client" in lost and screen.board.model.headline().state == "critical"
+            return "default/client" in lost and screen.model.headline().state == "critical"
 
         assert not await clock.pass_time(driven, 45, is_critical)
         writes = driven.app.screen.session.writes["sb"]
@@ -204,7 +204,7 @@ async def test_status_watches_behind_another_tab(
     async with screen_on_lab("status") as driven:
         await clock.pass_time(driven, 15)
         status = driven.app.screen
-        mark = f"Status ✖{status.board.model.assessment.problems + 1}"
+        mark = f"Status ✖{status.model.assessment.problems + 1}"
         await driven.press("4")
         running_lab.cluster.nbctl("lsp-set-enabled", "server.default", "disabled")
         try:

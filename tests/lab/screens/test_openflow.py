@@ -41,5 +41,5 @@ async def test_the_flows_of_a_real_node_by_their_keys(running: Running, running_
         await driven.press("escape")
         await driven.press("o")
         await driven.sees("ovn-controller created this flow from Port_Binding ")
-        await driven.press("R")
+        await driven.command("raw")
         await driven.sees("raw", "cookie=0x")

@@ -62,6 +62,12 @@ def _unplug(cluster: ChangedCluster, port: str) -> None:
     _edit_interface(cluster, port, ofport=-1, error="No such device")
 
 
+def _remove_iface_id(cluster: ChangedCluster, port: str) -> None:
+    address = cluster.south_row("Port_Binding", f'logical_port="{port}"')["mac"].split()[1]
+    _set(cluster, port, chassis=NONE)
+    _edit_interface(cluster, port, external_ids=["map", [["ip", address]]])
+
+
 def _disable(cluster: ChangedCluster, port: str) -> None:
     cluster.set("Logical_Switch_Port", port, enabled=False)
 
@@ -152,6 +158,7 @@ _FAULTS: Sequence[tuple[type[Problem], Callable[..., None], Sequence[tuple[str, 
     (binding.Unbound, partial(_set, chassis=NONE), _ALL),
     (binding.NodeUnbound, _unplug, [_NODE]),
     (binding.Unplugged, _unplug, _PODS),
+    (binding.Unlabelled, _remove_iface_id, _PODS[:1]),
     (binding.Reserved, partial(_set, chassis=NONE, options=["map", [["requested-chassis", OTHER]]]), _ALL),
     (binding.Misplaced, _bind_elsewhere, _ALL),
     (binding.OnlyElsewhere, _move_interface, _ALL),

@@ -20,6 +20,7 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.status.overview import read_overview, trace_overview, with_last_connections
 from ko_tui.backend.model.finding import Finding, is_consequence
 from ko_tui.render.status.model import StatusModel
+from ko_tui.render.status.signs import is_problem
 from tests.support.generated_faults.change import Change, shell, together
 from tests.support.generated_faults.connections import PLAIN_PODS
 from tests.support.generated_faults.databases import northbound, pause_northd
@@ -239,7 +240,7 @@ def judge(lab: PingedLab, seed: int, number: int) -> Result:
         new.apply(lab, undo)
         with lab.pingers.logging(0 if old else 2):
             model = _observe(lab, model)
-    return Result(new, old, [entry.check for entry in model.entries])
+    return Result(new, old, [entry.check for entry in model.entries if is_problem(entry.check.severity)])
 
 
 def _observe(lab: RunningLab, model: StatusModel | None) -> StatusModel:

@@ -11,8 +11,6 @@ from typing import Any, Literal
 
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.model.crashes import CRASHED
-from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import plain
 from tests.support.generated_faults.agreement import Answers, ask_all, disagreements
 from tests.support.generated_faults.claims import (
     Statement,
@@ -89,7 +87,7 @@ def judge_health(lab: RunningLab, state: State, run: Callable[..., Answer]) -> I
 def _false_claims(
     lab: RunningLab, state: State, answers: Answers, run: Callable[..., Answer]
 ) -> Iterator[str]:
-    """Yield each outcome, cell, tile and headline that real packets or the trace contradict."""
+    """Yield each outcome, cell and headline that real packets or the trace contradict."""
     pod = _PODS[answers.pod]
     really_works = cache(partial(_really_works, lab))
     packets = {"gateway": [_gateways(pod)[0], "icmp"], "dns": to_dns(pod).words[1:]}
@@ -112,11 +110,6 @@ def _false_claims(
     yield from false_cells("pods", answers.listed, really_works)
     if has_fault:
         yield from _false_headlines(state, answers)
-    if (
-        "Service port" in state.layers
-        and (line := plain(answers.screen.tile("pods", 30, 3).lines[2]))[0] == glyphs().ok
-    ):
-        yield f"false green: the tile has {line}"
 
 
 def _false_headlines(state: State, answers: Answers) -> Iterator[str]:

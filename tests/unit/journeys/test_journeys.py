@@ -15,7 +15,6 @@ from syrupy.assertion import SnapshotAssertion
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.config import Settings
-from ko_tui.screens.frame.help import HelpScreen
 from ko_tui.widgets.commands import SCREEN_MODES
 from tests.integration.screens.conftest import TIMING, Driven, Running, open_demo, own_files, running
 from tests.integration.screens.pictures import Pictures
@@ -34,10 +33,10 @@ class Journey(NamedTuple):
 DROPPED = ":trace default/server prod/api-6b9f7 tcp 80"
 JOURNEYS = {
     "status": Journey(("1", "down"), "StatusScreen"),
-    "status-tables": Journey(("1", "up", "enter"), "StatusTablesScreen"),
-    "node-pods": Journey(("1", "up", "right", "right", "enter", "enter", "d"), "PodsScreen"),
+    "status-tables": Journey(("1", ":tables"), "OutputScreen"),
+    "node-pods": Journey((":nodes worker2", "enter"), "PodsScreen"),
     "pods": Journey(("2", "down"), "PodsScreen"),
-    "pod-groups": Journey(("B",), "PodsScreen"),
+    "pod-groups": Journey((":group",), "PodsScreen"),
     "trace": Journey(("3",), "BuilderScreen"),
     "trace-result": Journey((":trace default/client svc/kube-system/kube-dns udp 53",), "TraceScreen"),
     "trace-dropped": Journey((DROPPED,), "TraceScreen"),
@@ -47,8 +46,8 @@ JOURNEYS = {
     "pipeline-tables": Journey((":lflow ovn-default",), "FlowsScreen"),
     "pipeline-flows": Journey((":lflow ovn-default ls_in_lb",), "FlowsScreen"),
     "why-port": Journey((":why prod/api-6b9f7 tcp 80",), "ObjectScreen"),
-    "changes": Journey(("1", "C", "down"), "ChangesScreen"),
-    "drops": Journey(("1", "D", "down"), "DropsScreen"),
+    "changes": Journey(("1", ":changes", "down"), "ChangesScreen"),
+    "drops": Journey(("1", ":drops", "down"), "DropsScreen"),
     "openflow": Journey((":openflow",), "OpenFlowScreen"),
     "node-flows": Journey((":openflow kube-ovn-worker",), "NodeFlowsScreen"),
     "console": Journey((":nbctl show",), "ConsoleScreen"),
@@ -91,10 +90,6 @@ async def test_journey(running: Running, snapshot: SnapshotAssertion, name: str)
             await driven.until(lambda: type(driven.app.screen).__name__ == journey.screen, journey.screen)
             pictures = Pictures(driven, snapshot)
             await pictures.take(name)
-            screen = driven.app.screen
-            footer = [] if screen.typing else driven.text().splitlines()[-1].strip().split("  ")
-            words = tuple(row.word for row in HelpScreen(screen).rows if row.word)
-    assert [entry for entry in footer if not entry.endswith(words)] == [], "help has the words of the footer"
     assert not pictures.differ, "Look at the picture; if it is right, run make record."
 
 

@@ -180,6 +180,8 @@ def test_a_version_mismatch_counts_from_its_first_line_until_it_ends(
     cluster.set_log(cluster.session.ovs(NODE).name, f"{time} {time}|00001|{line}\n")
     listed = [each.severity for each in status(cluster) if each.key == "log.known"]
     assert listed == ([] if is_rolled_back else [Severity.CRITICAL])
+    causes = [each.facts.get("caused_by") for each in status(cluster) if each.key == "version.skew"]
+    assert causes == [None if is_rolled_back else "log.known"]
     assert ("log.known" in trace(cluster, "default/web-1 default/server icmp")) != is_rolled_back
 
 

@@ -59,8 +59,8 @@ def test_each_node_of_a_small_cluster_is_queried_every_minute(
     queries = 0
     for _ in range(50):  # ten minutes, in which each refresh takes 2 s
         clock[0] += TICK + 2
-        assert plan.oldest_node_seconds < 58
         queries += len(plan.choose_nodes(nodes(count), ()).due)
+        assert clock[0] - min(plan._nodes.read_at.values(), default=clock[0]) < 58
     assert queries * NODE_EXECS <= 10 * 42
 
 

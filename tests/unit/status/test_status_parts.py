@@ -9,27 +9,20 @@ from msgspec.structs import replace
 from rich.cells import cell_len
 
 from ko_tui.backend.access.cluster.cache import Cached
-from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.commands.status.connections import PodConnections, TargetCheck
 from ko_tui.backend.commands.status.consequences import connection_findings
-from ko_tui.backend.commands.status.model import ChassisHealth, Health
+from ko_tui.backend.commands.status.model import TUNNELS, ChassisHealth, Health
 from ko_tui.backend.commands.status.overview import Overview
-from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.facts.members import RaftMember
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.object_subject import ObjectAudit
 from ko_tui.backend.model.outcome import Outcome
-from ko_tui.backend.model.row_subjects import row_subject
 from ko_tui.backend.network.control_plane.central import NorthdHealth
 from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.network.control_plane.workloads import ComponentHealth
-from ko_tui.backend.network.difference import Difference
-from ko_tui.backend.network.ports.row_differences import WrongPortSecurity
 from ko_tui.backend.network.services.endpoints import NoEndpoints
-from ko_tui.backend.network.services.rows import ServiceRows
-from ko_tui.backend.network.subnets.rows.differences import SubnetBalancers
 from ko_tui.backend.paths.connection.summary import ConnectionSummary
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.ovn.output.cluster_status import RaftStatus
@@ -37,12 +30,9 @@ from ko_tui.render.glyphs import use_glyphs
 from ko_tui.render.lines import plain
 from ko_tui.render.sparkline import sparkline
 from ko_tui.render.status.banner import STATE_LABELS, Headline, banner_rows
-from ko_tui.render.status.heights import BORDER
 from ko_tui.render.status.model import StatusModel
-from ko_tui.render.status.tiles import node_map
 
 NOW = 1_800_000_000.0
-TILES = ("databases", "control", "nodes", "pods")
 WARNING = Finding(Severity.WARNING, "chassis.lag", "Lag", "seen " * 40, "effect", "step " * 40)
 CRITICAL = Finding(Severity.CRITICAL, "raft.no_leader", "No leader")
 EMPTY = finding_of(NoEndpoints(ObjectAudit.named(Service, "prod/api")), "")
@@ -78,9 +68,8 @@ def model_of(*overviews: Overview, dns_age: str = "") -> StatusModel:
     return model
 
 
-def signs(model: StatusModel, tile: str) -> str:
-    """Return the first character of each row."""
-    return "".join(plain(line)[:1] for line in model.tile(tile, 17, 3).lines)
+def summary(model: StatusModel) -> str:
+    return " ".join(map(plain, model.summary(200)))
 
 
 def failing(count: int) -> PodConnections:
@@ -108,51 +97,34 @@ def test_the_state_of_the_banner(result: Overview, state: str) -> None:
     assert model_of(result).headline().state == state
 
 
-@pytest.mark.parametrize(
-    ("dns", "age", "sign"),
-    [(None, "", "·"), (PodConnections(), "", "·"), (failing(0), "", "▷"), (failing(0), "3 min ago", "·")],
-)
-def test_dns_is_allowed_only_after_a_recent_trace(dns: PodConnections | None, age: str, sign: str) -> None:
-    assert signs(model_of(overview(dns=dns), dns_age=age), "pods")[0] == sign
-
-
 def test_an_old_dns_failure_is_no_verdict() -> None:
     assert model_of(overview(dns=failing(10)), dns_age="3 min ago").headline().state == "unknown"
 
 
-@pytest.mark.parametrize("tile", TILES)
-def test_what_was_not_read_has_no_tick(tile: str) -> None:
+def test_what_was_not_read_has_no_tick() -> None:
     unread = dict.fromkeys(("ports", "load balancers", "chassis"), "forbidden")
     health = Health(NOW, unread=unread, databases_unknown=True)
-    assert "✔" not in signs(model_of(Overview(NOW, health, health)), tile)
+    assert {figure.state for figure in model_of(Overview(NOW, health, health)).figures()} == {"unknown"}
+    assert "? nodes" in summary(model_of(overview(unread={TUNNELS: "forbidden"})))
 
 
-@pytest.mark.parametrize("tile", TILES)
-def test_what_is_old_has_no_tick(tile: str) -> None:
+@pytest.mark.parametrize(("age", "is_shown"), [("", True), ("3 min ago", False)])
+def test_dns_is_allowed_only_after_a_recent_trace(age: str, is_shown: bool) -> None:
+    assert ("DNS 10/10" in summary(model_of(overview(dns=failing(0)), dns_age=age))) == is_shown
+
+
+def test_what_is_old_has_no_tick() -> None:
     model = model_of(overview())
-    assert "✔" in signs(model, tile)
+    assert summary(model).count("✔") == 6
     model.is_old = True
-    assert "✔" not in signs(model, tile)
+    assert "✔" not in summary(model)
     assert model.headline().state == "unknown"
-
-
-def test_a_tile_has_the_state_of_its_worst_problem() -> None:
-    model = model_of(overview(findings=[CRITICAL, WARNING]))
-    assert [model.tile(name, 17, 3).state for name in TILES] == ["critical", "ok", "warning", "ok"]
-
-
-@pytest.mark.parametrize("place", [0, 500, 999])
-def test_one_node_of_a_thousand_is_in_the_map(place: int) -> None:
-    states = ["ok"] * 1000
-    states[place] = "critical"
-    line = node_map(states, 17)
-    assert plain(line).count("✖") == 1
 
 
 @pytest.mark.sweep
 def test_nodes_that_were_not_queried_are_not_called_connected() -> None:
     nodes = [ChassisHealth(f"n{number}", True, lag=0) for number in range(1000)]
-    assert plain(model_of(overview(chassis=nodes)).tile("nodes", 17, 3).lines[0]) == "· 1,000 ready"
+    assert "· nodes 1,000 not queried" in summary(model_of(overview(chassis=nodes)))
 
 
 @pytest.mark.parametrize(
@@ -178,21 +150,9 @@ def test_a_service_that_has_just_lost_its_endpoints_is_a_warning() -> None:
 def test_the_selected_problem_is_whole(height: int, words: int) -> None:
     problem = replace(WARNING, next_step="step " * words)
     model = model_of(overview(findings=[*[CRITICAL] * 30, problem]))
-    room = height - model.heights(76, height, 30).total - BORDER
-    lines = [plain(line) for line in model.problem_blocks(76, room, 30)[30]]
+    lines = [plain(line) for line in model.blocks(76, height, 30)[30][1]]
     assert "".join(lines).count("step") == words
-    assert len(lines) <= room
     assert max(map(cell_len, lines)) <= 76
-
-
-def test_the_panels_stay_as_the_cursor_moves() -> None:
-    model = model_of(overview(findings=[CRITICAL, replace(WARNING, evidence="")]))
-    assert model.heights(76, 20, 0) == model.heights(76, 20, 1)
-
-
-def test_a_tile_of_one_row_shows_its_worst() -> None:
-    model = model_of(overview(unread={"ports": "timeout"}))
-    assert plain(model.tile("pods", 17, 1).lines[0]) == "? ports"
 
 
 @pytest.mark.sample(every=6, rest="sweep")
@@ -210,21 +170,8 @@ def test_sparklines_start_at_zero(values: tuple[float, ...], bars: str) -> None:
     assert sparkline(values) == bars
 
 
-@pytest.mark.parametrize(
-    ("problem", "kind", "fields", "expected"),
-    [
-        (ServiceRows, "Service", {"service": "web"}, "✔▲"),
-        (SubnetBalancers, "Subnet", {"case": "balancer", "router": ""}, "✔▲"),
-        (WrongPortSecurity, "Pod", {"nic": Endpoint("pod", "web")}, "▲✔"),
-    ],
-)
-def test_a_difference_counts_in_its_own_row(
-    problem: type[Difference], kind: str, fields: dict[str, Any], expected: str
-) -> None:
-    difference = problem(subject=row_subject(kind, "web"), type="missing", table="", **fields)
-    assert signs(model_of(overview(checked=CheckResult([difference]))), "pods")[1:] == expected
-
-
-def test_a_critical_problem_that_no_row_counts_marks_its_tile() -> None:
-    finding = Finding(Severity.CRITICAL, "drift.policy_not_in_force", "Not in force")
-    assert model_of(overview(findings=[finding])).tile("pods", 17, 3).footer.startswith("✖")
+def test_details_are_shown_while_there_is_room() -> None:
+    findings = [replace(CRITICAL, key=f"k{number}", evidence="seen") for number in range(3)]
+    model = model_of(overview(findings=findings))
+    assert [len(lines) for _, lines in model.blocks(76, 40)[:3]] == [2, 2, 2]
+    assert [len(lines) for _, lines in model.blocks(76, 8, 2)[:3]] == [2, 1, 2]

@@ -128,7 +128,6 @@ def _checked(
             not_queried=0 if scope.queried == "none" else sum(not row.was_queried for row in chassis),
             entered_pods=entered_pods(model, pods),
             oldest_seconds=schedule.oldest_seconds,
-            oldest_node_seconds=schedule.oldest_node_seconds if is_repeated else None,
             pings=count_pings(model, (*choice.due, *choice.kept)),
             drop_counters={
                 node: counters

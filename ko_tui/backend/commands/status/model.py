@@ -96,7 +96,6 @@ class Health(Struct, frozen=True):
     oldest_seconds: float = (
         0.0  # the age of the oldest result of a command; an open screen renews them in turns
     )
-    oldest_node_seconds: float | None = None  # the same for nodes alone; None if the status is not repeated
     pings: Mapping[ProbeKind, PingCount] = {}
     drop_counters: Mapping[str, NodeCounters] = {}  # of the nodes that have any reading
     databases_unknown: bool = False

@@ -15,18 +15,19 @@ from ko_tui.backend.model.crashes import (
     findings_of,
     without_repeated_crashes,
 )
-from ko_tui.backend.model.finding import Finding, Severity, causes_first
+from ko_tui.backend.model.finding import Finding, Severity, caused_by, causes_first
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.network.control_plane.certificates import CertificateExpired
-from ko_tui.backend.network.control_plane.components import Unavailable
+from ko_tui.backend.network.control_plane.components import Unavailable, VersionSkew
 from ko_tui.backend.network.control_plane.leaders import SeveralEndpoints
 from ko_tui.backend.network.control_plane.placement import OmitsNode
 from ko_tui.backend.network.control_plane.raft_members import BadStatus
 from ko_tui.backend.network.control_plane.startup import PodFails
 from ko_tui.backend.network.control_plane.unreached import Unreached
 from ko_tui.backend.network.difference import Difference
+from ko_tui.backend.network.messages.errors import VERSION_MISMATCH
 from ko_tui.backend.network.nodes.conditions import NotReady
 from ko_tui.backend.network.ports.binding import Unbound
 from ko_tui.backend.network.services.endpoints import NoEndpoints
@@ -69,6 +70,8 @@ _REACHED = {
 def evaluate_health(health: Health) -> list[Finding]:
     """Return the findings of its problems, the most serious first."""
     findings = findings_of(_problem_findings, health)
+    if mismatch := next((each for each in findings if each.facts.get("message") == VERSION_MISMATCH), None):
+        findings = [caused_by(each, mismatch) if each.key == VersionSkew.key else each for each in findings]
     return causes_first(without_repeated_crashes([*findings, *health.crashes]), _position)
 
 

@@ -152,12 +152,6 @@ class Schedule:
             self._dropping_nodes = list(nodes)
 
     @property
-    def oldest_node_seconds(self) -> float:
-        """The age of the oldest result of a node."""
-        with self._lock:
-            return now() - min(self._nodes.read_at.values(), default=now())
-
-    @property
     def oldest_seconds(self) -> float:
         """The age of the oldest result that is kept."""
         with self._lock:

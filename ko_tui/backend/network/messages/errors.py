@@ -31,7 +31,8 @@ LASTING_SECONDS = 120  # for which an error must repeat
 MIN_REPEATS = 3  # occurrences of a log message before it is reported
 MAX_ERRORS = 10  # of one log
 MAX_RESOURCES = 3  # that a title names
-_STOPS = {"versions": Capability.FLOWS}  # by the key of a message
+VERSION_MISMATCH = "versions"  # the key of the message
+_STOPS = {VERSION_MISMATCH: Capability.FLOWS}  # by the key of a message
 
 
 class KnownError(LogProblem, frozen=True):

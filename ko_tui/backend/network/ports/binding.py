@@ -54,8 +54,10 @@ class Unexplained(Unbound, frozen=True):
 class Unplugged(Unbound, frozen=True):
     requires = Capability.NODE | Capability.SWITCH
     title = N_("{name} has no network: no working interface on {node}")
+    many = N_("{count} pods have no network: no working interface on their nodes")
     brief = N_("no interface on the node")
     evidence = "{error}"
+    effect = ""
     advice = Unexplained.advice
     error: str
 
@@ -64,6 +66,21 @@ class NeverPlugged(Unplugged, frozen=True):
     requires = NEEDS_FLOWS | Capability.CNI
     effect = N_("kube-ovn-cni has not connected the pod.")
     advice = N_("The kubelet retries every few seconds. Read the error in the log of kube-ovn-cni on {node}.")
+
+
+class Unlabelled(Unbound, frozen=True):
+    """ovn-controller finds the interface of a port by its external_ids:iface-id (ovn-architecture(7))."""
+
+    requires = Capability.NODE | Capability.SWITCH
+    title = N_("{name} has no network: its Interface on {node} has no iface-id")
+    many = N_("{count} pods have no network: their Interfaces have no iface-id")
+    brief = N_("its Interface has no iface-id")
+    evidence = ""
+    effect = ""
+    advice = N_(
+        "Set it: ko-tui --allow-write vsctl {node} set Interface {interface} external_ids:iface-id={port}"
+    )
+    interface: str
 
 
 class PluggedByOther(Unbound, frozen=True):
@@ -220,10 +237,14 @@ def _why_unbound(model: Model, nic: Nic, port: PortBinding) -> Problem:
 
 def _by_interface(model: Model, nic: Nic) -> Problem:
     try:
-        interface = bridge(model, nic.node).by_port.get(nic.port)
+        switch = bridge(model, nic.node)
     except UnreadError:
         return Unexplained(nic)
+    interface = switch.by_port.get(nic.port)
     if interface is None:
+        for port in switch.ports:
+            if port.works and not port.lsp and set(port.addresses).intersection(nic.endpoint.ips):
+                return Unlabelled(nic, port.name)
         if address := read_or("", foreign_address, model, nic.endpoint):
             return PluggedByOther(nic, address)
         return NeverPlugged(nic, "") if nic.endpoint.phase == "Pending" else Unplugged(nic, "")

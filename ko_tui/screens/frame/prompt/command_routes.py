@@ -18,7 +18,7 @@ from ko_tui.backend.model.names.syntax import (
 from ko_tui.command_line.queries import QUERIES
 from ko_tui.command_line.query_parser import listing_command
 from ko_tui.ovn.packet import is_address, split_port
-from ko_tui.widgets.commands import EVERYWHERE, FORM_WORDS, Command
+from ko_tui.widgets.commands import ALL_NAMESPACES, EVERYWHERE, FORM_WORDS, Command
 
 if TYPE_CHECKING:
     from ko_tui.command_line.query_parser import ParsedCommand
@@ -49,6 +49,8 @@ def _pods(command: ParsedCommand, query: Any) -> Route:
     if not command.sets_only("namespace", "pods", "by", "problems", "selector", "subnet"):
         return None
     namespace = ["-n", command.namespace] if command.namespace else []
+    if command.options.all_namespaces:
+        namespace = ["-n", ALL_NAMESPACES]
     return "pods", f"{shlex.join([*namespace, *query_words(query, without='pods')])} {query.pods}".strip()
 
 
