@@ -62,7 +62,7 @@ def endpoint_lines(endpoint: Endpoint, state: Finding | None = None) -> list[Lin
     if endpoint.why_untraceable and endpoint.kind != "service":
         lines += warnings([endpoint.why_untraceable], "")
     lines += _fact_lines(
-        (tr("address"), ", ".join(endpoint.ips)),
+        (tr("addresses"), ", ".join(endpoint.ips)),
         (tr("external"), ", ".join(endpoint.outside)),
         ("MAC", endpoint.mac),
         (tr("port"), endpoint.lsp),

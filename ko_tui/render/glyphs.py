@@ -27,7 +27,6 @@ class Glyphs(NamedTuple):
     open: str = "▾"
     closed: str = "▸"
     bullet: str = "•"
-    square: str = "■"
     diamond: str = "◆"
     line: str = "─"
     down: str = "│"
@@ -42,7 +41,7 @@ class Glyphs(NamedTuple):
 
 UNICODE = Glyphs()
 ASCII = Glyphs(
-    square="o", diamond="#", allowed=">", blocked="/",
+    diamond="#", allowed=">", blocked="/",
     ok="+", bad="X", warn="!", unknown="?", changed="*", dot="-", arrow="->", crumb=">", open="v", closed=">",
     bullet="*", line="-", down="|", corner="`", tee="|",
     alike="=", left="<-", filled="@", hollow="o", dashed=":",

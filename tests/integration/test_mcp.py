@@ -32,7 +32,7 @@ JOBS: dict[str, tuple[str, Mapping[str, Any], str]] = {
         {"source": "default/dhcp-pod", "destination": WEB},
         '"reply_lost"',
     ),
-    "Why has tenant-b no network?": ("why", {"pod": "vpc2/tenant-b"}, "no working interface"),
+    "Why has tenant-b no network?": ("why", {"pod": "vpc2/tenant-b"}, "has no iface-id"),
     "Since when is this Service down?": ("changes", {}, "T14:03"),
     "Is the cluster healthy, and what do I do?": ("status", {}, "why vpc2/tenant-b"),
     "Who has this address?": ("whois", {"text": "10.16.0.12"}, "web-0"),

@@ -44,7 +44,7 @@ def test_the_states_of_the_model(model: Cluster) -> None:
         "prod/api-6b9f7": ("info", "ingress limited by prod/np1"),
         "prod/db-0": ("info", "traffic limited by sg1"),
         "svc/default/empty": ("info", "no endpoints"),
-        "vpc2/tenant-b": ("critical", "no interface on the node"),
+        "vpc2/tenant-b": ("critical", "its Interface has no iface-id"),
     }
     assert not {"default/completed", "svc/default/web"} & last.keys(), "they have no network"
 

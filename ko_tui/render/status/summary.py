@@ -146,6 +146,6 @@ def _northd_figure(health: Health) -> Figure:
     value = tr("{active} active", active=active)
     if paused:
         value += tr(", {paused} paused", paused=paused)
-    return Figure(
-        "northd", value, "ok" if active == 1 and not paused else "warning" if active else "critical"
-    )
+    if not active:
+        return Figure("northd", value, "critical")
+    return Figure("northd", value, "ok" if active == 1 and not paused else "warning")

@@ -135,7 +135,7 @@ class DetailsScreen(TableScreen[R]):
     def action_other_pane(self) -> None:
         if self.pane.display:
             (self.table if self.focused is self.pane else self.pane).focus()
-        else:
+        elif self.selected_row() is not None:
             self.open_pane()
 
     async def action_back(self) -> None:

@@ -224,9 +224,6 @@ class PodTable(LiveTable["Endpoint"]):
     def plain(self, index: int) -> str:
         return "".join(text for text, _ in self.line(index)) if self.by else super().plain(index)
 
-    def wanted_height(self, limit: int) -> int:
-        return limit if self.by or not self.rows else min(limit, self.header_rows + len(self.order))
-
 
 def _api_server_order(endpoint: Endpoint) -> tuple[int, str]:
     return _KIND_ORDER.get(endpoint.kind, 0), f"{endpoint.namespace}/{endpoint.name}"

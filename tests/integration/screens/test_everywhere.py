@@ -333,7 +333,7 @@ def test_keys_get_the_names_of_textual() -> None:
 
 
 @pytest.mark.slow
-@drives("pods.capture")
+@drives("pods.logical")
 async def test_a_clash_is_told_on_the_screen(running: Running) -> None:
     async with running(
         (120, 40), open_session=open_model, settings=Settings(start="pods", keys={"logical-flows": "t"})

@@ -34,7 +34,7 @@ def parse(line: str) -> ParsedCommand:
 @pytest.mark.parametrize(
     ("line", "route"),
     [
-        ("$ ko-tui --demo pods -A  # all of them", ("pods", "")),
+        ("$ ko-tui --demo pods -A  # all of them", ("pods", "-n all")),
         (r"kubectl ko-tui -n prod pods ~^api\w", ("pods", r"-n prod ~^api\w")),
         ("kubectl ko nb status", ("status", "")),
         ("changes web --since 2026-12-22 14:00", ("changes", "web --since '2026-12-22 14:00'")),

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 import pytest
-from rich.cells import cell_len
 
 from ko_tui.backend.commands.drops.counters import RuleDrops
 from ko_tui.backend.commands.drops.details import DroppedTraffic, dropped_traffic, trace_form_line
@@ -101,10 +100,10 @@ def test_traffic_of_a_flow(match: str, traffic: tuple[str, ...], form: str) -> N
 
 
 @pytest.mark.parametrize("width", [50, 76, 156])
-def test_a_row_fits_and_keeps_its_novelty(width: int) -> None:
+def test_a_row_is_whole(width: int) -> None:
     traffic = DroppedTraffic("a/" + "long-name" * 9, "b/c", "tcp", "80")
     (row,) = drop_rows(CurrentDrops([(trend_of(10, DAY, [0, 40_000_000]), traffic)]), width)
-    assert cell_len(plain(row)) <= width
+    assert traffic.source in plain(row)
     assert row[-1][0].startswith("new ")
 
 

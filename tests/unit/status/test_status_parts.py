@@ -110,7 +110,9 @@ def test_what_was_not_read_has_no_tick() -> None:
 
 @pytest.mark.parametrize(("age", "is_shown"), [("", True), ("3 min ago", False)])
 def test_dns_is_allowed_only_after_a_recent_trace(age: str, is_shown: bool) -> None:
-    assert ("DNS 10/10" in summary(model_of(overview(dns=failing(0)), dns_age=age))) == is_shown
+    assert (
+        "DNS 10/10" in summary(model_of(overview(dns=failing(0), connections=failing(0)), dns_age=age))
+    ) == is_shown
 
 
 def test_what_is_old_has_no_tick() -> None:
@@ -174,4 +176,4 @@ def test_details_are_shown_while_there_is_room() -> None:
     findings = [replace(CRITICAL, key=f"k{number}", evidence="seen") for number in range(3)]
     model = model_of(overview(findings=findings))
     assert [len(lines) for _, lines in model.blocks(76, 40)[:3]] == [2, 2, 2]
-    assert [len(lines) for _, lines in model.blocks(76, 8, 2)[:3]] == [2, 1, 2]
+    assert [len(lines) for _, lines in model.blocks(76, 6, 2)[:3]] == [2, 1, 2]

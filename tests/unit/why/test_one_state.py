@@ -9,8 +9,12 @@ from ko_tui.backend.commands.status.overview import read_overview, trace_overvie
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.names.lookup import find_endpoint
+from ko_tui.render.blocks import block_lines
+from ko_tui.render.lines import plain
+from ko_tui.render.page import Page
 from ko_tui.render.status.model import StatusModel
 from ko_tui.render.status.signs import sign
+from ko_tui.render.why import render_why
 from tests.support.changed_rows import ChangedCluster
 from tests.support.folders import FIXTURES, ROOT
 
@@ -114,3 +118,33 @@ def test_each_nic_on_one_network_has_its_own_name() -> None:
     session = saved("fields").session
     names = [end.display_key for end in session.inventory().endpoints if end.name == "twice"]
     assert [find_endpoint(session, name, "").ips[0] for name in names[1:]] == ["10.39.0.61", "10.39.0.62"]
+
+
+def _why_text(cluster: ChangedCluster, name: str) -> str:
+    query = Why(name)
+    return "\n".join(map(plain, block_lines(render_why(query.run(cluster.session), query, Page()), print)))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "fault"),
+    [("vpc2/tenant-b", "no network"), ("default/web-0", "DNS:"), ("prod/api-6b9f7", "ingress limited")],
+)
+def test_the_headline_is_not_repeated(name: str, fault: str) -> None:
+    headline, _, rest = _why_text(ChangedCluster(DEMO), name).partition("\n")
+    assert fault in headline and fault not in rest
+
+
+@pytest.mark.slow
+def test_a_failed_ovs_pod_is_quoted_once() -> None:
+    cluster = ChangedCluster(DEMO)
+    pod = ChangedCluster(DEMO).session.ovs("kube-ovn-worker2").name
+    crashing = {
+        "name": "openvswitch",
+        "restartCount": 5,
+        "state": {"waiting": {"reason": "CrashLoopBackOff"}},
+    }
+    status = {"containerStatuses": [crashing], "conditions": [{"type": "Ready", "status": "False"}]}
+    cluster.patch_object("Pod", f"kube-system/{pod}", status=status)
+    text = _why_text(cluster, "vpc2/tenant-b")
+    assert text.count("CrashLoopBackOff") == text.count("No Open vSwitch pod is ready") == 1

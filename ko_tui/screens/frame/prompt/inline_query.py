@@ -76,7 +76,10 @@ class LineCollector(Frontend):
         self.notes: list[Line] = []  # the lines before the result
         self.result: object = None  # the last one
         self._query = command.query
-        self._columns = 0 if command.query.output_format == "wide" else columns
+        scrolls = (
+            command.query.output_format == "wide" and command.name != "status"
+        )  # its tables fit any width
+        self._columns = 0 if scrolls else columns
 
     def note(self, text: str) -> None:
         self.lines += verbatim_lines(tr(text), "warn")
