@@ -128,7 +128,7 @@ def _own_keys(screen: BaseScreen) -> Iterator[HelpRow]:
             brief = tr(command.label).lstrip("/:") or tr(command.shortcut.meaning)
             rows.setdefault(keys[0], HelpRow(keys[0], tr(command.summary), brief[:1].upper() + brief[1:]))
     for keys_text, word in screen.hints():
-        if keys_text not in (*rows, "esc", "y"):
+        if {*rows, "esc", "y"}.isdisjoint(keys_text.split()):
             text = tr(word)[:1].upper() + tr(word)[1:]
             yield HelpRow(keys_text, text, text)
     yield from rows.values()

@@ -101,7 +101,7 @@ class DropsScreen(DetailsScreen[RuleDrops]):
             ),
             node_column(lambda row: row.node, rank=2),
             Column(N_("WHERE"), lambda row: row.where, "", 10, 48, rank=3, middle=True),
-            Column(N_("RULE"), lambda row: tr(row.rule), drop_tone, 24, 90, is_answer=True),
+            Column(N_("RULE"), lambda row: tr(row.rule), drop_tone, 34, 90, is_answer=True),
             Column(N_("OBJECT"), lambda row: row.owner_label, "name", 18, 44, is_answer=True),
             Column(N_("AGE"), age_text, "dim", 5, 6, rank=4, right=True, key=lambda row: row.seconds),
         ]
