@@ -65,6 +65,6 @@ async def test_pods_trace_and_capture_take_the_pod_along(running: Running) -> No
         ):
             await (driven.command(key[1:]) if key[1:] else driven.press(key))
             await driven.opened(place)
-            await driven.until(lambda f=field: driven.app.screen.field(f).value == "default/server")
+            await driven.until(lambda f=field: driven.app.screen.field(f).value == "vpc2/tenant-b")
             await driven.press("escape", "2")
             await driven.opened("pods")
