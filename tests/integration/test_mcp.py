@@ -34,7 +34,7 @@ JOBS: dict[str, tuple[str, Mapping[str, Any], str]] = {
     ),
     "Why has tenant-b no network?": ("why", {"pod": "vpc2/tenant-b"}, "has no iface-id"),
     "Since when is this Service down?": ("changes", {}, "T14:03"),
-    "Is the cluster healthy, and what do I do?": ("status", {}, "why vpc2/tenant-b"),
+    "Is the cluster healthy, and what do I do?": ("status", {}, "iface-id=tenant-b.vpc2"),
     "Who has this address?": ("whois", {"text": "10.16.0.12"}, "web-0"),
     "Who cannot reach this Service?": ("why", {"pod": WEB}, '"object": "default/web-0"'),
     "Which rule nearly allows it?": ("why_not", API, "is not in $np1.prod.ingress.allow"),

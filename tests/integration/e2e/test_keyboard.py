@@ -54,7 +54,7 @@ users: [{name: none, user: {token: none}}]
 def test_a_key_after_another_context_waits_for_its_screens(tmp_path: Path) -> None:
     (tmp_path / "kubeconfig").write_text(KUBECONFIG)
     with Pseudoterminal(tmp_path, PROGRAM) as terminal:
-        terminal.until(lambda text: "NB 3/3" in text)
+        terminal.until(lambda text: "› Status" in text)
         terminal.type(b":context two\r4")
         terminal.until(lambda text: "› Flows" in text)
 
