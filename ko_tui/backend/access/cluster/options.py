@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 # Matches after "kubectl" if ovn-central is named before the next kubectl command. Such a command needs the context
 # of --central-context, because ovn-central then runs in another cluster.
 _TARGETS_OVN_CENTRAL = regex(r"(?:(?!kubectl ).)*?\bovn-central\b")
+_TOOL = regex(r"(?: --allow-write)? \w+ctl ")
 _PROGRAM_AT_START = regex(r"^(?:kubectl|ko-tui)(?= )")
 # Commands within a sentence; "kubectl ko" and "ko-tui" alone are only names there.
 _PROGRAM_IN_SENTENCE = regex(
@@ -96,16 +97,16 @@ class SessionOptions(Struct, frozen=True):
         }
         words = _as_words([*values.items(), *(("--as-group", group) for group in self.as_groups)])
         if program[0] == "ko-tui":
-            words += self._ko_tui_options()
+            words += self._ko_tui_options(is_tool=bool(_TOOL.match(program.string, program.end())))
         return shlex.join([program[0], *words])
 
-    def _ko_tui_options(self) -> list[str]:
+    def _ko_tui_options(self, *, is_tool: bool) -> list[str]:
         """Return the options that select this session's cluster and that kubectl does not get."""
         values = {
             "--central-context": self.central_context,
             "--central-namespace": self.central_namespace,
             "--kube-ovn-namespace": self.kube_ovn_namespace,
-            "--namespace": self.namespace,
+            "--namespace": "" if is_tool else self.namespace,  # it has no effect on a tool
             "--snapshot": self.snapshot,
         }
         words = _as_words([*values.items(), *(("--snapshot", file) for file in self.more_files)])
