@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from rich.cells import cell_len
 
 from ko_tui.ovn.explain.rules import rule_match
-from ko_tui.render.flows.traffic import node_packets_text, nodes_read_text, rate_text
+from ko_tui.render.flows.traffic import nodes_read_text, rate_text
 from ko_tui.render.folding import fold
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.highlight import highlight
@@ -131,5 +131,7 @@ def _traffic(flow: ListedFlow, counts: FlowCounts | None) -> str:
     if counts is None or not counts.nodes:
         return ""
     traffic = counts.of(flow.rival.uuids)
-    rate = f", {rate_text(traffic.per_second)}" if traffic and traffic.per_second else ""
-    return node_packets_text(traffic.packets if traffic else None) + rate
+    if traffic is None:
+        return tr("not installed")
+    rate = f", {rate_text(traffic.per_second)}" if traffic.per_second else ""
+    return plural(traffic.packets, "{count:,} packet", "{count:,} packets") + rate

@@ -115,23 +115,6 @@ def printed_card(stage: ExplainedStage, width: int, *, with_effect: bool) -> lis
     return [row for entry in entries for row in _Columns(width).joined(entry)]
 
 
-def flow_card(stage: ExplainedStage, width: int, height: int, selected: str, nodes: list[Line]) -> list[Line]:
-    """Return the card of a flow without a packet. ``selected`` is a register, port group or address set to mark.
-
-    ``nodes`` has its packets on each node.
-    """
-    match: Line = [(text, "marked" if text == selected else tone) for text, tone in _match(stage)]
-    action, *owner = _flow_entries(stage)
-    entries = [
-        CardEntry(tr("Match"), [match]),
-        action,
-        CardEntry(tr("Nodes"), nodes),
-        CardEntry(tr("Reads"), [register_pieces(register, selected) for register in stage.reads]),
-        CardEntry(tr("Sets"), [register_pieces(register, selected) for register in values_first(stage)]),
-    ]
-    return fitted_card(entries, [*owner, _table_entry(stage)], width, height)
-
-
 def rule_card(stage: ExplainedStage, width: int, height: int) -> list[Line]:
     """Return the card of a flow that is compared with others. An ACL's own match comes before ovn-northd's terms."""
     flow = replace(stage.stage, match=rule_match(stage.stage.name, stage.stage.match))

@@ -24,6 +24,7 @@ from ko_tui.screens.flows.browser import BROWSER_COMMANDS, BrowserScreen
 from ko_tui.screens.flows.datapath_links import datapath_object, sbctl_command
 from ko_tui.screens.flows.loaded_flows import MAX_DESCRIBED_FLOWS, LoadedFlows, load_flows
 from ko_tui.screens.flows.logical_filter import flow_test
+from ko_tui.screens.frame.demo_guide import GUIDED_SWITCH, show_hint
 from ko_tui.screens.frame.flow_counter import FlowCounter
 from ko_tui.screens.frame.tasks import TYPING_PAUSE
 from ko_tui.texts.i18n import N_, tr
@@ -119,6 +120,8 @@ class FlowsScreen(BrowserScreen[Twins]):
         self.apply_filter()
         self.notices.warn(warning)
         self._select_traced_flow()
+        if self.datapath.name == GUIDED_SWITCH:
+            show_hint(self, "flows")
 
     def _select_traced_flow(self) -> None:
         table = self.browser.table

@@ -10,6 +10,7 @@ if TYPE_CHECKING:
     from ko_tui.screens.frame.worker import WorkerScreen
 
 FIRST_POD = "vpc2/tenant-b"  # it has that problem, and the cursor of Pods starts on it
+GUIDED_SWITCH = "vpc2-net"
 GUIDED_REGISTER = "reg0[15]"
 
 Step = Literal["status", "pods", "form", "trace", "rivals", "register", "flows"]
@@ -20,7 +21,7 @@ _HINTS: dict[Step, str] = {
     "trace": N_("It fails at the last stage. Press w: did a rule drop it?"),
     "rivals": N_("No: a drop needs reg0[15]=1. Press Esc, ↑ and → to follow it."),
     "register": N_("Port security set it to 0. Press P to see that table in Flows."),
-    "flows": N_("The flows pass it. Type :why vpc2/tenant-b for the fix."),
+    "flows": N_("No flow drops it, so the port is the cause. Press 1 for the fix."),
 }
 _TRACE_STEP = list(_HINTS).index("trace") + 1
 

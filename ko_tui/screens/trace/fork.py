@@ -59,7 +59,7 @@ class ForkScreen(BaseScreen):
     }
     commands: ClassVar[tuple[Command, ...]] = (
         Command("fork.unfold", Shortcut.UNFOLD, N_("Unfold or fold the equivalent stages"), N_("unfold")),
-        Command("fork.path", Shortcut.FORK, N_("Show one trace again"), N_("one trace")),
+        Command("fork.path", Shortcut.FORK, N_("Stop comparing the traces"), N_("one trace")),
     )
 
     def __init__(self, fork: Fork, names: Sequence[str] = ()) -> None:

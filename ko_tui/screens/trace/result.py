@@ -63,7 +63,7 @@ class TraceScreen(VerdictScreen):
         "◆": N_("differs from the last trace"),
     }
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("trace.why-not", Shortcut.WHY, N_("Select a flow that lost"), N_("rivals")),
+        Command("trace.why-not", Shortcut.WHY, N_("Show why other flows lost"), N_("rivals")),
         Command("trace.left", Shortcut.LEFT, N_("Follow the previous register"), action="register(-1)"),
         Command("trace.right", Shortcut.RIGHT, N_("Follow the next register"), action="register(1)"),
         Command("trace.unfold", Shortcut.UNFOLD, N_("Unfold or fold the stages")),
@@ -84,7 +84,7 @@ class TraceScreen(VerdictScreen):
         ),
         Command("trace.previous", Shortcut.PREVIOUS_ENDPOINT, N_("Previous endpoint"), action="endpoint(-1)"),
         object_command("trace"),
-        Command("trace.logical", Shortcut.LOGICAL_FLOWS, N_("Open its table in Flows"), N_("table")),
+        Command("trace.logical", Shortcut.LOGICAL_FLOWS, N_("Show its logical flows"), N_("table")),
         Command(
             "trace.openflow",
             Shortcut.OPENFLOW,

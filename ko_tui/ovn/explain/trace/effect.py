@@ -177,7 +177,7 @@ def _acl_owner(stage: ExplainedStage) -> str:
     if owner is not None and owner.kind == "SecurityGroup" and acl_use(stage.stage) == "acl_sg_deny_all":
         return tr("the default of security groups")
     if owner is not None:
-        return f"{owner.kind} {owner.path}"
+        return owner.path if owner.kind == "NetworkPolicy" else f"{owner.kind} {owner.path}"
     if tier := admin_tier(stage.stage.match):
         return text_for(f"effect.owner.tier{tier}")
     use = acl_use(stage.stage)
