@@ -29,16 +29,16 @@ _TRACE_STEP = list(_HINTS).index("trace") + 1
 def show_hint(screen: WorkerScreen, step: Step, subject: str = FIRST_POD) -> None:
     """Show the hint of a step in the demo, unless the guide is past it, or the screen's ``subject`` is another pod.
 
-    The steps that follow the trace need that trace.
+    The steps that follow the trace need that trace. After the last one, Status suggests what to try next.
     """
-    steps = list(_HINTS)
-    number = steps.index(step) + 1
-    reached = screen.ko.demo_step
     has_hints = screen.ko.settings.demo_hints and not screen.ko.dashboard  # that refuses their keys
-    is_due = reached <= number and (number <= _TRACE_STEP or reached >= _TRACE_STEP)
-    if has_hints and screen.session and screen.session.options.demo and subject == FIRST_POD and is_due:
+    if not (has_hints and screen.session and screen.session.options.demo and subject == FIRST_POD):
+        return
+    number = list(_HINTS).index(step) + 1
+    reached = screen.ko.demo_step
+    if reached <= number and (number <= _TRACE_STEP or reached >= _TRACE_STEP):
         screen.ko.demo_step = number
-        screen.notices.show(
-            tr("Tour {number}/{count}: {hint}", number=number, count=len(steps), hint=tr(_HINTS[step])),
-            "accent",
-        )
+        text = tr("Tour {number}/{count}: {hint}", number=number, count=len(_HINTS), hint=tr(_HINTS[step]))
+        screen.notices.show(text, "accent")
+    elif reached == len(_HINTS) and step == "status":
+        screen.notices.show(tr("End of the tour. Try next: :trace server prod/api tcp 80"), "accent")

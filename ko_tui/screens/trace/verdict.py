@@ -14,10 +14,12 @@ from ko_tui.backend.commands.trace.command import add_openflow, with_round_trip
 from ko_tui.backend.commands.trace.surroundings import with_surroundings
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.paths.connection.rows import WholePath
 from ko_tui.backend.paths.debugger.fork import trace_beside
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.outdated import trace_requested_datapath
 from ko_tui.ovn.effects import Effect, Part
+from ko_tui.ovn.explain.model import Weight
 from ko_tui.render.trace import export
 from ko_tui.render.trace.commands import shell_commands
 from ko_tui.render.trace.head import head_lines
@@ -40,6 +42,7 @@ if TYPE_CHECKING:
 TALL_TERMINAL_ROWS = 30
 SHORT_VERDICT_ROWS = 3  # that advice and notes may fill, on a terminal with fewer rows
 TALL_VERDICT_ROWS = 8
+FRAME_ROWS = 10  # of the bars, and of the card of a stage
 
 
 class VerdictScreen(BaseScreen):
@@ -90,7 +93,14 @@ class VerdictScreen(BaseScreen):
         """Draw the verdict for the size of the terminal."""
         width, height = self.app.size
         rows = TALL_VERDICT_ROWS if height >= TALL_TERMINAL_ROWS else SHORT_VERDICT_ROWS
-        lines = head_lines(self.result, width, rows, self.first_keys(), is_provisional=self.is_provisional)
+        spare = height - FRAME_ROWS - len(WholePath(self.result).rows(Weight.IDLE, is_unfolded=True))
+        lines = head_lines(
+            self.result,
+            width,
+            max(rows, min(spare, TALL_VERDICT_ROWS)),
+            self.first_keys(),
+            is_provisional=self.is_provisional,
+        )
         show_folded(self.query_one("#verdict", Static), lines)
 
     def on_resize(self) -> None:
