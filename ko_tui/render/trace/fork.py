@@ -82,7 +82,7 @@ def fork_text(comparison: TraceComparison) -> str:
 
 
 def fork_line(fork: StagePair, key: str, width: int) -> Line:
-    """Return the row of a trace that tells what the previous packet did at the fork. ``key`` shows both traces."""
+    """Return the row of a trace that shows what the previous packet did at the fork. ``key`` shows both traces."""
     text = tr("the last trace took another flow here")
     if fork.a and not (fork.b and fork.b.effect.text == fork.a.effect.text):
         text = tr("last trace: {effect}", effect=fork.a.effect.text)

@@ -108,10 +108,13 @@ def _title(flow: ListedFlow, table: str, *, is_selected: bool) -> Line:
     action = tr("next") if flow.stage.quiet else flow.stage.effect.text
     action = tr(_VERDICTS[flow.verdict]) if flow.verdict else adapt_glyphs(one_line(action))
     owners = [each.owner or each for each in flow.stage.objects[:1]]
-    tone: Tone = "marked" if is_selected else "" if flow.reasons else "strong"
+    tone: Tone = "" if flow.reasons else "strong"
     return [
         (padded(label, LABEL_CELLS), "accent" if is_selected else "dim"),
-        (f"{one_line(table)} {flow.stage.stage.priority} {action}".lstrip(), tone),
+        (
+            f"{one_line(table)} {flow.stage.stage.priority} {action}".lstrip(),
+            "marked" if is_selected else tone,
+        ),
         *(
             (f"  {one_line(owner.path or owner.kind)}", "name")
             for owner in owners

@@ -114,7 +114,8 @@ class StageRivals:
         if tables := self._tables.get(id(stage.stage)):
             self._show(tables, is_asked=is_asked)
         else:
-            find, keep = partial(self._find, visit), partial(self._keep, is_asked=is_asked)
+            find = partial(self._find, visit)
+            keep = partial(self._keep, is_asked=is_asked)
             self._screen.run_task(
                 _TOPIC, find, keep, on_error=self._screen.notices.show_error, opens_screen=is_asked
             )
