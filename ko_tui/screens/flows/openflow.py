@@ -100,7 +100,7 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
         with suppress(KoError):  # without pods, ports keep OVN's names
             endpoints = session.inventory(cancel=cancel).endpoints
         flows = rates(previous.flows, dump.flows, dump.taken_at - previous.taken_at)
-        rules = OpenFlowRules(dump, endpoints, node_groups(session, self.node, cancel, max_age=0.0))
+        rules = OpenFlowRules(dump, endpoints, node_groups(session, self.node, cancel, refresh=True))
         return LoadedDump(rules, flows, counted_tables(dump, flows), {})
 
     def show_result(self, result: LoadedDump) -> None:

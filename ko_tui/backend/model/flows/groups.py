@@ -15,7 +15,7 @@ MAX_AGE = 300.0  # seconds
 
 
 def node_groups(
-    cluster: Cluster, node: str, cancel: Cancel | None, max_age: float = MAX_AGE
+    cluster: Cluster, node: str, cancel: Cancel | None, *, refresh: bool = False
 ) -> Sequence[OpenFlowGroup]:
     """Return the groups of a node; none if they cannot be read. Background work queries no further node."""
     from ko_tui.backend.model.flows.openflow import DUMP_GROUPS  # loads the parsers of OpenFlow
@@ -31,4 +31,4 @@ def node_groups(
 
     if not node or (is_background_work() and cluster.cache.peek(("groups", node)) is None):
         return ()
-    return cluster.cache.get(("groups", node), read, max_age=max_age).value
+    return cluster.cache.get(("groups", node), read, max_age=0.0 if refresh else MAX_AGE).value

@@ -137,7 +137,7 @@ class WholePath(Struct, frozen=True, dict=True):
         """Whether the sender itself is the cause, and so no other row."""
         is_elsewhere = self.reply or self.request.deciding_step() or self.request.culprit is not None
         hop = self.result.diagnosis.hop
-        return hop.stops and not is_elsewhere and self.result.plan.source.key in hop.place
+        return hop.stops and not is_elsewhere and hop.place == self.result.plan.source.display_key
 
     @property
     def is_lost_before_stages(self) -> bool:

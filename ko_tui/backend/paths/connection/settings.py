@@ -66,20 +66,13 @@ def _router_rules(model: Model, leg: Leg) -> list[tuple[str, ObjectRef]]:
     last = rail.stages[rail.deciding_stage()] if is_misrouted else None
     rules = []
     for step in leg.flows.stages:
-        if (effect := _rule_effect(leg.traced, step)) and (
-            origin := origin_of_stage(leg.traced, model, step)
-        ):
+        effect = _rule_effect(leg.traced, step)
+        if effect and (origin := origin_of_stage(leg.traced, model, step)):
             text = N_("{effect} ({fields} of {kind} {name}).")
             text = N_("That rule is {fields} of {kind} {name}.") if step is last else text
             owner = origin.owner
-            rules.append(
-                (
-                    tr(
-                        text, effect=effect, fields=", ".join(origin.fields), kind=owner.kind, name=owner.path
-                    ),
-                    owner,
-                )
-            )
+            fields = ", ".join(origin.fields)
+            rules.append((tr(text, effect=effect, fields=fields, kind=owner.kind, name=owner.path), owner))
         if step is last:
             break
     return rules
