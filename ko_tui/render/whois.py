@@ -71,7 +71,7 @@ def owner_details(owner: Owner) -> str:
         details.append(tr("node {name}", name=owner.node))
     if owner.mac:
         details.append(tr("MAC {mac}", mac=owner.mac))
-    return join(", ", details)
+    return join(", ", filter(None, (*details, owner.usage)))
 
 
 def _owner_lines(owner: Owner) -> list[Line]:

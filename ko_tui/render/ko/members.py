@@ -6,10 +6,11 @@ from collections.abc import Sequence
 
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
 from ko_tui.backend.model.facts.members import RaftMember, describe_unreached, missing_servers
-from ko_tui.render.lines import Line, table_lines, text_lines
+from ko_tui.render.lines import Line, cut, table_lines, text_lines
 from ko_tui.texts.i18n import tr
 
 FULL_NAMES_WIDTH = 120  # names are shortened in a narrower terminal
+OTHER_CELLS = 62  # of all columns but that of the node
 _HEADINGS = ("node", "pod", "id", "role", "term", "leader", "log", "behind", "storage", "state")
 
 
@@ -17,7 +18,7 @@ def member_lines(database: DatabaseName, members: Sequence[RaftMember], width: i
     """Return a table of the members for ``width`` columns, followed by their problems."""
     unreached = describe_unreached(members)
     title: Line = [(SCHEMA[database], "strong"), (f"  {unreached}" if unreached else "", "warn")]
-    rows = [_cells(member, full_names=width >= FULL_NAMES_WIDTH) for member in members]
+    rows = [_cells(member, width) for member in members]
     table = table_lines([tr(heading) for heading in _HEADINGS], rows, gap=1)
     return [title, *table, *text_lines(*_problems(members), tone="warn", indent="  ")]
 
@@ -36,10 +37,11 @@ def _problems(members: Sequence[RaftMember]) -> list[str]:
     return problems
 
 
-def _cells(member: RaftMember, *, full_names: bool) -> tuple[str, ...]:
+def _cells(member: RaftMember, width: int) -> tuple[str, ...]:
+    full_names = width >= FULL_NAMES_WIDTH
     status = member.status
     return (
-        member.node if full_names else member.node[:18],
+        member.node if full_names else cut(member.node, max(10, width - OTHER_CELLS), middle=True),
         member.pod if full_names else f"…{member.pod[-5:]}",
         status.nick,
         _role(member),

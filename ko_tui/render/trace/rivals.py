@@ -104,13 +104,16 @@ def why_not_lines(tables: Sequence[TableFlows], width: int) -> Iterator[Line]:
 
 def _title(flow: ListedFlow, table: str, *, is_selected: bool) -> Line:
     """Return ``Lost   3001 allow  prod/np1``, with the name of a ``table`` before the priority."""
-    label = glyphs().crumb if is_selected else tr(_STANDINGS.get(flow.rival.standing, N_("Lost")))
+    label = tr(_STANDINGS.get(flow.rival.standing, N_("Lost")))
     action = tr("next") if flow.stage.quiet else flow.stage.effect.text
     action = tr(_VERDICTS[flow.verdict]) if flow.verdict else adapt_glyphs(one_line(action))
     owners = [each.owner or each for each in flow.stage.objects[:1]]
     tone: Tone = "" if flow.reasons else "strong"
     return [
-        (padded(label, LABEL_CELLS), "accent" if is_selected else "dim"),
+        (
+            padded(f"{label} {glyphs().crumb}" if is_selected else label, LABEL_CELLS),
+            "accent" if is_selected else "dim",
+        ),
         (
             f"{one_line(table)} {flow.stage.stage.priority} {action}".lstrip(),
             "marked" if is_selected else tone,

@@ -204,8 +204,10 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
         return [self.dump.command] if self.dump.command else []
 
 
-def _traffic_rank(table: RuleTable[Rate]) -> tuple[int, bool]:
-    return table.drops or 0, bool(table.packets)
+def _traffic_rank(table: RuleTable[Rate]) -> tuple[int, int]:
+    """Rank by the drops of logical flows, and then by packets. A healthy node also drops packets in its own tables."""
+    is_logical = table.stage.startswith(("ls_", "lr_"))
+    return (table.drops or 0) * is_logical, table.packets or 0
 
 
 def _rate_hint(flows: Sequence[Rate]) -> str:

@@ -22,7 +22,7 @@ from ko_tui.widgets.line_view import MOVES
 
 _OTHER_ROWS = 6  # of the terminal: the bars, and the border of the panel
 _LABEL_WIDTH = 10
-_COMMANDS = ":why :whois :changes :drops :ns :svc :netpol :save :raw :shell :ctx"
+_COMMANDS = ":why :whois :changes :drops :ns :svc :subnets :netpol :nb status :save :raw :shell :ctx"
 _GENERAL = {  # by the id of a command
     "list.down": N_("down"),
     "list.up": N_("up"),

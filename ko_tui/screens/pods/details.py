@@ -28,6 +28,7 @@ SECTIONS = {
     "detail-services": N_("Services"),
     "detail-policies": N_("Policies"),
     "detail-interface": N_("Interface"),
+    "detail-router": N_("Router"),
 }
 """The labels of the sections that are read from the cluster, in order, by the topic of their task."""
 _POD_SECTIONS = {"detail-services", "detail-policies"}
@@ -111,7 +112,7 @@ def sections_of(endpoint: Endpoint) -> list[str]:
     """Return the keys of SECTIONS that apply to an endpoint."""
     sections = set(_SECTIONS_BY_KIND.get(endpoint.kind, _POD_SECTIONS))
     if endpoint.kind not in ("service", "address") and endpoint.lsp and not endpoint.host_network:
-        sections.add("detail-interface")
+        sections |= {"detail-interface", "detail-router"}
     return [section for section in SECTIONS if section in sections]
 
 

@@ -16,6 +16,7 @@ from ko_tui.backend.access.source import NODES, PODS, SERVICES, Cancel
 from ko_tui.backend.commands.pods.policies import policies_of
 from ko_tui.backend.commands.whois.owners import canonical
 from ko_tui.backend.commands.whois.query import whois
+from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.model.facts.switch_ports import interface_of
 from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.model.names.selection import pod_filter
@@ -23,7 +24,7 @@ from ko_tui.backend.model.names.syntax import parse_resource
 from ko_tui.backend.network.services.related_objects import backends_of, services_of
 from ko_tui.errors import KoError
 from ko_tui.render.endpoint import interface_lines, related_lines
-from ko_tui.render.lines import Line, plain
+from ko_tui.render.lines import Line, plain, text_lines
 from ko_tui.render.whois import whois_lines
 from ko_tui.screens.frame.tasks import TYPING_PAUSE
 from ko_tui.texts.i18n import tr
@@ -140,9 +141,15 @@ def _interface(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:
     return interface_lines(interface_of(session, endpoint), endpoint.node)
 
 
+def _router(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:
+    port = port_bindings(session).gateway(endpoint.lsp, f"{endpoint.vpc}-{endpoint.switch}")
+    return text_lines(tr("MAC {mac} on port {name}", mac=port.mac, name=port.name) if port else tr("none"))
+
+
 _SECTION_READERS: dict[str, Callable[[Cluster, Endpoint], Sequence[Line]]] = {
     "detail-backends": _backends,
     "detail-services": _services,
     "detail-policies": _policies,
     "detail-interface": _interface,
+    "detail-router": _router,
 }

@@ -388,6 +388,7 @@ class BuilderScreen(FormScreen):
         except KoError as error:
             self.previewer.show_problem(error)
             self.notices.warn(error.what)
+            self._notice_is_on_field = True
         else:
             self._start_trace(request)
 

@@ -15,7 +15,7 @@ from ko_tui.backend.paths.trace.request import (
     with_settings,
 )
 from ko_tui.errors import KoError, UsageError
-from ko_tui.ovn.packet import TRANSPORTS
+from ko_tui.ovn.packet import TRANSPORTS, split_port
 from ko_tui.texts.i18n import N_, tr
 
 ENDPOINT_FIELDS = ("source", "destination")
@@ -70,7 +70,7 @@ def request_of(values: Mapping[str, str], *, namespace: str = "default") -> Trac
     Raises FieldError for a single field, and UsageError for values that contradict each other.
     """
     texts = {spec.name: values.get(spec.name, "").strip() for spec in FIELDS}
-    texts |= values_in_error(texts["destination"])
+    texts |= values_in_destination(texts["destination"])
     if not texts["source"]:
         raise FieldError("source", tr("From is required."), tr("Enter a pod, VM or node."))
     if not texts["destination"]:
@@ -91,11 +91,16 @@ def request_of(values: Mapping[str, str], *, namespace: str = "default") -> Trac
     return check_request(request)
 
 
-def values_in_error(text: str) -> dict[str, str]:
-    """Return the values of the fields that an application's error gives; none for any other text."""
+def values_in_destination(text: str) -> dict[str, str]:
+    """Return the values of the fields that ``NAME:PORT`` or an application's error gives; none for any other text."""
     target = error_target(text)
     if target is None:
-        return {}
+        name, port = split_port(text)
+        return (
+            {"destination": name, "port": port}
+            if name and port and "/" not in port and "://" not in text
+            else {}
+        )
     values = {
         "destination": target.host if {".", ":"} & set(target.host) else f"{target.protocol}://{target.host}"
     }

@@ -16,7 +16,7 @@ from ko_tui.screens.trace.fields import (
     ENDPOINT_FIELDS,
     FIELDS,
     FieldError,
-    values_in_error,
+    values_in_destination,
     values_of,
 )
 from ko_tui.texts.i18n import tr
@@ -128,11 +128,10 @@ class PacketForm:
     def complete_name(self, name: str) -> None:
         """Replace a partial name in From or To by the full name, if a Service has it or only one endpoint matches."""
         field = self.fields[name]
-        if name == "destination" and (values := values_in_error(field.value)):
+        if name == "destination" and (values := values_in_destination(field.value)):
             for each, value in values.items():
                 self.fields[each].value = value
             self.keep_port()
-            return
         if name not in ENDPOINT_FIELDS or not field.value or self.is_known(name):
             return
         service = self.find(f"svc/{field.value}") if name == "destination" else None

@@ -91,8 +91,7 @@ class Previewer:
         screen = self._screen
         screen.field("backend").choices = ("", *preview.backends)
         live = screen.session is not None and screen.session.live
-        probe = screen.ko.settings.keys.get(Shortcut.PROBE.id, Shortcut.PROBE.keys)
-        keys = {Shortcut.PROBE.id: f"enter {probe}"}  # it is a key of the result
+        keys = {Shortcut.PROBE.id: tr("a probe")}  # its key works only on the result
         verdict = preview_lines(preview.result, screen.pane.size.width - 1, keys, flows_alone=live)
         request = preview.plan.request
         lines = plan_lines(

@@ -29,10 +29,19 @@ async def test_a_trace_that_fails_shows_the_form(running: Running, line: str, er
         await driven.until(lambda: driven.app.screen.focused_field == "source")
 
 
-async def test_the_preview_names_keys_and_no_options(running: Running) -> None:
+async def test_a_port_in_the_destination_replaces_that_of_the_last_trace(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.traced("client prod/db-0 tcp 5432")
+        await driven.press("2", "t")
+        await driven.sees("Preview")
+        await driven.press(*"8.8.8.8:443", "enter")
+        await driven.sees("-> 8.8.8.8:443 tcp", "Path")
+
+
+async def test_the_preview_names_no_options(running: Running) -> None:
     async with running((160, 48), open_session=open_demo) as driven:
         await driven.command("trace edit client svc/kube-system/kube-dns udp 53")
-        assert "--probe" not in await driven.sees("enter p")
+        assert "--probe" not in await driven.sees("a probe tests it")
 
 
 async def test_a_new_source_is_not_also_the_destination(running: Running) -> None:

@@ -21,6 +21,7 @@ from ko_tui.backend.access.kinds.base import AddressOwner, TypedObject
 from ko_tui.backend.access.kinds.ips import IP
 from ko_tui.backend.access.kinds.registry import KINDS, LISTED_KINDS, WORKLOAD_KINDS
 from ko_tui.backend.access.kinds.services import ServiceCIDR, rule_of_service
+from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import Cancel, NotFoundError, NotInSnapshotError
@@ -36,6 +37,7 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import MAC, parse_mac, split_port
 from ko_tui.texts.catalog import text_for
+from ko_tui.texts.i18n import tr
 from ko_tui.util.short_names import is_shortened, matching_names
 
 _NAT_ROLES = frozenset({"floating_ip", "snat", "dnat"})
@@ -71,8 +73,9 @@ class Owner(Struct, frozen=True):
     rules: tuple[str, ...] = ()  # a sentence for each rule of a policy
     inner_subnet: str = ""  # the subnet whose network is ``inner``
     underlay: str = ""  # a phrase on the physical network of its subnet
+    usage: str = ""  # a phrase on the used and free addresses of a Subnet
 
-    not_in_json: ClassVar = ("network", "uuid", "selects", "rules", "inner_subnet", "underlay")
+    not_in_json: ClassVar = ("network", "uuid", "selects", "rules", "inner_subnet", "underlay", "usage")
 
     @property
     def ref(self) -> ObjectRef:
@@ -320,6 +323,16 @@ def object_owner(item: TypedObject, endpoints: _EndpointsByAddress) -> Owner:
         vpc=item.vpc,
         inner=inner,
         key=_only_endpoint(endpoints.get(inner.partition(",")[0], ()), item.vpc),
+        usage=_usage(item) if isinstance(item, Subnet) else "",
+    )
+
+
+def _usage(subnet: Subnet) -> str:
+    free = subnet.free_ips
+    return (
+        ""
+        if free is None
+        else tr("addresses: {used:,} used, {free:,} free", used=subnet.used_addresses, free=free)
     )
 
 

@@ -38,10 +38,6 @@ def _status(command: ParsedCommand, query: Any) -> Route:
     return ("status", "") if command.sets_only("watch") else None
 
 
-def _database(command: ParsedCommand, query: Any) -> Route:
-    return ("status", "") if query.action == "status" and command.sets_only("action") else None
-
-
 def _pods(command: ParsedCommand, query: Any) -> Route:
     resource = parse_resource(query.pods, "")
     if resource and resource.kind in (*WORKLOADS, "Pod"):  # the filter of the screen takes only text
@@ -105,8 +101,6 @@ def qualified(endpoint: str, namespace: str) -> str:
 
 _ROUTES: Mapping[str, Callable[[ParsedCommand, Any], Route]] = {
     "status": _status,
-    "nb": _database,
-    "sb": _database,
     "pods": _pods,
     "changes": _changes,
     "drops": _drops,
