@@ -17,7 +17,6 @@ from ko_tui.errors import KoError, UsageError
 from ko_tui.render.highlight import colour_for
 from ko_tui.render.lines import BLANK, Line
 from ko_tui.screens.console.completion import WATCH, output_language
-from ko_tui.screens.console.differences import differences
 from ko_tui.screens.flows.output_explainer import explain_output
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.confirmation import confirm_change
@@ -44,8 +43,6 @@ class ToolRunner:
         self._started = False  # the view may hold output of the current command
         self._buffer: list[str] | None = None  # collects a repeated run, which is shown only when complete
         self._watch_timer: Timer | None = None
-        self._watched_output: list[str] = []  # of the previous run
-        self._watch_summary = ""
         self._unexplained: list[str] | None = None  # the output, while its explanation is shown
 
     @property
@@ -54,12 +51,10 @@ class ToolRunner:
         return self._watch_timer is not None
 
     def start(self, line: str) -> None:
-        """Run a line. If it begins with ``watch``, repeat it and mark the changes."""
+        """Run a line. If it begins with ``watch``, repeat it."""
         self.stop_watching()
         watch = line.startswith(f"{WATCH} ")
         command = PROGRAM_PREFIX.sub("", line.removeprefix(f"{WATCH} ").strip())
-        self._watched_output = []
-        self._watch_summary = ""
         self._started = False
         self._run(command, watch=watch)
         if watch:
@@ -72,9 +67,8 @@ class ToolRunner:
             self._watch_timer = None
 
     def raw_output(self) -> str:
-        """Return the output as it was printed, without marks or explanation."""
-        printed = self._unexplained or self._watched_output
-        return "\n".join(printed) if printed else self._screen.view.as_text()
+        """Return the output as it was printed, without its explanation."""
+        return "\n".join(self._unexplained) if self._unexplained else self._screen.view.as_text()
 
     def _repeat(self, command: str) -> None:
         if (
@@ -155,17 +149,11 @@ class ToolRunner:
         screen = self._screen
         self.last_run = run
         texts = self._output() or [tr("(no output)")]
-        if self.watching:
-            self._show_changes(texts)
-        else:
-            screen.view.show_texts(texts)
+        screen.view.show_texts(texts, stay=self._buffer is not None)
         status = "" if run.exit_code == 0 else tr(", exit status {status}", status=run.exit_code)
         screen.mark_loaded(line_count_text(len(texts)) + status)
         pod = run.pod if run.pod.namespace else run.pod.name
-        changes = f"  {self._watch_summary}" if self.watching and self._watch_summary else ""
-        screen.notices.show_line(
-            [(f"{pod}  {run.duration_ms:.0f} ms", "dim"), (status, "bad"), (changes, "change")]
-        )
+        screen.notices.show_line([(f"{pod}  {run.duration_ms:.0f} ms", "dim"), (status, "bad")])
         if not screen.typing:
             screen.set_focus(screen.view)  # not with focus(), which would follow a prompt that opens next
 
@@ -175,18 +163,6 @@ class ToolRunner:
         while texts and not texts[-1].strip():
             texts.pop()
         return texts
-
-    def _show_changes(self, texts: list[str]) -> None:
-        """Show the output of a watched command, marking what changed since its previous run."""
-        if self._watched_output:
-            lines, changed, removed = differences(self._watched_output, texts)
-            self._watch_summary = tr("{changed:,} changed", changed=changed) if changed or removed else ""
-            if removed:
-                self._watch_summary += tr(", {gone:,} gone", gone=removed)
-        else:
-            lines = [[("  ", ""), (text, "")] for text in texts]
-        self._screen.view.show_lines(lines, stay=True)
-        self._watched_output = texts
 
     def _show_error(self, error: KoError) -> None:
         self.stop_watching()

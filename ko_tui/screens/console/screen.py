@@ -39,7 +39,7 @@ WELCOME = (
     N_("  ofctl NODE dump-flows br-int      OpenFlow flows of a node"),
     N_("  dpctl NODE dump-conntrack         conntrack entries of a node"),
     N_("  appctl NODE ofproto/trace br-int  daemons of a node"),
-    N_("  watch COMMAND                     repeat a command and mark changes"),
+    N_("  watch COMMAND                     repeat a command"),
     "",
     N_("Changes need --allow-write. Press e to type, Esc to scroll the output."),
 )
@@ -179,7 +179,7 @@ class ConsoleScreen(BaseScreen):
             await super().action_back()
             return
         self._runner.stop_watching()
-        self.cancel_task("tool")  # its result would replace the marked output
+        self.cancel_task("tool")
         self.update_title()
         self.notices.show(tr("Stopped watching."))
 

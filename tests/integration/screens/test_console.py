@@ -15,7 +15,6 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.render.lines import plain
 from ko_tui.screens.console.completion import complete_tool_call, typed_node
-from ko_tui.screens.console.differences import differences
 from ko_tui.screens.frame.tasks import Progress, TaskError, TaskResult
 from ko_tui.widgets.prompt import PromptLine
 from tests.integration.screens.conftest import Driven, Running
@@ -227,49 +226,16 @@ async def test_what_may_not_run_says_why_and_does_not(
 
 
 @drives("app.back")
-async def test_watching_marks_the_words_that_changed(
-    running: Running, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_watching_shows_the_newest_output(running: Running, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("ko_tui.screens.console.runner.WATCH_SECONDS", 0.1)
     first = "cookie=0x1, duration=1.2s, n_packets=5\ncookie=0x2, duration=1.2s, n_packets=0\ngone"
     second = "cookie=0x1, duration=9.9s, n_packets=7\ncookie=0x2, duration=9.9s, n_packets=0\nnew words"
     async with console(running, first, second) as (driven, _):
         await give(driven, "watch nbctl show")
         await driven.sees("watching", "n_packets=5")
-        await driven.sees("∆ cookie=0x1", "1 gone", "2 changed")
-        made = driven.app.screen.view.lines
-        first_line, second_line, third_line = ([t for t, tone in line if tone == "change"] for line in made)
-        assert first_line in (["∆ ", "n_packets=7"], ["∆ ", "n_packets=5"])
-        assert not second_line and third_line[0] == "+ "
+        await driven.sees("n_packets=7", "new words")
         await driven.press("escape")
         await driven.sees("Stopped watching.")
-
-
-def test_differences_leave_clocks_alone() -> None:
-    before = [
-        "a duration=1s, n=1",
-        "used:0.5s, n=1",
-        "old line",
-        "same",
-        "same",
-        "udp,timeout=29",
-    ]
-    now = ["a duration=2s, n=2", "used:1.5s, n=1", "same", "new line 5", "udp,timeout=3"]
-    lines, changed, gone = differences(before, now)
-    assert [plain(line)[2:] for line in lines] == now
-    assert [plain(line)[0] for line in lines] == ["∆", " ", " ", "+", " "]
-    assert [t for t, tone in lines[0] if tone == "change"][1:] == ["n=2"]
-    assert (changed, gone) == (2, 2)
-
-
-def test_a_column_is_known_by_its_name() -> None:
-    before = ["_uuid : 1", "options             : {a=b}", "", "_uuid : 2", "options             : {}"]
-    now = ["_uuid : 1", "options             : {a=b, c=d}", "", "_uuid : 2", "options             : {}"]
-    lines, changed, gone = differences(before, now)
-    assert (changed, gone) == (1, 0)
-    assert [t for t, tone in lines[1] if tone == "change"][1:] == ["c=d"]
-    lines, changed, gone = differences(["x", "x", "y"], ["x", "z"])
-    assert (changed, gone) == (1, 2)
 
 
 async def test_a_command_that_hangs_can_be_stopped(running: Running) -> None:
