@@ -64,7 +64,7 @@ class Settings(SimpleNamespace):
     ] = "auto"
     pod_columns: Annotated[
         str,
-        "Columns of the pod list, such as KIND,NAME,IP,NODE. Empty: as many as fit. Type :columns to choose.",
+        "Columns of the pod list, such as KIND,NAME,IP,NODE. Empty: as many as fit.",
     ] = ""
     history_lines: Annotated[int, "Number of traces and commands to keep in the history. 0 disables it."] = (
         500

@@ -32,7 +32,6 @@ class LiveTable(LineTable[T]):
         id: str | None = None,
     ) -> None:
         super().__init__(columns, identity=identity, empty=empty, id=id)
-        self._default_columns = self.columns
         self.all_columns = (*columns, *optional_columns)
         self.has_custom_columns = False
         self.group = group
@@ -128,16 +127,8 @@ class LiveTable(LineTable[T]):
         self.lines_changed(cursor=line)
 
     def choose_columns(self, titles: Sequence[str]) -> None:
-        """Show exactly these columns, in this order. Without titles, show the default columns that fit."""
-        sort_title = self.columns[self.sorted_by].title if self.sorted_by >= 0 else ""
+        """Show exactly these columns, in this order, before there are rows. Unknown titles are left out."""
         by_name = {column.title: column for column in self.all_columns}
         columns = tuple(dataclasses.replace(by_name[t], rank=0) for t in titles if t in by_name)  # noqa: TID251
         self.has_custom_columns = bool(columns)
-        self.columns = columns or self._default_columns
-        shown = [column.title for column in self.columns]
-        self._layout_width = None
-        if sort_title and sort_title not in shown:
-            self.sort_by(-1)
-        else:
-            self.sorted_by = shown.index(sort_title) if sort_title else -1
-            self.lines_changed()
+        self.columns = columns or self.columns

@@ -15,7 +15,6 @@ from ko_tui.screens.frame.demo_guide import FIRST_POD, show_hint
 from ko_tui.screens.frame.links import object_of_endpoint
 from ko_tui.screens.frame.pacing import is_shown
 from ko_tui.screens.frame.table import DetailsScreen, filter_command, pane_command
-from ko_tui.screens.pods.column_commands import ColumnCommands
 from ko_tui.screens.pods.commands import EndpointCommands, shell_commands
 from ko_tui.screens.pods.details import EndpointDetails
 from ko_tui.screens.pods.filter import PodFilter, PodTableFilter, parse_pod_filter
@@ -106,14 +105,6 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         Command(
             "pods.since", None, N_("Show the changes that affect it"), action="changes", colon=("history",)
         ),
-        Command(
-            "pods.columns",
-            None,
-            N_("Choose, reorder and sort columns"),
-            colon=("columns",),
-            usage="[NAME,NAME... | auto]",
-        ),
-        Command("pods.sort-by", None, N_("Sort by a column"), colon=("sort",), usage="COLUMN [down]"),
     )
 
     def __init__(self) -> None:
@@ -125,8 +116,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         )
         self.updates = InventoryUpdates(self, self._update_rows)
         self._filter = PodTableFilter(self, self.states, self._describe_rows)
-        self._columns = ColumnCommands(self)
-        self.add_commands(self._columns, EndpointCommands(self))
+        self.add_commands(EndpointCommands(self))
         self._notice_is_on_list = False  # so it may be cleared, unlike a message from another screen
         self._hints: Sequence[tuple[str, str]] = ()
         self._is_card_open = False
@@ -162,7 +152,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         return (f"-n {namespace}" if namespace else "",)
 
     def set_up(self) -> None:
-        self._columns.restore()
+        self.table.choose_columns([name.strip() for name in self.ko.settings.pod_columns.upper().split(",")])
         self.set_interval(SUBNET_SECONDS, self._read_subnets)
 
     def on_unmount(self) -> None:

@@ -233,36 +233,12 @@ async def test_ids_are_found_whole_and_not_by_a_part(running: Running) -> None:
 
 
 @pytest.mark.slow
-@drives("pods.columns")
-async def test_columns_are_chosen_and_kept(running: Running) -> None:
-    async with running(ROOM_FOR_KIND) as driven:
-        await driven.command("columns")
-        await driven.sees("columns KIND,NAMESPACE,NAME")
-        await driven.press("escape")
-        await driven.command("columns namespace,ip,name")
-        assert titles(driven)[:3] == ["NAMESPACE", "IP", "NAME"]
+async def test_columns_are_chosen_in_the_configuration(running: Running) -> None:
+    async with running(
+        (100, 30), settings=Settings(start="pods", pod_columns="namespace, ip,name,lsp")
+    ) as driven:
+        assert titles(driven) == ["NAMESPACE", "IP", "NAME", "LSP"]
         assert driven.text().splitlines()[3].split()[1:4] == ["NAMESPACE", "IP", "NAME"]
-    async with running((100, 30)) as driven:
-        assert titles(driven)[:3] == ["NAMESPACE", "IP", "NAME"]
-        await driven.command("columns auto")
-        await driven.until(lambda: titles(driven)[0] == "KIND")
-
-
-@pytest.mark.slow
-@drives("pods.columns", "pods.sort-by")
-async def test_columns_and_order_by_name(running: Running) -> None:
-    async with running((100, 30)) as driven:
-        await driven.command("columns name,ip,lsp")
-        await driven.until(lambda: titles(driven) == ["NAME", "IP", "LSP"])
-        await driven.command("sort name down")
-        names = [e.name for e in screen_of(driven).table.shown()]
-        await driven.until(lambda: screen_of(driven).table.sorted_by == 0)
-        names = [e.vm or e.name for e in screen_of(driven).table.shown()]
-        assert names[0] > names[-1]
-        await driven.command("sort colour")
-        await driven.sees("Unknown column: COLOUR")
-        await driven.command("columns name,colour")
-        await driven.sees("Unknown column: COLOUR")
 
 
 # -- rows that change ------------------------------------------------------------------------------------------
