@@ -13,7 +13,6 @@ from textual.widgets import Input
 from ko_tui.backend.model.names.lookup import allowed_ports
 from ko_tui.backend.paths.connection.tracing import trace_whole_path
 from ko_tui.backend.paths.debugger.fork import trace_beside
-from ko_tui.backend.paths.trace.engine import EngineProposal, propose_engine
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import TraceRequest, parse_line
 from ko_tui.errors import KoError
@@ -22,7 +21,6 @@ from ko_tui.screens.frame.content import paragraph_lines
 from ko_tui.screens.frame.demo_guide import show_hint
 from ko_tui.screens.frame.form import FormScreen
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
-from ko_tui.screens.trace.engine_choice import EngineChoice
 from ko_tui.screens.trace.fields import ENDPOINT_FIELDS, FieldError, field_problem, request_of
 from ko_tui.screens.trace.packet_form import PacketForm
 from ko_tui.screens.trace.preview import Previewer
@@ -72,13 +70,6 @@ class BuilderScreen(FormScreen):
         ),
         Command("builder.field", Shortcut.EDIT, N_("Edit fields"), N_("fields"), action="fields"),
         Command("builder.swap", Shortcut.SWAP, N_("Swap the source and the destination"), N_("swap")),
-        Command(
-            "builder.engine",
-            None,
-            N_("Trace with the next engine: auto, ovn-trace, local"),
-            colon=("engine",),
-            usage="auto|ovn-trace|local|both",
-        ),
         Command("builder.clear", None, N_("Clear form"), colon=("clear",)),
     )
 
@@ -87,9 +78,8 @@ class BuilderScreen(FormScreen):
         self.edited = edited
         self._has_form = not self.ko.skips_form
         self.form = PacketForm(self, edited.plan.request if edited else None)
-        self.engine = EngineChoice(self, self._update_preview)
-        self.previewer = Previewer(self, self.engine)
-        self.add_commands(self.form, self.engine)
+        self.previewer = Previewer(self)
+        self.add_commands(self.form)
         self._focus_before_trace: FieldInput | None = None
         self._notice_is_on_field = False  # so the next edit clears it
         self._wants_first_source = False  # From becomes the first endpoint, once they are loaded
@@ -174,12 +164,7 @@ class BuilderScreen(FormScreen):
     def load(self, *, fresh: bool = False) -> None:
         super().load(fresh=fresh)
         if self._has_form:
-            self.run_task("engine", lambda session, _: propose_engine(session), self._use_proposal)
             self.run_task("ports", lambda session, _: allowed_ports(session), self.form.set_allowed_ports)
-
-    def _use_proposal(self, proposal: EngineProposal) -> None:
-        self.engine.proposal = proposal
-        self.previewer.draw()
 
     def show_result(self, result: tuple[Inventory, EndpointMatcher]) -> None:
         inventory, _ = result

@@ -31,7 +31,6 @@ if TYPE_CHECKING:
     from ko_tui.backend.paths.trace.request import TraceRequest
     from ko_tui.errors import KoError
     from ko_tui.screens.frame.form import FormScreen
-    from ko_tui.screens.trace.engine_choice import EngineChoice
 
 PAUSE_SECONDS = 0.25  # without typing, before endpoints are looked up in a live cluster
 TOPIC = "plan"
@@ -48,9 +47,8 @@ class Preview(Struct, frozen=True):
 class Previewer:
     """Fills the preview pane of a screen."""
 
-    def __init__(self, screen: FormScreen, engine: EngineChoice) -> None:
+    def __init__(self, screen: FormScreen) -> None:
         self._screen = screen
-        self._engine = engine
         self._timer: Timer | None = None
         self.current: Preview | None = None  # of what the fields hold now
         self._previous: Preview | None = None  # its resolved endpoints are reused
@@ -84,7 +82,7 @@ class Previewer:
         self._previous = None
 
     def draw(self) -> None:
-        """Show the current preview, if there is one: the verdict, the packet's fields, and the engine."""
+        """Show the current preview, if there is one: the verdict, and the packet's fields."""
         preview = self.current
         if preview is None:
             return
@@ -93,13 +91,7 @@ class Previewer:
         live = screen.session is not None and screen.session.live
         keys = {Shortcut.PROBE.id: tr("a probe")}  # its key works only on the result
         verdict = preview_lines(preview.result, screen.pane.size.width - 1, keys, flows_alone=live)
-        request = preview.plan.request
-        lines = plan_lines(
-            preview.plan,
-            self._engine.describe(request),
-            with_command=self._engine.engine_of(request) != "local",
-        )
-        self.show_lines([*verdict, BLANK, *lines])
+        self.show_lines([*verdict, BLANK, *plan_lines(preview.plan)])
 
     def show_waiting(self, text: str) -> None:
         """Show a hint in place of a preview."""

@@ -174,33 +174,6 @@ async def test_where_they_part_is_shown_first(running: Running, running_lab: Run
 
 
 @lab
-@drives("builder.engine")
-async def test_the_engine_is_proposed_and_switched(running: Running, running_lab: RunningLab) -> None:
-    async with running((160, 48), open_session=opening(running_lab), settings=START) as driven:
-        builder = driven.app.screen
-        await driven.until(lambda: builder.engine.proposal is not None)
-        assert [m.topic for m in driven.heard(TaskResult)].count("engine") == 1
-        assert builder.engine.proposal.engine == "ovn-trace"
-        for name, value in (
-            ("source", "default/client"),
-            ("destination", "default/server"),
-            ("protocol", "icmp"),
-        ):
-            builder.field(name).value = value
-        await driven.sees("traced by", "ovn-trace, in an ovn-central pod", "is small", "The command")
-        await driven.choose("next engine")
-        await driven.choose("next engine")
-        assert builder.field("engine").value == "local"
-        await driven.sees("ko-tui, on a copy of the SB database", "Set manually.")
-        assert "The command" not in driven.text()
-        await driven.press("escape")
-        await driven.command("engine auto")
-        await driven.sees("Engine: auto: ovn-trace.")
-        await driven.command("engine nonsense")
-        await driven.sees("Unknown engine")
-
-
-@lab
 async def test_a_big_cluster_is_traced_here(
     running: Running, running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -213,6 +186,5 @@ async def test_a_big_cluster_is_traced_here(
         assert screen.result.leg.engine == "local" and screen.result.plan.request.engine == "auto"
         await driven.sees("Traced by ko-tui on")
         await driven.press("e")
-        await driven.until(lambda: hasattr(driven.app.screen, "engine") and driven.app.screen.engine.proposal)
         assert driven.app.screen.field("engine").value == "auto"
         await driven.sees("ko-tui, on a copy of the SB database", "would keep a database server busy")
