@@ -10,7 +10,6 @@ from ko_tui.backend.paths.connection.tracing import trace_whole_reply
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.screens.registry import make_screen
 from ko_tui.screens.trace.fork import compare_with, show_fork
-from ko_tui.screens.trace.recent import remember_trace
 from ko_tui.screens.trace.verdict import VerdictScreen
 from ko_tui.texts.i18n import tr
 
@@ -62,11 +61,3 @@ class PacketCommands:
         self._screen.open_other(
             lambda _: replace(swapped, backend="", hostname="", src_ip="", src_mac="", dst_mac="")
         )
-
-    def action_name(self) -> None:
-        self._notices.warn(tr("Usage: :name NAME"))
-
-    def take_name(self, name: str) -> None:
-        result = self._screen.result
-        remember_trace(self._screen, result.plan.request, result.outcome, name=name)
-        self._notices.show(tr("Saved as {name!r}; the trace form lists it first.", name=name), "good")

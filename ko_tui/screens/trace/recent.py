@@ -23,17 +23,16 @@ MAX_LISTED = 100
 LINE_WIDTH = 41  # cells that align most traces
 
 
-def remember_trace(screen: WorkerScreen, request: TraceRequest, outcome: Outcome, **more: str) -> None:
+def remember_trace(screen: WorkerScreen, request: TraceRequest, outcome: Outcome) -> None:
     """Add a trace to the history of the open cluster."""
-    screen.ko.trace_history.add(request.line(), outcome=str(outcome), cluster=_cluster_name(screen), **more)
+    screen.ko.trace_history.add(request.line(), outcome=str(outcome), cluster=_cluster_name(screen))
 
 
 def recent_traces(screen: WorkerScreen) -> list[ChoiceItem]:
-    """Return the traces of the open cluster: named ones first, then the newest."""
+    """Return the traces of the open cluster, the newest first."""
     cluster = _cluster_name(screen)
     newest_first = reversed(screen.ko.trace_history.entries())  # their times are only whole seconds
     entries = [entry for entry in newest_first if entry.get("cluster", cluster) == cluster]
-    entries.sort(key=lambda entry: not entry.get("name"))
     return [_choice(entry) for entry in entries[:MAX_LISTED]]
 
 
@@ -60,8 +59,6 @@ def _choice(entry: Mapping[str, Any]) -> ChoiceItem:
     label = next((outcome.label for outcome in Outcome if outcome == entry.get("outcome")), "")
     age = age_text(from_recorded(float(entry.get("at", 0))))
     summary = f"{label} {age}"
-    if name := entry.get("name"):
-        return ChoiceItem(line, str(name), f"{summary}  {line}", "accent")
     return ChoiceItem(line, line.ljust(LINE_WIDTH), summary, "name")
 
 

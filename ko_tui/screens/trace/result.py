@@ -104,7 +104,6 @@ class TraceScreen(VerdictScreen):
             N_("Save a snapshot with this connection, its probe and its counts"),
             colon=("record",),
         ),
-        Command("trace.name", None, N_("Name this trace"), colon=("name",), usage="NAME"),
     )
 
     def __init__(

@@ -113,7 +113,7 @@ async def test_brackets_pick_the_endpoint_of_a_service(running: Running) -> None
 
 
 @pytest.mark.slow
-@drives("trace.filter", "trace.name")
+@drives("trace.filter")
 async def test_a_result_by_its_keys(running: Running, tmp_path: Path) -> None:
     async with running((120, 40), open_session=open_model) as driven:
         stages = (await driven.traced(DELIVERED)).stages
@@ -121,8 +121,6 @@ async def test_a_result_by_its_keys(running: Running, tmp_path: Path) -> None:
         await driven.paste("ls_in_acl")
         await driven.press("enter")
         await driven.until(lambda: stages.current is not None and "ls_in_acl" in stages.current.stage.name)
-        await driven.command("name the first")
-        await driven.sees("Saved as 'the first'")
         await driven.command(f"save {tmp_path}/way.md")
         await driven.sees("Saved to")
         assert "server" in (tmp_path / "way.md").read_text()
