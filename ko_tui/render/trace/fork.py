@@ -14,7 +14,6 @@ from ko_tui.render.folding import fold
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, cut_line, plain, sized_line, text_lines
 from ko_tui.render.trace.rail import assigned_values, effect_tone, first_items, pipeline_title, spread
-from ko_tui.render.trace.stage_card import rule_card
 from ko_tui.render.trace.verdict import outcome_line, verdict_line
 from ko_tui.texts.i18n import abbreviate, plural, tr
 from ko_tui.util.escaping import one_line
@@ -129,12 +128,6 @@ def side_by_side(
         ]
         for mark, a, b in zip_longest([sign], left, right)
     ]
-
-
-def pair_cards(pair: StagePair, width: int, height: int) -> list[Line]:
-    """Return the two flows of a pair side by side."""
-    left, right = (rule_card(stage, _half(width), height) if stage else () for stage in (pair.a, pair.b))
-    return side_by_side(left, right, width)
 
 
 def _half(width: int) -> int:

@@ -6,7 +6,6 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain, repeat
 from typing import TYPE_CHECKING, NamedTuple
 
-from msgspec.structs import replace
 from rich.cells import cell_len
 
 from ko_tui.ovn.explain.catalogue import meaning_of
@@ -14,7 +13,6 @@ from ko_tui.ovn.explain.dataflow import OUTPORT, find_setter, values_first
 from ko_tui.ovn.explain.labels import object_label, port_label
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.objects import ObjectNames, owner_label
-from ko_tui.ovn.explain.rules import rule_match
 from ko_tui.render.flows.logical import priority_label
 from ko_tui.render.folding import fold, with_ellipsis
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
@@ -113,20 +111,6 @@ def printed_card(stage: ExplainedStage, width: int, *, with_effect: bool) -> lis
     entries.append(CardEntry(tr("Sets"), [register_pieces(register, "") for register in values_first(stage)]))
     entries += [CardEntry(tr("Packet"), changed_fields(stage)), _owner_entry(stage)]
     return [row for entry in entries for row in _Columns(width).joined(entry)]
-
-
-def rule_card(stage: ExplainedStage, width: int, height: int) -> list[Line]:
-    """Return the card of a flow that is compared with others. An ACL's own match comes before ovn-northd's terms."""
-    flow = replace(stage.stage, match=rule_match(stage.stage.name, stage.stage.match))
-    *action, owner = _flow_entries(stage)
-    sets = CardEntry(tr("Sets"), [register_pieces(register, "") for register in values_first(stage)])
-    omitted = (
-        register_pieces(each, "")
-        for each in stage.reads
-        if each.name in stage.stage.match and each.name not in flow.match
-    )
-    match = CardEntry(tr("Match"), [_match(replace(stage, stage=flow)), *omitted])
-    return fitted_card([match], [owner, *action, sets, _table_entry(stage)], width, height)
 
 
 def brief_card(stages: Sequence[ExplainedStage], index: int, selected: str, width: int) -> list[Line]:

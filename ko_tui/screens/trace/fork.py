@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import ClassVar, NamedTuple
 
-from textual.geometry import Size
 from textual.widget import Widget
 from textual.widgets import Static
 
@@ -17,8 +16,8 @@ from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.debugger.fork import compare_connections, trace_beside
 from ko_tui.backend.paths.trace.request import parse_other
 from ko_tui.ovn.explain.trace.comparison import TraceComparison
-from ko_tui.render.lines import Line, plain
-from ko_tui.render.trace.fork import comparison_lines, fork_head, pair_cards
+from ko_tui.render.lines import plain
+from ko_tui.render.trace.fork import comparison_lines, fork_head
 from ko_tui.render.trace.verdict import outcome_line
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.screen_query import TaskFrontend
@@ -28,7 +27,6 @@ from ko_tui.widgets.content import content
 from ko_tui.widgets.fork_view import ForkView
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.shortcuts import Shortcut
-from ko_tui.widgets.sized_text import SizedText
 
 COPY_WIDTH = 100  # cells
 
@@ -67,12 +65,10 @@ class ForkScreen(BaseScreen):
         self.fork = fork
         self._names = names or [each.plan.request.line() for each in (fork.a, fork.b)]
         self.pairs = ForkView(fork.comparison)
-        self._cards = SizedText(self._card_lines, id="flows")
 
     def body(self) -> Iterable[Widget]:
         yield Static(id="fork-head", markup=False)
         yield Panel(self.pairs, title=tr("Paths"), id="fork-panel")
-        yield Panel(self._cards, title=tr("Flows of the selected stage"), id="flows-panel")
 
     def load(self, *, fresh: bool = False) -> None:
         self.mark_loaded("", self.taken_at or None)
@@ -83,12 +79,6 @@ class ForkScreen(BaseScreen):
         self.query_one("#fork-head", Static).update(
             content(fork_head(comparison, self._names, verdicts, self.app.size.width - 4))
         )
-
-    def show_details(self) -> None:
-        self._cards.redraw()
-
-    def _card_lines(self, size: Size) -> Sequence[Line]:
-        return pair_cards(pair, *size) if (pair := self.pairs.current) else ()
 
     def action_unfold(self) -> None:
         self.pairs.toggle_folding()
