@@ -1,4 +1,4 @@
-"""Render the banner of the dashboard: the state in one word, in large letters if there is room, and its reason."""
+"""Render the banner of the dashboard: the state in one word, and its reason."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import NamedTuple
 from rich.cells import cell_len
 
 from ko_tui.render.folding import wrapped
-from ko_tui.render.glyphs import UNICODE, glyphs
+from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import cut, padded
 from ko_tui.render.status.signs import sign
 from ko_tui.texts.i18n import N_, tr
@@ -22,25 +22,6 @@ STATE_LABELS = {
     "checking": N_("CHECKING"),
 }
 MARGIN = "  "
-LARGE_HEIGHT = 5
-MIN_REASON_WIDTH = 40  # cells that large letters must leave for the reason
-_LETTERS = {
-    "A": ("▄▀▀▄", "█▄▄█", "█  █"),
-    "C": ("▄▀▀▀", "█   ", "▀▄▄▄"),
-    "E": ("█▀▀▀", "█▀▀ ", "█▄▄▄"),
-    "G": ("▄▀▀▀", "█ ▀█", "▀▄▄█"),
-    "H": ("█  █", "█▀▀█", "█  █"),
-    "I": ("▀█▀", " █ ", "▄█▄"),
-    "K": ("█ ▄▀", "██  ", "█ ▀▄"),
-    "L": ("█   ", "█   ", "█▄▄▄"),
-    "N": ("█▄  █", "█ █ █", "█  ▀█"),
-    "O": ("▄▀▀▄", "█  █", "▀▄▄▀"),
-    "R": ("█▀▀▄", "█▄▄▀", "█ ▀▄"),
-    "T": ("▀▀█▀▀", "  █  ", "  █  "),
-    "U": ("█  █", "█  █", "▀▄▄▀"),
-    "W": ("█   █", "█ ▄ █", "▀▄▀▄▀"),
-    "Y": ("█   █", " ▀▄▀ ", "  █  "),
-}
 
 
 class Headline(NamedTuple):
@@ -54,21 +35,11 @@ class Headline(NamedTuple):
 def banner_rows(headline: Headline, width: int, height: int) -> list[str]:
     """Return ``height`` rows of at most ``width`` cells."""
     word = tr(STATE_LABELS[headline.state])
-    title = _large_letters(word, width) if height >= LARGE_HEIGHT else []
-    gap = len(MARGIN) * (2 if title else 1)
-    title = title or [f"{sign(headline.state)[0]} {word}"]
-    left = len(MARGIN) + cell_len(title[0]) + gap
+    title = f"{sign(headline.state)[0]} {word}"
+    left = len(MARGIN) + cell_len(title) + len(MARGIN)
     text = _text_rows(headline, max(1, width - left - 1), min(height, 3))
-    rows = zip(_centred(title, height), _centred(text, height), strict=True)
+    rows = zip(_centred([title], height), _centred(text, height), strict=True)
     return [cut(padded(MARGIN + letters, left) + reason, width) for letters, reason in rows]
-
-
-def _large_letters(word: str, width: int) -> list[str]:
-    """Return a word in letters of three rows; no rows without room, without block glyphs, or in another script."""
-    if glyphs() is not UNICODE or not set(word) <= _LETTERS.keys():
-        return []
-    rows = [" ".join(parts) for parts in zip(*(_LETTERS[letter] for letter in word), strict=True)]
-    return rows if len(rows[0]) + MIN_REASON_WIDTH <= width else []
 
 
 def _text_rows(headline: Headline, width: int, height: int) -> list[str]:
