@@ -2,19 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Sequence
 
 from ko_tui.ovn.explain.catalogue import meaning_of, purpose_parts
 from ko_tui.ovn.explain.model import ExplainedFlow, ExplainedStage, Sentence
-from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import code_line
 from ko_tui.render.lines import BLANK, Line, section, text_lines
 from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import one_line, visible
 from ko_tui.util.regex import regex
 
-MAX_DEPTH = 4  # of nested clauses, and of the owners of an object
 _CAPITALIZED_WORD = regex(r"[A-Z](?:[a-z]| )")  # but not an acronym such as TCP
 
 
@@ -78,33 +75,3 @@ def purpose_lines(stage: str) -> list[Line]:
         return text_lines(tr("Unknown table: its flow is shown as is."))
     parts: list[Line] = [[(f" {label}", "dim"), (text, "")] for label, text in purpose_parts(meaning)]
     return [[(meaning.summary, "")], *parts]
-
-
-def sentence_lines(sentences: Sequence[Sentence], depth: int = 0) -> list[Line]:
-    """Return sentences as a nested list. Each top-level one is followed by its OVN text."""
-    lines: list[Line] = []
-    for sentence in sentences:
-        lines.append([(f"{'  ' * depth} {glyphs().bullet} ", "dim"), (visible(sentence.text), "")])
-        if sentence.source and depth == 0:
-            lines.append(code_line(sentence.source, "actions"))
-        if depth < MAX_DEPTH:
-            lines += sentence_lines(sentence.children, depth + 1)
-    return lines
-
-
-def owner_lines(references: Iterable[ObjectRef]) -> list[Line]:
-    """Return a section with the objects behind a flow, each with the objects that it was made from."""
-    return section(tr("Created by"), (line for reference in references for line in _object_lines(reference)))
-
-
-def _object_lines(reference: ObjectRef, depth: int = 0) -> Iterator[Line]:
-    lead = f"{'   ' * depth} {glyphs().corner} {tr('created from')} " if depth else " "
-    yield [
-        (lead, "dim"),
-        (f"{one_line(reference.kind)} ", "accent"),
-        (one_line(reference.path), "strong"),
-        (f"  {one_line(reference.uuid)}" if reference.uuid else "", "dim"),
-    ]
-    yield from text_lines(reference.detail, tone="dim", indent="   " * (depth + 1))
-    if reference.owner is not None and depth < MAX_DEPTH:
-        yield from _object_lines(reference.owner, depth + 1)

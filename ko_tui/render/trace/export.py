@@ -1,4 +1,4 @@
-"""Export an explained trace as text, Markdown or JSON."""
+"""Export an explained trace as text or JSON."""
 
 from __future__ import annotations
 
@@ -10,8 +10,7 @@ from ko_tui.backend.paths.diagnosis.wording import worded
 from ko_tui.render.lines import BLANK, Line, plain
 from ko_tui.render.openflow import datapath_lines
 from ko_tui.render.trace.commands import shell_commands
-from ko_tui.render.trace.path import whole_path_lines
-from ko_tui.render.trace.stages import sections, stage_lines, trace_lines
+from ko_tui.render.trace.stages import trace_lines
 from ko_tui.render.trace.whole_path import point_lines
 from ko_tui.texts.i18n import for_shell, join, tr
 from ko_tui.util.escaping import json_text, visible
@@ -21,7 +20,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.paths.connection.model import Connection
 
 
-FORMATS = {".txt": "text", ".md": "markdown", ".json": "json"}
+FORMATS = {".txt": "text", ".json": "json"}
 
 
 def export(result: Connection, file_format: str, info: SourceInfo | None, taken_at: float) -> str:
@@ -36,7 +35,7 @@ def export(result: Connection, file_format: str, info: SourceInfo | None, taken_
 
         return json_text(to_json(trace_report(result, info, taken_at)), indent=2) + "\n"
     origin = describe_origin(result, info.label if info is not None else "", taken_at)
-    return as_markdown(result, origin) if file_format == "markdown" else as_text(result, origin)
+    return as_text(result, origin)
 
 
 def describe_origin(result: Connection, cluster: str, taken_at: float) -> str:
@@ -72,31 +71,6 @@ def as_text(result: Connection, origin: str = "") -> str:
     return "\n".join(text) + "\n"
 
 
-def as_markdown(result: Connection, origin: str = "") -> str:
-    """Return a Markdown document with a heading for each stage."""
-    trace = result.explained
-    packet, verdict, *notes = summary_lines(result)
-    lines = [
-        f"# {_escape_markdown(packet)}",
-        "",
-        f"**{_escape_markdown(verdict)}**",
-        "",
-        *(f"- {_escape_markdown(note)}" for note in notes),
-    ]
-    lines += ["", _escape_markdown(origin)] if origin else []
-    lines += _fenced(_plain(whole_path_lines(trace, 120)))
-    for title, number in sections(trace):
-        lines += ["", f"## {_escape_markdown(title)}"] if title else []
-        stage = trace.stages[number]
-        heading = f"{_escape_markdown(visible(stage.stage.name))}: {_escape_markdown(visible(stage.title))}"
-        lines += ["", f"### {stage.stage.number} {heading}", *_fenced(_plain(stage_lines(trace, number)[1:]))]
-    if rest := _reply_and_counts(result):
-        lines += _fenced(_plain(rest[1:]))
-    if result.datapath is not None:
-        lines += ["", "## OpenFlow", *_fenced(_plain(datapath_lines(result.datapath)))]
-    return "\n".join([*lines, "", f"## {tr('Commands')}", *_fenced(_commands(result))]) + "\n"
-
-
 def _reply_and_counts(result: Connection) -> list[Line]:
     """Return the stages of a reply that OVN loses, and the real packets at each point, each after an empty line."""
     lines: list[Line] = []
@@ -117,12 +91,3 @@ def _plain(lines: Sequence[Line]) -> list[str]:
 
 def _commands(result: Connection) -> list[str]:
     return [visible(run) for run in shell_commands(result)]
-
-
-def _escape_markdown(text: str) -> str:
-    return "".join(f"\\{c}" if c in "\\`*_{}[]<>#|" else c for c in text)
-
-
-def _fenced(lines: Sequence[str]) -> list[str]:
-    """Return a Markdown code block, preceded by an empty line."""
-    return ["", "```", *(line.replace("```", "'''") for line in lines), "```"]

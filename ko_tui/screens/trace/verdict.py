@@ -49,7 +49,7 @@ class VerdictScreen(BaseScreen):
     """A screen that holds a trace result, and shows its verdict in the widget ``#verdict``."""
 
     mode = "trace"
-    file_suffixes = (".txt", ".md", ".json", ".kosnap")
+    file_suffixes = (".txt", ".json", ".kosnap")
 
     def __init__(self, result: Connection) -> None:
         super().__init__()

@@ -257,7 +257,7 @@ async def test_packets_of_a_saved_cluster_cannot_be_followed(running: Running) -
 async def test_it_is_saved_in_every_form(running: Running, tmp_path: Path) -> None:
     async with running() as driven:
         await driven.traced(DNS)
-        for suffix in ("txt", "md", "json"):
+        for suffix in ("txt", "json"):
             path = tmp_path / f"kept.{suffix}"
             driven.app.screen.take_save(str(path))
             text = path.read_text()
@@ -269,7 +269,7 @@ async def test_it_is_saved_in_every_form(running: Running, tmp_path: Path) -> No
         await driven.until(lambda: "File exists" in driven.text())
         await driven.command("save")
         await driven.press("tab", "enter")
-        await driven.until(lambda: [*tmp_path.glob("ko-tui-trace-*.md")], "saved as Markdown")
+        await driven.until(lambda: [*tmp_path.glob("ko-tui-trace-*.json")], "saved as JSON")
 
 
 @pytest.mark.slow
