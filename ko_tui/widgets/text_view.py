@@ -41,11 +41,11 @@ class TextView(LineView):
     def show_text(self, text: str) -> None:
         self.show_texts(text.rstrip("\n").split("\n") if text else [])
 
-    def show_texts(self, texts: list[str]) -> None:
-        """Show these lines; the list is kept, not copied."""
+    def show_texts(self, texts: list[str], *, stay: bool = False) -> None:
+        """Show these lines; the list is kept, not copied. ``stay`` keeps the cursor where it is."""
         self.lines = self.unfolded = None
         self.texts = texts
-        self.lines_changed(cursor=0)
+        self.lines_changed(cursor=None if stay else 0)
 
     def show_lines(self, lines: Sequence[Line], *, stay: bool = False, fold: bool = False) -> None:
         """Show lines with tones. ``stay`` keeps the cursor where it is; ``fold`` wraps long lines."""

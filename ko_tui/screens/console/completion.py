@@ -53,7 +53,7 @@ def complete_tool_call(text: str, names: CompletionNames) -> list[Suggestion]:
     prefix = [words.pop(0)] if words[:1] == [WATCH] else []
     candidates = _next_words(words, names)
     if not before:
-        candidates.append((WATCH, N_("repeat a command and mark changes")))
+        candidates.append((WATCH, N_("repeat a command")))
     return [(" ".join([*prefix, *words, word]), kind) for word, kind in candidates if _completes(word, last)]
 
 
