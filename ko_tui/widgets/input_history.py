@@ -34,7 +34,7 @@ class InputHistory:
         return list(self._entries)
 
     def add(self, line: str, **more: Any) -> None:
-        """Add a line. It replaces an older entry of the same line, but keeps its ``name``."""
+        """Add a line. It replaces an older entry of the same line."""
         if not line.strip() or self._most <= 0:
             return
 
@@ -53,16 +53,10 @@ class InputHistory:
             self._entries = self._with(self.entries(), new)
 
     def _with(self, entries: list[dict[str, Any]], new: dict[str, Any]) -> list[dict[str, Any]]:
-        """Return the entries with a new one at the end. Only entries without a name count towards the limit."""
-        others = []
-        for entry in entries:
-            if (entry["line"], entry.get("cluster")) != (new["line"], new.get("cluster")):
-                others.append(entry)
-            elif "name" in entry:
-                new.setdefault("name", entry["name"])
-        entries = [*others, new]
-        expired = [entry for entry in entries if not entry.get("name")][: -self._most]
-        return [entry for entry in entries if entry not in expired]
+        """Return the newest entries, with a new one at the end."""
+        key = new["line"], new.get("cluster")
+        others = [entry for entry in entries if (entry["line"], entry.get("cluster")) != key]
+        return [*others, new][-self._most :]
 
     def _read(self) -> list[dict[str, Any]]:
         try:

@@ -28,8 +28,6 @@ from tests.integration.screens.driving import drives
 from tests.integration.screens.recorded import OPTIONS, Recorded, kube
 from tests.support.saved import open_model
 
-ROOM_FOR_KIND = (200, 30)
-
 
 def screen_of(driven: Driven) -> PodsScreen:
     assert isinstance(driven.app.screen, PodsScreen)

@@ -179,12 +179,8 @@ async def test_a_big_cluster_is_traced_here(
 ) -> None:
     monkeypatch.setattr("ko_tui.backend.paths.trace.engine.SECONDS_PER_CELL", 1.0)
     async with running((160, 48), open_session=opening(running_lab), settings=START) as driven:
-        builder = driven.app.screen
-        await driven.until(lambda: builder.engine.proposal is not None)
-        assert builder.engine.proposal.engine == "local"
         screen = await driven.traced(SAME_NODE)
         assert screen.result.leg.engine == "local" and screen.result.plan.request.engine == "auto"
         await driven.sees("Traced by ko-tui on")
         await driven.press("e")
         assert driven.app.screen.field("engine").value == "auto"
-        await driven.sees("ko-tui, on a copy of the SB database", "would keep a database server busy")

@@ -206,14 +206,3 @@ def deciding_flow(outcome: Outcome | None) -> str:
         if purpose
         else text
     )
-
-
-def ending_label(outcome: Outcome) -> str:
-    """Return the end of a branch in a word or two."""
-    labels = {
-        Verdict.DELIVERED: tr("OUTPUT"),  # a kernel may still drop it
-        Verdict.REPLIED: tr("ANSWERED BY OVN"),
-        Verdict.DROPPED: tr("DROPPED"),
-        Verdict.CONTROLLER: text_for("pane.ended.controller"),
-    }
-    return labels.get(outcome.verdict, tr("UNKNOWN"))
