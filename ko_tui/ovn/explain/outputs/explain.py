@@ -10,14 +10,13 @@ from msgspec.structs import replace
 from ko_tui.ovn.explain.clues import topic_of
 from ko_tui.ovn.explain.logs.messages import plain_messages
 from ko_tui.ovn.explain.logs.other_lines import OtherLines
-from ko_tui.ovn.explain.outputs import ct_state, descriptions, events, groups, kubernetes_events
-from ko_tui.ovn.explain.outputs.fragments import explain_fragment, with_known_lines
+from ko_tui.ovn.explain.outputs import ct_state, events, groups, kubernetes_events
+from ko_tui.ovn.explain.outputs.fragments import explain_fragment
 from ko_tui.ovn.explain.outputs.model import ExplainedState, ToolOutput
 from ko_tui.ovn.output.sections import sections
 
 EXPLAINERS: dict[str, Callable[[ToolOutput], ExplainedState | None]] = {
     "ct_state": ct_state.explain_ct_state,
-    "descriptions": descriptions.explain_descriptions,
     "events": kubernetes_events.explain_events,
     "groups": groups.explain_groups,
     "log": events.explain_pasted_log,
@@ -38,15 +37,11 @@ def explain_state(text: str, kind: str = "", command: str = "") -> ExplainedStat
     explained = EXPLAINERS[kind](ToolOutput(text if kind == "log" else dedent(text), command))
     if explained is None:
         return explain_fragment(text)
-    if kind == "descriptions":
-        explained = with_known_lines(explained, text)
     return replace(explained, kind=explained.kind or kind)
 
 
 def kind_of_free_text(text: str) -> str:
-    """Return the kind of a text that ``sections`` does not recognize: ``descriptions``, ``ct_state`` or ""."""
-    if descriptions.HEADING.search(text) and not quotes_message(text):
-        return "descriptions"
+    """Return the kind of a text that ``sections`` does not recognize: ``ct_state`` or ""."""
     return "ct_state" if ct_state.CT_STATE.match(text) else ""
 
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from msgspec.structs import replace
-
 from ko_tui.ovn.explain.clues import sentences, text_clues
 from ko_tui.ovn.explain.outputs.model import ExplainedState
 from ko_tui.texts.i18n import tr
@@ -21,14 +19,3 @@ def explain_fragment(text: str) -> ExplainedState | None:
             "Part of an output. Lines recognized: {count} of {total}.", count=len(clues), total=total
         )
     return ExplainedState(summary, sentences(clues, "problems"), sentences(clues, "facts"), kind="fragment")
-
-
-def with_known_lines(state: ExplainedState, text: str) -> ExplainedState:
-    """Return an explanation with the meanings of the known lines of its text."""
-    extra = explain_fragment(text) or ExplainedState("")
-    return replace(
-        state,
-        problems=[*state.problems, *extra.problems],
-        rows=[*state.rows, *extra.rows],
-        critical=state.critical + extra.critical,
-    )
