@@ -55,14 +55,12 @@ def test_too_much_goes_to_the_file_alone() -> None:
     assert sequence == "" and "Too long" in words
 
 
-def test_history_keeps_names_and_forgets_the_oldest(tmp_path: Path) -> None:
+def test_history_forgets_the_oldest(tmp_path: Path) -> None:
     history = InputHistory("x", most=2, directory=tmp_path)
-    history.add("first", name="kept")
-    for line in ("a", "b", "c", "first"):
+    for line in ("first", "a", "b", "c", "first"):
         history.add(line)
     again = InputHistory("x", most=2, directory=tmp_path)
-    assert again.lines() == ["b", "c", "first"] or again.lines() == ["c", "first"]
-    assert again.entries()[-1]["name"] == "kept"
+    assert again.lines() == ["c", "first"]
     assert (tmp_path / "x.jsonl").stat().st_mode & 0o077 == 0
 
 

@@ -309,11 +309,10 @@ async def test_enter_traces_what_the_form_shows(running: Running) -> None:
 @pytest.mark.slow
 async def test_traces_of_the_same_second_are_listed_newest_first(running: Running) -> None:
     async with running() as driven:
-        driven.app.trace_history.add("a -> named", at=1, name="mine")
         driven.app.trace_history.add("a -> older", at=2)
         driven.app.trace_history.add("a -> newer", at=2)
         lines = [choice.value for choice in recent_traces(driven.app.screen)]
-        assert lines == ["a -> named", "a -> newer", "a -> older"]
+        assert lines == ["a -> newer", "a -> older"]
 
 
 @pytest.mark.slow

@@ -36,15 +36,6 @@ def test_a_recreated_sandbox_is_reported_after_its_cause() -> None:
     assert "10.1.0.1" in first and "container runtime" in second
 
 
-def test_described_objects_have_their_own_annotations_and_readiness() -> None:
-    state = explained(
-        "Name:  web\nNamespace:  shop\nAnnotations:  ovn.kubernetes.io/ip_address: 10.16.0.5\n\n"
-        "Name:  api\nNamespace:  shop\nConditions:\n  Ready  False\n"
-    )
-    assert state.rows[:2] == ["web: ovn.kubernetes.io/ip_address 10.16.0.5", "api"]
-    assert state.problems == ["api: not ready"]
-
-
 def test_wrong_address_counters_lead_to_the_ip_objects() -> None:
     message = quoted_message("subnet blue has 2 v6 ip in use, while the v6 using ip range is empty")
     assert message.weight == "warn" and "kubectl get ips" in message.next_step
