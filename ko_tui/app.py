@@ -16,9 +16,8 @@ from queue import Empty, SimpleQueue
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from textual.actions import ActionParseResult
-from textual.app import App, SystemCommand
+from textual.app import SystemCommand
 from textual.binding import Binding
-from textual.command import Provider
 from textual.dom import DOMNode
 from textual.events import Event, Key, Paste
 from textual.screen import Screen
@@ -61,14 +60,6 @@ ScrollBar.renderer = ThinBar
 MAX_KEYMAP_WARNINGS = 5
 
 
-def object_search() -> type[Provider]:
-    """Return the provider of objects for the palette. Textual calls this when the palette opens."""
-    # The first paint must not wait for the backend.
-    from ko_tui.screens.frame.palette_search import ObjectSearch
-
-    return ObjectSearch
-
-
 class KoTuiApp(CompatApp, inherit_bindings=False):
     """The state that all screens share. The commands are on the screens.
 
@@ -79,7 +70,6 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
     TITLE = "ko-tui"
     CSS_PATH = Path(__file__).with_name("styles.tcss")
     MODES: ClassVar[dict[str, str | Callable[[], Screen[Any]]]] = {**MODES}
-    COMMANDS = App.COMMANDS | {object_search}
     COMMAND_PALETTE_BINDING = "ctrl+p"
     BINDINGS = [Binding("ctrl+c", "screen.stop", "Stop the running task", show=False, priority=True)]
     status_mark = ""  # the number of problems, for the tab of Status
@@ -283,7 +273,7 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
 
     def action_command_palette(self) -> None:
         if not isinstance(self.screen, Palette):
-            self.push_screen(Palette(placeholder=tr("Search for commands, objects and addresses…")))
+            self.push_screen(Palette(placeholder=tr("Search for commands…")))
 
 
 def run(options: argparse.Namespace) -> int:

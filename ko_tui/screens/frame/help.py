@@ -146,6 +146,6 @@ def _general_keys(screen: BaseScreen) -> Iterator[Line]:
     for _, command in commands_here(screen):
         if command.id in _GENERAL and (keys := _keys(screen, command)):
             yield _pair(keys[-1], tr(_GENERAL[command.id]))
-    yield _pair("ctrl+p", tr("search all actions, objects and OVN terms"))
+    yield _pair("ctrl+p", tr("search all actions"))
     if not screen.ko.dashboard:
         yield from (_pair(word, "") for word in _COMMANDS.split())

@@ -112,19 +112,3 @@ async def test_the_filter_of_pods_finds_every_name_and_address(
 
 def shown(driven: Driven) -> str:
     return re.sub("  +", "  ", driven.text())
-
-
-async def test_the_palette_finds_objects(running: Running) -> None:
-    async with running((80, 24), open_session=open_model) as driven:
-        for text, offered, words in (
-            ("10.20.0.5", "attachment NIC default/multi@net1.default.ovn", "1 of 52 items"),
-            ("10.16.0.250", "10.16.0.250 is not allocated", "in subnet vpc2-net"),
-            ("np1", "NetworkPolicy prod/np1", "/np1"),
-            ("eip1", "EIP eip1", ":why OvnEip/eip1"),
-        ):
-            await driven.press("ctrl+p")
-            await driven.sees("Search for commands, objects")
-            await driven.paste(text)
-            await driven.sees(offered, f"Search all flows for {text}")
-            await driven.press("enter")
-            await driven.sees(words)

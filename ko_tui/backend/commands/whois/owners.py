@@ -1,4 +1,4 @@
-"""An index of every object of a cluster by name and address, for whois, the filter of Pods and the palette.
+"""An index of every object of a cluster by name and address, for whois and the filter of Pods.
 
 Sources: kube-ovn pkg/apis/kubeovn/v1; ovn-nb(5), Logical_Router_Port.
 """
