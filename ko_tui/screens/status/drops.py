@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, ClassVar
 
@@ -18,7 +17,6 @@ from ko_tui.render.columns import Column, node_column
 from ko_tui.render.drops import age_text, drop_lines, drop_tone, top_rule, uncounted_text
 from ko_tui.render.flows.traffic import rate_text
 from ko_tui.render.lines import Piece
-from ko_tui.render.sparkline import sparkline
 from ko_tui.screens.frame.age import age_piece, is_old
 from ko_tui.screens.frame.jumps import open_logical_flow
 from ko_tui.screens.frame.links import flow_object
@@ -42,8 +40,6 @@ FIRST_SECONDS = 2.0  # until the second reading, which is the first with rates
 REFRESH_SECONDS = 5  # between two readings
 NODES_PER_TURN = 16
 IDLE_SECONDS = 25.0  # between two readings while no key is pressed
-TREND_SECONDS = 60
-TREND_CELLS = 12
 
 
 class DropsScreen(DetailsScreen[RuleDrops]):
@@ -75,7 +71,6 @@ class DropsScreen(DetailsScreen[RuleDrops]):
         self._selected = selected
         self._result: DropsResult | None = None
         self.shows_routine = selected is not None and selected.in_kernel  # it is routine until it grows
-        self._recent_rates: dict[object, deque[float]] = {}  # by the key of a row
         self._details: dict[tuple[str, str], DropDetails] = {}  # by cookie and owner
 
     def body(self) -> Iterable[Widget]:
@@ -89,7 +84,6 @@ class DropsScreen(DetailsScreen[RuleDrops]):
                 right=True,
                 key=lambda row: -(row.per_second or 0),
             ),
-            Column(N_("LAST MINUTE"), self._trend, "accent", 11, TREND_CELLS, rank=5),
             Column(
                 N_("TOTAL"),
                 lambda row: f"{row.packets:,}",
@@ -114,10 +108,6 @@ class DropsScreen(DetailsScreen[RuleDrops]):
         return self.panes(
             table, SidePane(id="details", title=tr("Rule")), tr("Dropped packets, by rule and node")
         )
-
-    def _trend(self, drop: RuleDrops) -> str:
-        rates = self._recent_rates.get(drop.key)
-        return sparkline([0.0, *rates], TREND_CELLS) if rates is not None else ""
 
     def apply_args(self, args: str) -> None:
         """Show what ``ko-tui drops ARGS`` lists. Text after a slash is a filter."""
@@ -170,7 +160,6 @@ class DropsScreen(DetailsScreen[RuleDrops]):
         is_first = self.drops is None
         is_first_rate = self.drops is not None and self.drops.seconds is None and report.seconds is not None
         self._result = result
-        self._record_rates(report)
         self._show_rows()
         if is_first and (selected := self._selected):
             self.open_details_of(lambda row: row.key == selected.key)
@@ -191,19 +180,6 @@ class DropsScreen(DetailsScreen[RuleDrops]):
             self.notices.show(summary)
         elif is_first_rate:  # the rates replace the summary of the totals
             self.notices.show("" if report.dropped else uncounted_text())
-
-    def _record_rates(self, drops: DropReport) -> None:
-        """Keep the rates of the last minute, for the rows that dropped anything in it."""
-        if drops.seconds is None:
-            return
-        length = max(2, round(TREND_SECONDS / max(1.0, self.refresh_interval(), drops.seconds)))
-        recent: dict[object, deque[float]] = {}
-        for drop in drops.rows:
-            rates = self._recent_rates.get(drop.key) or deque(maxlen=length)
-            rates.append(drop.per_second or 0.0)
-            if any(rates):
-                recent[drop.key] = rates
-        self._recent_rates = recent
 
     def _show_rows(self) -> None:
         if self.drops is None:
