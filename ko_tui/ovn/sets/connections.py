@@ -13,7 +13,6 @@ from ko_tui.ovn.addresses import EXAMPLE_ADDRESS, is_plain_address, parse_networ
 from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, MAX_PORT, Protocol
 from ko_tui.ovn.sets.changes import changed_flows, has_same_topology, keep_unchanged_tables
 from ko_tui.ovn.sets.evaluation import Evaluation, Extent
-from ko_tui.ovn.sets.fields import INPORT, OUTPORT
 from ko_tui.ovn.sets.hosts import Hosts, address_number
 from ko_tui.ovn.sets.labels import Labels, Numbering
 from ko_tui.ovn.sets.network import Network
@@ -183,13 +182,6 @@ class ConnectionSets:
         invalid = self.space.among(Variable.OUTSIDE, self._numbers)
         invalid |= self.outside_in(parse_networks(_NOT_UNICAST[self.hosts.family]))
         return self.stacks.every - (invalid & (~self.from_inside | self.to_outside))
-
-    def returning(self, connections: PacketSet) -> PacketSet:
-        """Return the connections whose request is sent back to its sender, even if an ACL drops it."""
-        return connections & self.space.union(
-            arrival.fields.same(self.stacks.first, [(OUTPORT, INPORT)], arrival.packets & connections)
-            for arrival in self.evaluate(connections).arrivals
-        )
 
     def example(self, connections: PacketSet, near: Mapping[Variable, int] = {}) -> Connection | None:
         """Return a valid member of a set, if possible with the bits of ``near`` or usual values; else None."""

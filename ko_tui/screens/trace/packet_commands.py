@@ -19,7 +19,6 @@ class PacketCommands:
 
     def __init__(self, screen: VerdictScreen) -> None:
         self._screen = screen
-        self._notices = screen.notices
 
     def action_reply(self) -> None:
         screen = self._screen
