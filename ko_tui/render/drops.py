@@ -20,7 +20,6 @@ from ko_tui.render.lines import (
     Tone,
     named,
     plain,
-    points,
     section,
     table_lines,
     text_lines,
@@ -33,13 +32,11 @@ from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
     from ko_tui.backend.commands.drops.counters import DropReport, RuleDrops
-    from ko_tui.backend.commands.drops.details import DropDetails
     from ko_tui.backend.commands.drops.query import Drops
 
 HEADINGS = (N_("RATE"), N_("TOTAL"), N_("NODE"), N_("WHERE"), N_("RULE"), N_("OBJECT"), N_("AGE"))
 _NARROW_HEADINGS = (N_("RATE"), N_("TOTAL"), N_("NODE"), N_("RULE"))
 NUMERIC_COLUMNS = 2  # the first ones, which are right-aligned
-_MAX_NAMED_PODS = 8
 _MAX_NAMED_NODES = 3
 
 
@@ -166,15 +163,12 @@ def age_text(drops: RuleDrops) -> str:
     return f"{drops.seconds:.0f}s"
 
 
-def drop_lines(drops: RuleDrops, details: DropDetails | None, rows: Iterable[RuleDrops] = ()) -> list[Line]:
+def drop_lines(drops: RuleDrops, rows: Iterable[RuleDrops] = ()) -> list[Line]:
     """Return the details of one row. ``rows`` are all rows, for the total of its rule."""
-    addresses = details.addresses if details and drops.reason == "port_security" else ()
     return [
         *_title_lines(drops.rule, drops.owner_label),
         *text_lines(find_text(f"drops.meaning.{drops.reason}") or ""),
         *section(tr("Counters"), _counter_lines(drops, rows)),
-        *section(tr("Allowed addresses"), ([(one_line(f" {address}"), "")] for address in addresses)),
-        *_policy_lines(details),
         *section(
             tr("Logical flow"), [code_line(drops.logical_match, "match")] if drops.logical_match else ()
         ),
@@ -253,16 +247,6 @@ def _counter_lines(drops: RuleDrops, rows: Iterable[RuleDrops]) -> list[Line]:
         )
         lines += text_lines(total, indent=" ")
     return lines
-
-
-def _policy_lines(details: DropDetails | None) -> list[Line]:
-    """Return what a NetworkPolicy allows, and the pods that it selects."""
-    if details is None:
-        return []
-    return [
-        *section(tr("Allowed traffic"), points(details.allows)),
-        *section(tr("Selected pods"), text_lines(named(details.pods, _MAX_NAMED_PODS), indent=" ")),
-    ]
 
 
 def _openflow_lines(drops: RuleDrops) -> list[Line]:

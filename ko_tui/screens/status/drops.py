@@ -9,7 +9,7 @@ from textual.widget import Widget
 
 from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.commands.drops.counters import DropReport, RuleDrops
-from ko_tui.backend.commands.drops.details import DropDetails, drop_details, trace_form_line
+from ko_tui.backend.commands.drops.details import trace_form_line
 from ko_tui.backend.commands.drops.query import Drops, DropsResult
 from ko_tui.backend.commands.query import Result, to_json
 from ko_tui.command_line.query_parser import CommandLineParser
@@ -71,7 +71,6 @@ class DropsScreen(DetailsScreen[RuleDrops]):
         self._selected = selected
         self._result: DropsResult | None = None
         self.shows_routine = selected is not None and selected.in_kernel  # it is routine until it grows
-        self._details: dict[tuple[str, str], DropDetails] = {}  # by cookie and owner
 
     def body(self) -> Iterable[Widget]:
         columns: list[Column[RuleDrops]] = [
@@ -229,16 +228,7 @@ class DropsScreen(DetailsScreen[RuleDrops]):
         if not self.pane.display or row is None:
             self.pane.show(())
             return
-        cookie = row.flow.cookie
-        key = (cookie, row.owner_label)
-        self.pane.show(drop_lines(row, self._details.get(key), self.table.rows), stay=True)
-
-        def show(details: DropDetails) -> None:
-            self._details[key] = details
-            self.show_details()
-
-        if key not in self._details:
-            self.run_task("details", lambda session, _cancel: drop_details(session, row), show)
+        self.pane.show(drop_lines(row, self.table.rows), stay=True)
 
     def action_trace(self) -> None:
         """Fill in the trace form from the match of the selected rule."""

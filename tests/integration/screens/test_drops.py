@@ -59,7 +59,7 @@ async def test_the_rule_behind_a_drop_and_a_packet_for_it(running: Running) -> N
         table = driven.app.screen.table
         table.move_to([drop.owner_label for drop in table.shown()].index("Pod default/multi"))
         await driven.press("enter")
-        await driven.sees("Counters", "OpenFlow", "last packet", "Allowed addresses", "10.20.0.5")
+        await driven.sees("Counters", "OpenFlow", "last packet")
         await driven.press("tab", "tab", "escape")
         assert not driven.app.screen.pane.display
         await driven.press("P")

@@ -33,7 +33,7 @@ async def test_drops_and_changes_open_from_the_first_screen(running: Running) ->
     async with running(open_session=open_demo, settings=Settings()) as driven:
         status = driven.app.screen
         await driven.press("tab", "enter")
-        await driven.sees("Allowed traffic")
+        await driven.sees("Counters")
         assert driven.app.screen.table.current.key == status.entries.selected.drops.key
         await driven.press("escape", "tab", "down", "enter")
         await driven.until(lambda: driven.app.screen is not status and driven.app.screen.taken_at)

@@ -211,7 +211,7 @@ def test_a_counter_of_open_vswitch_is_no_flow() -> None:
                 None, None, flow)  # fmt: skip
     elsewhere = replace(drop, node="other", packets=7)
     rows = [drop, elsewhere, replace(elsewhere, owner=ObjectRef("NetworkPolicy", "another"))]
-    text = "\n".join(map(plain, drop_lines(drop, None, rows)))
+    text = "\n".join(map(plain, drop_lines(drop, rows)))
     assert "Total for this rule: 8 on other, worker\n" in text
     assert "\n 1 packet\n" in text and text.endswith("Open vSwitch counter\n   conntrack_full")
     assert plain(drops_lines(DropReport(0.0, [drop], nodes=1))[0]).startswith(

@@ -1,4 +1,4 @@
-"""Details of one dropping rule, which are read only when it is selected."""
+"""What the match of a dropping rule reveals of its packets."""
 
 from __future__ import annotations
 
@@ -7,18 +7,13 @@ from collections.abc import Mapping
 from msgspec import Struct
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.source import NETWORK_POLICIES
 from ko_tui.backend.commands.drops.counters import RuleDrops
-from ko_tui.backend.commands.drops.rules import DESTINATION_ADDRESS, CookieRows
+from ko_tui.backend.commands.drops.rules import DESTINATION_ADDRESS
 from ko_tui.backend.model.facts.port_bindings import port_with_key
 from ko_tui.backend.model.flows.logical import datapaths
 from ko_tui.backend.model.names.lookup import endpoint_of_port, owners_of_address
-from ko_tui.backend.network.policies.decoding import decode_policy
-from ko_tui.backend.network.policies.explanations import describe_rules
-from ko_tui.backend.network.policies.selected_pods import selected_pods
 from ko_tui.ovn.output.dump_flows import logical_keys
 from ko_tui.ovn.ovs_flow import match_fields, matched_transport
-from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.util.regex import regex
 
 _DESTINATION_PORT = regex(r"\b(tcp|udp|sctp)\.dst == (\d+)")
@@ -32,27 +27,6 @@ class DroppedTraffic(Struct, frozen=True):
     destination: str = ""
     protocol: str = ""
     port: str = ""
-
-
-class DropDetails(Struct, frozen=True):
-    """What the NetworkPolicy or port security behind a rule allows."""
-
-    allows: tuple[str, ...] = ()  # the rules of the NetworkPolicy
-    pods: tuple[str, ...] = ()  # that the NetworkPolicy selects
-    addresses: tuple[str, ...] = ()  # that port security allows, as ovn-nb(5) writes them
-
-
-def drop_details(cluster: Cluster, drops: RuleDrops) -> DropDetails:
-    """Return the details of a rule from a report. Raises ClusterError."""
-    if port := CookieRows.of(cluster).ports.get(drops.flow.cookie):
-        return DropDetails(addresses=_allowed_addresses(cluster, port))
-    policy = (drops.owner.owner or drops.owner) if drops.owner else None
-    if policy is None or policy.kind != "NetworkPolicy":
-        return DropDetails()
-    item = cluster.source.get(NETWORK_POLICIES, policy.namespace, policy.name)
-    direction = "ingress" if drops.stage.startswith("ls_out") else "egress"
-    allows = describe_rules(decode_policy(policy.kind, item), direction)
-    return DropDetails(tuple(allows), tuple(selected_pods(cluster, policy)))
 
 
 def trace_form_line(cluster: Cluster, drops: RuleDrops) -> str:
@@ -70,11 +44,6 @@ def trace_form_line(cluster: Cluster, drops: RuleDrops) -> str:
     if destination in ("", source):
         return f"only from {source}{transport}"
     return f"edit {source} {destination}{transport}"
-
-
-def _allowed_addresses(cluster: Cluster, port: str) -> tuple[str, ...]:
-    rows = cluster.rows("nb", "Logical_Switch_Port", ("port_security",), where=(f"name={port}",)).value
-    return tuple(str(entry) for row in rows for entry in many(row["port_security"]))
 
 
 def dropped_traffic(cluster: Cluster, drops: RuleDrops) -> DroppedTraffic:

@@ -110,13 +110,6 @@ def describe_overriding_exception(number: int, cidr: str, direction: str) -> str
     )
 
 
-def describe_rules(policy: Policy, direction: str) -> list[str]:
-    """Return a sentence for each rule of a NetworkPolicy: which ports it allows, and for which peers."""
-    if not policy.rules(direction):
-        return [tr(_NO_RULES[direction])]
-    return [rule.describe(_ALLOWS[direction]) for rule in policy.rules(direction)]
-
-
 def denying_rule(policy: Policy, peer: Peer, direction: str, list_nodes: ListNodes) -> str:
     """Return the rule of a cluster-wide policy that denies a connection; "" if its first matching rule does not."""
     for rule in policy.rules(direction):
