@@ -17,7 +17,6 @@ from ko_tui.errors import KoError, UsageError
 from ko_tui.render.highlight import colour_for
 from ko_tui.render.lines import BLANK, Line
 from ko_tui.screens.console.completion import WATCH, output_language
-from ko_tui.screens.flows.output_explainer import explain_output
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.confirmation import confirm_change
 from ko_tui.screens.frame.pacing import busy_seconds
@@ -43,7 +42,6 @@ class ToolRunner:
         self._started = False  # the view may hold output of the current command
         self._buffer: list[str] | None = None  # collects a repeated run, which is shown only when complete
         self._watch_timer: Timer | None = None
-        self._unexplained: list[str] | None = None  # the output, while its explanation is shown
 
     @property
     def watching(self) -> bool:
@@ -66,10 +64,6 @@ class ToolRunner:
             self._watch_timer.stop()
             self._watch_timer = None
 
-    def raw_output(self) -> str:
-        """Return the output as it was printed, without its explanation."""
-        return "\n".join(self._unexplained) if self._unexplained else self._screen.view.as_text()
-
     def _repeat(self, command: str) -> None:
         if (
             not self._screen.tasks
@@ -89,8 +83,6 @@ class ToolRunner:
             return
         self._buffer = [] if repeated else None
         self._started = True
-        self._unexplained = None
-        screen.cancel_task("explain")
         screen.view.colour = colour_for(output_language(argv))
         if not repeated:
             screen.view.show_text("")
@@ -175,36 +167,6 @@ class ToolRunner:
             lines += [[(text, "")] for text in output]
         self._screen.view.show_lines(lines, fold=not output)
         self._screen.mark_loaded("")
-
-    def toggle_explanation(self) -> None:
-        """Replace the output by its explanation, or show the output again."""
-        screen = self._screen
-        if self._unexplained is not None:
-            screen.view.show_texts(self._unexplained)
-            self._unexplained = None
-            return
-        if self.last_run is None or self.watching or "tool" in screen.tasks:
-            screen.notices.show(tr("Run a command first, then press z to explain its output."))
-            return
-        texts = screen.view.texts
-        command = " ".join(self.last_run.argv)
-        width = screen.view.size.width
-        screen.run_task(
-            "explain",
-            lambda session, _cancel: explain_output(session, "\n".join(texts), width, command)[0],
-            partial(self._show_explanation, texts),
-            label=tr("explaining"),
-        )
-
-    def _show_explanation(self, texts: list[str], explanation: list[Line]) -> None:
-        if not explanation:
-            self._screen.notices.show(
-                tr("Only traces, flows and logs are explained. Try :status or :why POD.")
-            )
-            return
-        self._unexplained = texts
-        self._screen.view.show_lines(explanation, fold=True)
-        self._screen.notices.show(tr("Explained. Press z to see the raw output."))
 
 
 def _split(command: str) -> list[str]:

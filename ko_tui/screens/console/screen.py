@@ -51,12 +51,6 @@ class ConsoleScreen(BaseScreen):
     mode = "console"
     commands: ClassVar[tuple[Command, ...]] = (
         Command("console.type", Shortcut.EDIT, N_("Type a command"), N_("type")),
-        Command(
-            "console.explain",
-            Shortcut.UNFOLD,
-            N_("Explain the output, or show it as printed"),
-            N_("explain"),
-        ),
         Command("console.filter", Shortcut.FILTER, N_("Find in the output; n next, N previous"), N_("/find")),
     )
     BINDINGS = [
@@ -164,9 +158,6 @@ class ConsoleScreen(BaseScreen):
         self._runner.start(line)
         self.update_title()
 
-    def action_explain(self) -> None:
-        self._runner.toggle_explanation()
-
     def action_page(self, step: int) -> None:
         self.view.action_page(step)
 
@@ -188,7 +179,7 @@ class ConsoleScreen(BaseScreen):
         return [run.kubectl()] if run is not None else []
 
     def raw_text(self) -> tuple[str, str]:
-        return self._runner.raw_output(), "plain"
+        return self.view.as_text(), "plain"
 
 
 def _list_bridges(node: str, session: Cluster, cancel: Cancel) -> list[str]:

@@ -18,14 +18,12 @@ if TYPE_CHECKING:
     from ko_tui.ovn.object_ref import ObjectRef
 
 
-def explain_output(
-    session: Cluster, text: str, width: int, command: str = ""
-) -> tuple[list[Line], Mapping[str, ObjectRef]]:
-    """Return the explanation of the output of ``command``, and the objects that it mentions, by token.
+def explain_output(session: Cluster, text: str, width: int) -> tuple[list[Line], Mapping[str, ObjectRef]]:
+    """Return the explanation of an output, and the objects that it mentions, by token.
 
     There are no lines if the output cannot be explained.
     """
-    result = explain_with_names(session, text, command)
+    result = explain_with_names(session, text)
     return explanation_lines(result, width), result.objects
 
 

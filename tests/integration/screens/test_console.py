@@ -21,7 +21,6 @@ from tests.integration.screens.conftest import Driven, Running
 from tests.integration.screens.driving import drives
 from tests.integration.screens.recorded import OPTIONS, Recorded
 from tests.support.console_screen import STARTS, give
-from tests.support.folders import FIXTURES
 from tests.support.saved import open_model
 
 KNOWN = {
@@ -32,14 +31,14 @@ KNOWN = {
 
 
 class Telling(Recorded):
-    """A source whose nbctl and dump-groups print the given texts in turn."""
+    """A source whose nbctl prints the given texts in turn."""
 
     def __init__(self, *says: str) -> None:
         super().__init__()
         self.says: Iterator[str] = itertools.cycle(says or ("",))
 
     def answer(self, words: tuple[str, ...]) -> str:
-        if "ovn-nbctl" in words or "dump-groups" in words:
+        if "ovn-nbctl" in words:
             return next(self.says)
         return super().answer(words)
 
@@ -80,23 +79,6 @@ async def test_the_next_command_is_typed_at_once(running: Running) -> None:
         await driven.press(*"nbctl", "space", *"list", "space", "x", "enter")
         await driven.sees("second")
         assert source.ran[-1][-2:] == ("list", "x")
-
-
-@drives("console.explain")
-async def test_the_output_is_explained_and_shown_again(running: Running) -> None:
-    groups = (FIXTURES / "states" / "dump-groups.txt").read_text()
-    listing = (FIXTURES / "listings" / "lb-list.txt").read_text()
-    async with console(running, groups, listing) as (driven, _source):
-        await give(driven, "ofctl kube-ovn-worker dump-groups br-int")
-        await driven.sees("group_id=")
-        await driven.press("z")
-        await driven.sees("OpenFlow groups:")
-        await driven.press("z")
-        await driven.sees("group_id=")
-        await give(driven, "nbctl lb-list")
-        await driven.sees("PROTO")
-        await driven.press("z")
-        await driven.sees("Only traces, flows and logs are explained.", "PROTO")
 
 
 @pytest.mark.slow

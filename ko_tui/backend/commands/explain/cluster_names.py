@@ -10,10 +10,8 @@ from ko_tui.backend.model.flows.text_names import resolve_names
 from ko_tui.ovn.versions import OvnVersion
 
 
-def explain_with_names(
-    cluster: Cluster, text: str, command: str = "", *, version: OvnVersion | None = None
-) -> ExplainResult:
-    """Explain the outputs in a text, which ``command`` printed. ``version`` overrides the cluster's OVN release."""
+def explain_with_names(cluster: Cluster, text: str, *, version: OvnVersion | None = None) -> ExplainResult:
+    """Explain the outputs in a text. ``version`` overrides the cluster's OVN release."""
     cluster_version, names, objects = resolve_names(cluster, text)
-    result = explain_text(text, ExplainContext(version or cluster_version, names, objects), command)
+    result = explain_text(text, ExplainContext(version or cluster_version, names, objects))
     return with_destinations(result, text, cluster.options)
