@@ -45,7 +45,7 @@ LOG_LINE = regex(
 _TREES = {  # the first line of an object in them; others follow
     "log": rf".{{0,160}}?(?:{_DAEMON}|{_KLOG}|\] {_KERNEL}|kernel: {_KERNEL}).*"
 }
-STATES = frozenset({"log", "events", "groups"})
+STATES = frozenset({"log", "events"})
 """Kinds that are explained, and are certain from the form of their lines."""
 UNSUPPORTED = frozenset((*_LISTS, *patterns.TREES)) - STATES - {"datapath"}
 """Listings, which are not explained. They are recognized so that they do not pass as part of the output above them."""

@@ -32,7 +32,6 @@ def explained(text: str) -> ExplainedState:
             "ct_state +new+est+trk: new connection, established connection.",
             ["new and est are never set together."],
         ),
-        ("dump-groups", "groups", "OpenFlow groups: 6.", []),
         ("acl-log", "acl_log", "Packets logged by ACLs: 4, of which 4 refused.", []),
     ],
 )
@@ -56,15 +55,6 @@ def test_a_policy_of_another_network_has_no_use_in_kube_ovn() -> None:
         explain_text(flow.format(match)).sections[0] for match in ('inport == "x"', "ip4.dst == 10.0.0.0/8")
     ]
     assert [bool(each.content[0].use) for each in told] == [False, True]
-
-
-def test_groups_are_no_flows() -> None:
-    (section,) = explain_text((STATES / "dump-groups.txt").read_text()).sections
-    assert section.kind == "state"
-    assert "group 6: load balancing to [fd00:10:16::4]:53, [fd00:10:16::5]:53" in section.content.rows
-    assert explained(" group_id=9,type=select\n").problems == [
-        "Group 9 has no bucket: packets sent to it are dropped."
-    ]
 
 
 def test_chinese_has_every_phrase() -> None:

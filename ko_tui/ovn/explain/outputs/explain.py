@@ -1,4 +1,4 @@
-"""Explain a log, Kubernetes events, OpenFlow groups or a ``ct_state``: a summary, what looks wrong, then each row."""
+"""Explain a log, Kubernetes events or a ``ct_state``: a summary, what looks wrong, then each row."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from ko_tui.ovn.explain.clues import topic_of
 from ko_tui.ovn.explain.logs.messages import plain_messages
 from ko_tui.ovn.explain.logs.other_lines import OtherLines
-from ko_tui.ovn.explain.outputs import ct_state, events, groups, kubernetes_events
+from ko_tui.ovn.explain.outputs import ct_state, events, kubernetes_events
 from ko_tui.ovn.explain.outputs.fragments import explain_fragment
 from ko_tui.ovn.explain.outputs.model import ExplainedState, ToolOutput
 from ko_tui.ovn.output.sections import sections
@@ -18,7 +18,6 @@ from ko_tui.ovn.output.sections import sections
 EXPLAINERS: dict[str, Callable[[ToolOutput], ExplainedState | None]] = {
     "ct_state": ct_state.explain_ct_state,
     "events": kubernetes_events.explain_events,
-    "groups": groups.explain_groups,
     "log": events.explain_pasted_log,
 }
 MAX_SEARCHED = 50_000  # characters at the end of a text of no known kind
