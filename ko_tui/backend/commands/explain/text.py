@@ -60,13 +60,10 @@ class ExplainContext(Struct, frozen=True):
     )  # by the addresses, ports, UUIDs and cookies
 
 
-def explain_text(text: str, context: ExplainContext | None = None, command: str = "") -> ExplainResult:
-    """Explain each output within a text. Raises UsageError for truncated JSON.
-
-    ``command`` is the command that printed it, for outputs without a shell prompt above them.
-    """
+def explain_text(text: str, context: ExplainContext | None = None) -> ExplainResult:
+    """Explain each output within a text. Raises UsageError for truncated JSON."""
     context = context or ExplainContext()
-    if not command and (expression := explain_if_expression(text, context.version or DEFAULT)):
+    if expression := explain_if_expression(text, context.version or DEFAULT):
         return expression
     outputs = split_outputs(text)
     is_diff = diff_sides(text) is not None
@@ -74,8 +71,7 @@ def explain_text(text: str, context: ExplainContext | None = None, command: str 
         context = replace(context, version=_common_release(outputs))
     explained: list[ExplainedSection] = []
     skipped: list[Finding] = []
-    for kind, output in outputs:
-        section = replace(output, command=output.command or command)
+    for kind, section in outputs:
         content = _explain_output(kind, section, context)
         skipped += _skipped_text(kind, section, content)
         if kind and content:

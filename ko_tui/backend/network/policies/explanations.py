@@ -33,10 +33,6 @@ _MISMATCHES = {
     ("ingress", "unnamed peer"): N_("Ingress rule {number} allows {ports} only from {peers}."),
     ("egress", "unnamed peer"): N_("Egress rule {number} allows {ports} only to {peers}."),
 }
-_ALLOWS = {
-    "ingress": N_("Ingress rule {number} allows {ports} from {peers}."),
-    "egress": N_("Egress rule {number} allows {ports} to {peers}."),
-}
 _DENIES = {
     "ingress": N_("Ingress rule {number} denies {ports} from {peers}."),
     "egress": N_("Egress rule {number} denies {ports} to {peers}."),
