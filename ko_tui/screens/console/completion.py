@@ -41,7 +41,7 @@ _TAKES_BRIDGE = frozenset({"list-ports", "list-ifaces", "port-to-br", "get-contr
 _TAKES_DATAPATH = regex(r"^(ls|lr|lsp|lrp|acl|qos|lflow)-|dump-flows$|count-flows$|show$")
 
 CompletionNames = Mapping[str, Sequence[str]]
-"""The names under "node", "datapath" and "bridge NODE" that have been read so far."""
+"""The names under "node" and "datapath" that have been read so far."""
 Suggestion = tuple[str, str]
 """A completed text, and a word for its kind."""
 
@@ -55,14 +55,6 @@ def complete_tool_call(text: str, names: CompletionNames) -> list[Suggestion]:
     if not before:
         candidates.append((WATCH, N_("repeat a command")))
     return [(" ".join([*prefix, *words, word]), kind) for word, kind in candidates if _completes(word, last)]
-
-
-def typed_node(text: str) -> str:
-    """Return the node in a line, once a space follows it; "" for a tool that needs none."""
-    words = text.split(" ")[:-1]
-    if words[:1] == [WATCH]:
-        words = words[1:]
-    return words[1] if len(words) > 1 and _needs_node(words[0]) else ""
 
 
 def output_language(words: Sequence[str]) -> Syntax:
@@ -95,19 +87,18 @@ def _next_words(words: Sequence[str], names: CompletionNames) -> list[Suggestion
     if tool not in TOOLS:
         return []
     if not _needs_node(tool):
-        return _database_words(tool, _operands(args), names, bridges=())
+        return _database_words(tool, _operands(args), names)
     if not args:
         return _of_kind("node", names.get("node", ()))
     node, *args = args
-    bridges = names.get(f"bridge {node}", (BRIDGE,))
     if tool == "vsctl":
-        return _database_words(tool, _operands(args), names, bridges)
+        return _database_words(tool, _operands(args), names)
     if tool == "appctl":
-        return _appctl_words(args, bridges)
+        return _appctl_words(args)
     operands = _operands(args)
     if not operands:
         return _of_kind("command", sorted(COMMANDS[TOOLS[tool].program]))
-    return _of_kind("bridge", bridges) if tool == "ofctl" and len(operands) == 1 else []
+    return [(BRIDGE, "bridge")] if tool == "ofctl" and len(operands) == 1 else []
 
 
 def _operands(args: Sequence[str]) -> list[str]:
@@ -115,7 +106,7 @@ def _operands(args: Sequence[str]) -> list[str]:
     return [arg for arg in args if not arg.startswith("-")]
 
 
-def _appctl_words(args: Sequence[str], bridges: Sequence[str]) -> list[Suggestion]:
+def _appctl_words(args: Sequence[str]) -> list[Suggestion]:
     daemon = _DEFAULT_DAEMON
     if "-t" in args:
         position = args.index("-t")
@@ -126,12 +117,10 @@ def _appctl_words(args: Sequence[str], bridges: Sequence[str]) -> list[Suggestio
     operands = _operands(args)
     if not operands:
         return [("-t", N_("another daemon")), *_of_kind("command", sorted(APPCTL.get(daemon, ())))]
-    return _of_kind("bridge", bridges) if len(operands) == 1 and daemon == _DEFAULT_DAEMON else []
+    return [(BRIDGE, "bridge")] if len(operands) == 1 and daemon == _DEFAULT_DAEMON else []
 
 
-def _database_words(
-    tool: str, operands: Sequence[str], names: CompletionNames, bridges: Sequence[str]
-) -> list[Suggestion]:
+def _database_words(tool: str, operands: Sequence[str], names: CompletionNames) -> list[Suggestion]:
     """Return the next words for a tool that works on a database, such as nbctl or vsctl."""
     if not operands:
         commands = _of_kind("command", sorted(CTL[TOOLS[tool].program]))
@@ -142,7 +131,7 @@ def _database_words(
     if args:
         return []
     if tool == "vsctl":
-        return _of_kind("bridge", bridges) if command in _TAKES_BRIDGE else []
+        return [(BRIDGE, "bridge")] if command in _TAKES_BRIDGE else []
     return (
         _of_kind(N_("switch or router"), names.get("datapath", ())) if _TAKES_DATAPATH.search(command) else []
     )

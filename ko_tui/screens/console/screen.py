@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from functools import cached_property, partial
+from functools import cached_property
 from typing import TYPE_CHECKING, ClassVar
 
 from textual import on
 from textual.binding import Binding
 from textual.widget import Widget
 
-from ko_tui.backend.access.cluster.tool_calls import prepare_call
-from ko_tui.backend.commands.ko.tools.run import run_tool
 from ko_tui.render.lines import Piece
-from ko_tui.screens.console.completion import BRIDGE, complete_tool_call, typed_node
+from ko_tui.screens.console.completion import complete_tool_call
 from ko_tui.screens.console.runner import ToolRunner
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.prompt.completion_names import request_names
@@ -26,8 +24,7 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
+    pass
 
 SIGN = "> "
 WELCOME = (
@@ -104,22 +101,7 @@ class ConsoleScreen(BaseScreen):
     def _complete(self, text: str) -> list[tuple[str, str]]:
         if not text and self.last:
             return []  # the output needs the room
-        self._load_bridges(typed_node(text))
         return complete_tool_call(text, self.ko.completion_names)
-
-    def _load_bridges(self, node: str) -> None:
-        """Read the bridges of a node for completion, once."""
-        names = self.ko.completion_names
-        key = f"bridge {node}"
-        if node not in names.get("node", ()) or key in names:
-            return
-        names[key] = [BRIDGE]  # OVN's integration bridge always exists
-
-        def offer(bridges: list[str]) -> None:
-            names[key] = bridges or [BRIDGE]
-            self.prompt.offer_again()
-
-        self.run_task(key, partial(_list_bridges, node), offer)
 
     @on(PromptLine.Changed)
     def _switch_tab(self, event: PromptLine.Changed) -> None:
@@ -180,8 +162,3 @@ class ConsoleScreen(BaseScreen):
 
     def raw_text(self) -> tuple[str, str]:
         return self.view.as_text(), "plain"
-
-
-def _list_bridges(node: str, session: Cluster, cancel: Cancel) -> list[str]:
-    run = run_tool(session, prepare_call(["vsctl", node, "list-br"]), cancel=cancel)
-    return run.stdout.split() if run.exit_code == 0 else []
