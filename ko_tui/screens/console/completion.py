@@ -90,7 +90,7 @@ def _next_words(words: Sequence[str], names: CompletionNames) -> list[Suggestion
         return _database_words(tool, _operands(args), names)
     if not args:
         return _of_kind("node", names.get("node", ()))
-    node, *args = args
+    args = args[1:]
     if tool == "vsctl":
         return _database_words(tool, _operands(args), names)
     if tool == "appctl":

@@ -14,7 +14,7 @@ from textual.events import Hide
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.render.lines import plain
-from ko_tui.screens.console.completion import complete_tool_call, typed_node
+from ko_tui.screens.console.completion import complete_tool_call
 from ko_tui.screens.frame.tasks import Progress, TaskError, TaskResult
 from ko_tui.widgets.prompt import PromptLine
 from tests.integration.screens.conftest import Driven, Running
@@ -26,7 +26,6 @@ from tests.support.saved import open_model
 KNOWN = {
     "node": ["worker", "worker2"],
     "datapath": ["ovn-default"],
-    "bridge worker": ["br-int", "br-provider"],
 }
 
 
@@ -239,10 +238,10 @@ async def test_a_command_that_hangs_can_be_stopped(running: Running) -> None:
         ("watch sb", ["watch sbctl"]),
         ("vsctl w", ["vsctl worker", "vsctl worker2"]),
         ("ofctl worker dump-fl", ["ofctl worker dump-flows"]),
-        ("ofctl worker dump-flows br-p", ["ofctl worker dump-flows br-provider"]),
+        ("ofctl worker dump-flows br", ["ofctl worker dump-flows br-int"]),
         (
             "vsctl worker list-ports ",
-            ["vsctl worker list-ports br-int", "vsctl worker list-ports br-provider"],
+            ["vsctl worker list-ports br-int"],
         ),
         ("nbctl list Logical_Switch_", ["nbctl list Logical_Switch_Port"]),
         ("nbctl find ACL prio", ["nbctl find ACL priority="]),
@@ -258,11 +257,6 @@ def test_completion(typed: str, offered: list[str]) -> None:
     found = [text for text, _ in complete_tool_call(typed, KNOWN)]
     assert set(offered) <= set(found) if offered else not found
     assert all(set(typed.split(" ")[:-1]) <= set(text.split(" ")) for text in found), "nothing typed is lost"
-
-
-def test_the_node_of_a_line_is_known_once_it_is_whole() -> None:
-    assert typed_node("watch ofctl worker dump-flows br") == "worker"
-    assert typed_node("ofctl work") == "" and typed_node("nbctl show x") == "" and typed_node("") == ""
 
 
 async def test_tab_goes_through_what_is_offered(running: Running) -> None:
