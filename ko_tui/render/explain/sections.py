@@ -65,7 +65,7 @@ def skipped_notes(result: ExplainResult) -> list[str]:
 
 
 def section_lines(result: ExplainResult, width: int, *, everything: bool = False) -> Iterator[Line]:
-    """Yield each output for ``width`` cells. ``everything`` adds the tables without effect, and their purposes."""
+    """Yield each output for ``width`` cells. ``everything`` adds paths, actions, and the purposes of tables."""
     for finding in result.findings:
         if finding.key == DESTINATION:
             yield from text_lines(finding.title, tone="strong")

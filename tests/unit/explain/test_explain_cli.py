@@ -75,8 +75,8 @@ def test_a_trace_is_explained(explain):
 def test_everything_can_be_shown(explain):
     text = traces("25.03.3")["trace-svc-dns-udp"]
     _, out, _ = explain("--all", given=text)
-    assert "more table(s)" not in out
-    assert "Kube-OVN: One flow per" in out
+    assert "\nPath\n" in out and "\nStages\n" in out
+    assert "\nPath\n" not in explain(given=text)[1]
 
 
 @pytest.mark.sweep

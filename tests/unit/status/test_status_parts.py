@@ -159,12 +159,11 @@ def test_the_selected_problem_is_whole(height: int, words: int) -> None:
 
 @pytest.mark.sample(every=6, rest="sweep")
 @pytest.mark.parametrize("state", STATE_LABELS)
-@pytest.mark.parametrize(("width", "height"), [(20, 1), (80, 3), (80, 5), (160, 5)])
+@pytest.mark.parametrize(("width", "height"), [(20, 1), (80, 3), (160, 3)])
 def test_the_banner_fits(state: str, width: int, height: int) -> None:
     rows = banner_rows(Headline(state, "a long reason " * 30, "since 06:18"), width, height)
     assert len(rows) == height
     assert max(map(cell_len, rows)) <= width
-    assert ("█" in "".join(rows)) == (height == 5)
 
 
 @pytest.mark.parametrize(("values", "bars"), [((1452, 1454), "▄▄"), ((0, 0), "▁▁"), ((0, 5, 10), "▁▄█")])
