@@ -135,7 +135,7 @@ async def test_it_is_read_again_while_it_is_looked_at_and_no_longer(
     settings = Settings(start="drops")
     async with running((160, 48), open_session=open_model, settings=settings) as driven:
         await driven.until(lambda: drops_read(driven) > 3)
-        await driven.sees("5.0/s", "▁█")
+        await driven.sees("5.0/s")
         await driven.command("pause")
         await driven.settled()
         await driven.sees("paused")

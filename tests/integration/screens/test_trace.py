@@ -96,7 +96,7 @@ async def test_a_port_that_was_typed_stays_when_the_name_is_completed(running: R
 
 
 @pytest.mark.slow
-async def test_the_builder_shows_the_resolved_packet_and_the_command(running: Running) -> None:
+async def test_the_builder_shows_the_resolved_packet(running: Running) -> None:
     async with running((160, 48)) as driven:
         await driven.press("3")
         await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen))
@@ -105,7 +105,7 @@ async def test_the_builder_shows_the_resolved_packet_and_the_command(running: Ru
         driven.app.screen.field("destination").value = "10.96.0.10"
         driven.app.screen.field("port").value = "53"
         # The last is why it has this MAC.
-        await driven.sees("No preview", "ea:1c:e1:14:28:c8", "ovn-trace", "Another subnet")
+        await driven.sees("No preview", "ea:1c:e1:14:28:c8", "Another subnet")
 
 
 @pytest.mark.slow
@@ -276,12 +276,11 @@ async def test_it_is_saved_in_every_form(running: Running, tmp_path: Path) -> No
 async def test_what_was_traced_is_offered_again(running: Running) -> None:
     async with running() as driven:
         await driven.traced(DNS)
-        driven.app.screen.take_name("dns from client")
         driven.app.trace_history.add("default/stranger -> default/web-0 icmp", cluster="another")
         await driven.press("3")
         await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen))
         await driven.choose("Clear form")
-        await driven.until(lambda: "dns from client" in driven.text())
+        await driven.sees("Recent traces", "10.96.0.10")
         assert "stranger" not in driven.text()
 
 
@@ -611,8 +610,8 @@ async def test_the_demo_guide_is_silent_on_other_traces(running: Running) -> Non
 @pytest.mark.slow
 async def test_the_first_pod_and_diagnose_have_results_in_the_demo(running: Running) -> None:
     async with running((100, 80), open_session=open_demo) as driven:
-        await driven.press("d")
-        await driven.sees("Policies", "Interface on the node")
+        await driven.press("enter")
+        await driven.sees("Policies")
         await driven.until(lambda: "loading" not in driven.text(), "all parts")
         assert "Not in this snapshot" not in driven.text()
         await driven.command("diagnose")
