@@ -280,7 +280,7 @@ async def test_what_was_traced_is_offered_again(running: Running) -> None:
         await driven.press("3")
         await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen))
         await driven.choose("Clear form")
-        await driven.sees("Recent traces", "10.96.0.10")
+        await driven.sees("Recent traces", f"{CLIENT} -> ")
         assert "stranger" not in driven.text()
 
 
