@@ -17,6 +17,7 @@ from ko_tui.screens.registry import commands_here
 from ko_tui.widgets.commands import EVERYWHERE, Command
 from ko_tui.widgets.form import Field
 from ko_tui.widgets.line_view import MOVES
+from ko_tui.widgets.prompt import PromptLine
 from tests.integration.screens.conftest import ALL_POD_STATES, DEADLINE, Driven
 from tests.integration.screens.crawler.reading import read_view
 from tests.integration.screens.crawler.view import View
@@ -43,6 +44,8 @@ class Program:
         """Return the steps that the screen offers: its keys, then its words after ``:``."""
         if self.view.focus in self.view.fields:  # letters are text here
             return [NEW_DESTINATION, "enter"] if "destination" in self.view.fields else []
+        if any(prompt.sign for prompt in self._app.screen.query(PromptLine)):  # and here
+            return []
         active = self._app.screen.active_bindings
         keys, words = [], []
         for command in self.commands():
