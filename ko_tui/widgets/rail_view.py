@@ -13,13 +13,16 @@ from textual import events
 from textual.message import Message
 from textual.strip import Strip
 
+from ko_tui.ovn.effects import Part
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.trace.rail import RailRow
+from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, cut, plain, sized_line
 from ko_tui.render.trace.fork import fork_line
-from ko_tui.render.trace.rail import table_name
+from ko_tui.render.trace.rail import UNCUT, is_effect_cut, table_name
 from ko_tui.render.trace.watches import Watch
 from ko_tui.render.trace.whole_path import path_line
+from ko_tui.texts.i18n import tr
 from ko_tui.widgets.commands import Command, bindings
 from ko_tui.widgets.line_view import MOVES, LineView, paint_line
 
@@ -33,7 +36,6 @@ _SIDEWAYS = ("list.left", "list.right")
 _KEYS = tuple(move for move in MOVES if move.id not in _SIDEWAYS)
 CARD_ROWS = 3  # of an open stage
 RULE_CARD_ROWS = 7  # the same with its rivals
-UNCUT = 1000  # cells of a row that is searched or copied
 
 
 class RailView(LineView, inherit_bindings=False):
@@ -151,12 +153,20 @@ class RailView(LineView, inherit_bindings=False):
         if row.kind == "fork":
             return fork_line(self._fork[row.stage], self.keys.get("fork", ""), width)
         if self.followed and row.kind == "stage" and (use := self.followed.uses.get(row.stage)):
-            use = cut(use, width // 2)
-            margin = cell_len(use) + 2
-            line = path_line(self.rail, row, width, self.keys, margin)
-            return [*sized_line(line, width - margin), ("  ", ""), (use, "marked")]
+            return self._line_with_use(row, use, width)
+        if row.step and row.step.part is Part.PROBE and row.step.text in self.rail.result.headline:
+            row = replace(row, step=replace(row.step, text=tr("see the verdict")))
         is_open = self.opens_rows and index == self.cursor  # its card has the registers
         return path_line(self.rail, row, width, self.keys, registers=not (is_open or self.followed))
+
+    def _line_with_use(self, row: RailRow, use: str, width: int) -> Line:
+        """Return a stage with its use of the followed register. A long effect leaves it a word or a sign."""
+        for note in (cut(use, width // 2), use.partition(" ")[0], glyphs().filled):
+            margin = cell_len(note) + 1
+            line = path_line(self.rail, row, width, self.keys, margin)
+            if not is_effect_cut(self.rail.stages[row.stage], line):
+                break
+        return [*sized_line(line, width - margin), (" ", ""), (note, "marked")]
 
     def row_at(self, y: int) -> int | None:
         below = y + round(self.scroll_y) - self.cursor - 1

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from ko_tui.backend.paths.connection.rows import WholePath
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.render.lines import Line, text_lines
+from ko_tui.render.trace.rail import UNCUT, is_effect_cut
 from ko_tui.render.trace.verdict import outcome_line, verdict_line
 from ko_tui.render.trace.whole_path import path_line
 from ko_tui.texts.i18n import tr
@@ -35,5 +36,10 @@ def preview_lines(
         lines += text_lines(
             tr("Based on flows only. Enter also checks nodes, other endpoints and the reply."), tone="dim"
         )
-    lines += [path_line(path, row, width, keys) for row in path.request.rows(Weight.MAJOR)]
+    for row in path.request.rows(Weight.MAJOR):
+        line = path_line(path, row, width, keys)
+        is_cut = row.kind == "stage" and is_effect_cut(path.stages[row.stage], line)
+        lines.append(
+            path_line(path, row, UNCUT, keys, registers=False) if is_cut else line
+        )  # the pane folds it
     return lines

@@ -32,6 +32,7 @@ TABLE_CELLS = 15  # for the title of a table
 NAME_CELLS = 19  # for OVN's name of it; a longer one moves the rest of its row
 NAMES_FROM = 70  # cells of a row that has room for OVN's names
 MAX_CELLS = 120  # of a printed row
+UNCUT = 1000  # cells of a row that is searched, copied or folded
 CARD_INDENT = 7
 MAX_RESERVED_CELLS = 16  # that a long effect leaves to the registers
 MIN_NOTE_CELLS = 20  # of a note that is cut
