@@ -16,14 +16,14 @@ from ko_tui.render.columns import Column
 from ko_tui.render.database_log import log_caveats, moment_text
 from ko_tui.screens.frame.prompt.words import split_filter, split_words
 from ko_tui.screens.frame.screen_query import run_query
-from ko_tui.screens.frame.table import DetailsScreen, filter_command, pane_command
+from ko_tui.screens.frame.table import TableScreen, filter_command
 from ko_tui.screens.frame.timeline import TimeLine
 from ko_tui.texts.i18n import N_, join, plural, tr
 from ko_tui.util.clock import now
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets.commands import Command, object_command
+from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.shortcuts import Shortcut
-from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
@@ -35,7 +35,7 @@ RELOAD_SECONDS = 5.0  # the age from which the list is read again when it is ope
 HEADING = N_("Changes, newest first")
 
 
-class ChangesScreen(DetailsScreen["ObjectChange"]):
+class ChangesScreen(TableScreen["ObjectChange"]):
     """A row for each changed object. With ``subject``, a pod or Service, it opens over Pods and shows only that."""
 
     mode = "changes"
@@ -51,13 +51,12 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
             action="pods",
         ),
         object_command("changes"),
-        pane_command("changes"),
         filter_command("changes"),
     )
 
     def __init__(self, subject: str = "", selected: ObjectChange | None = None) -> None:
         super().__init__()
-        self._selected = selected  # whose details it opens with
+        self._selected = selected  # the cursor starts on it
         self._opened_from_pods = bool(subject)
         if self._opened_from_pods:
             self.mode = "pods"  # keeps the Pods tab highlighted
@@ -82,7 +81,7 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
             ),
             Column(N_("BY"), lambda row: "; ".join(row.by).replace("ovn-nbctl ", ""), "dim", 8, 40, rank=6),
         ]
-        return self.panes(TimeLine(*columns), SidePane(id="details", title=tr("Details")), HEADING)
+        yield ListPanel(TimeLine(*columns), title=HEADING)
 
     def crumbs(self) -> Sequence[str]:
         return (self.subject,) if self._opened_from_pods else (self._args(),)
@@ -112,7 +111,7 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         """Show all changes again before leaving the screen."""
         if self._selected is not None:
             await self.navigator.back()
-        elif not self._opened_from_pods and self._args() and not (self.pane.display or self.came_from):
+        elif not self._opened_from_pods and self._args() and not self.came_from:
             self.apply_args("")
         else:
             await super().action_back()
@@ -129,41 +128,23 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         if self.subject and not self._opened_from_pods:
             self.table.empty = tr("No changes affect {name}.", name=self.subject)
         self.table.show(rows, follow=True)
-        if self.subject and rows:
-            self.pane.display = True
         count = plural(len(rows), "{count:,} change", "{count:,} changes", none="no changes")
         since = moment_text(result.log.history.since, result.now)
         self.mark_loaded(tr("{count} since {time}", count=count, time=since))
-        self.show_details()
         if selected is not None:
-            self.open_details_of(lambda row: (row.first, row.object) == (selected.first, selected.object))
+            keys = ((row.first, row.object) for row in self.table.shown())
+            wanted = (selected.first, selected.object)
+            self.table.move_to(next((index for index, key in enumerate(keys) if key == wanted), 0))
         if caveats := log_caveats(result.log, result.now):
             self.notices.warn(join(" ", caveats))
-
-    def show_details(self) -> None:
-        change = self.table.current
-        if not self.pane.display or change is None or self._loaded is None:
-            self.pane.show_titled(())
-            return
-        self.pane.show_titled(detail_lines(change, self._loaded.now), stay=True)
-
-    def hints(self) -> Sequence[tuple[str, str]]:
-        return (
-            (("enter", tr("object")),)
-            if self.pane.display and self.focused is self.table
-            else super().hints()
-        )
 
     def on_screen_resume(self) -> None:
         if self.session and self.session.live and 0 < self.taken_at < now() - RELOAD_SECONDS:
             self.load()
 
-    def activate_line(self) -> None:
-        """Open the details of a change, and from there its object."""
-        if self.pane.display:
-            self.inspector.action_object()
-        else:
-            super().activate_line()
+    def open_row(self, row: ObjectChange) -> None:
+        if self._loaded is not None:
+            self.show_text(tr("Details"), lines=detail_lines(row, self._loaded.now))
 
     def action_pods(self) -> None:
         self.shows_pods = not self.shows_pods

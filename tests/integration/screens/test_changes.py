@@ -28,7 +28,7 @@ def open_with_history() -> Cluster:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("size", [(80, 24), (160, 48)])
-@drives("go.changes", "changes.unfold", "changes.pane", "changes.filter", "changes.object")
+@drives("go.changes", "changes.unfold", "changes.filter", "changes.object")
 async def test_changes_with_their_details(running: Running, size: tuple[int, int]) -> None:
     async with running(size, open_session=open_with_history) as driven:
         await driven.command("changes")
@@ -37,11 +37,8 @@ async def test_changes_with_their_details(running: Running, size: tuple[int, int
         await driven.type("8080")
         await driven.press("enter", "enter")
         await driven.sees("ingress rule 1 now allows TCP 8080, no longer TCP 80")
-        await driven.press("down")
-        assert driven.app.screen.pane.display, "the details follow the cursor"
-        await driven.press("tab", "escape", "escape")
-        assert not driven.app.screen.pane.display
-        await driven.press("up", "o")
+        assert "CHANGE" not in driven.text(), "the details replace the row"
+        await driven.press("escape", "o")
         await driven.sees("kind: NetworkPolicy")
         await driven.press("escape", "escape", "z")
         await driven.sees("job-1")
