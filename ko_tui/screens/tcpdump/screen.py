@@ -174,7 +174,8 @@ class TcpdumpScreen(FormScreen):
         self.field("endpoint").input.focus()
 
     async def action_back(self) -> None:
-        if isinstance(self.focused, FieldInput):
+        """Leave a field for the packets; before the first capture, return to where the form was opened from."""
+        if isinstance(self.focused, FieldInput) and (self._capture or not self.came_from):
             self.choices.display = False
             self.view.focus()
         else:
