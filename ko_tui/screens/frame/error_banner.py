@@ -39,7 +39,7 @@ class ErrorBanner:
         """Show an error. ``retry_in`` is the number of seconds after which the caller retries by itself."""
         self.error = error
         self._disproved = None
-        paragraphs = [tr("{title}.", title=error.title), error.what, error.next_step, tr("Press r to retry.")]
+        paragraphs = [error.what, error.next_step, tr("Press r to retry.")]
         self._details_shown = self._screen.show_load_error([tr(text) for text in paragraphs if text])
         self._stop_countdown()
         self._caller_retries = bool(retry_in)

@@ -60,7 +60,9 @@ class NodeLogsScreen(TextScreen):
 
     def body(self) -> Iterable[Widget]:
         yield from super().body()
-        yield SidePane(id="meaning", title=tr("Explanation"))
+        pane = SidePane(id="meaning", title=tr("Explanation"))
+        pane.display = False
+        yield pane
 
     def crumbs(self) -> Sequence[str]:
         return (tr("logs"), self.node.partition("\n")[0])

@@ -345,7 +345,7 @@ class SnapshotSource:
         saved = self._runs.get((pod, PREVIOUS_LOGS if previous else LOGS))
         if saved is None or self.archive is None:
             raise NotInSnapshotError(
-                tr("Logs of {pod} are not in this snapshot.", pod=pod), tr("Read them on the live cluster.")
+                tr("The logs of {pod} were not recorded.", pod=pod), tr("Read them on the live cluster.")
             )
         lines = self.archive.read(saved.out).splitlines(keepends=True)
         return b"".join(lines[-tail:])
