@@ -14,6 +14,7 @@ from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
     from ko_tui.backend.commands.why.sources import PortRow, SourceRow, SourcesResult
+    from ko_tui.backend.model.finding import Finding
     from ko_tui.backend.paths.connection.summary import ConnectionSummary
     from ko_tui.render.page import Page
 
@@ -55,8 +56,14 @@ def _counts(results: Sequence[ConnectionSummary]) -> str:
     return with_unknown(summary, unknown, len(results))
 
 
-def source_lines(results: Sequence[SourceRow], port: str = "", *, lists_all: bool) -> list[Line]:
-    """Return the summary for a port, then each group with the names of its first sources, or of all."""
+def source_lines(
+    results: Sequence[SourceRow], port: str = "", causes: Sequence[Finding] = (), *, lists_all: bool
+) -> list[Line]:
+    """Return the summary for a port, then each group with the names of its first sources, or of all.
+
+    ``causes`` are shown above it, and are not repeated.
+    """
+    stated = {_sentence(cause.title): tr("Cause: see above.") for cause in causes}
     max_names = len(results) if lists_all else _MAX_NAMED_SOURCES
     groups: dict[tuple[Piece, str], list[SourceRow]] = {}
     for row in sorted(results, key=lambda row: (bool(row.summary.works), row.summary.is_separate)):
@@ -67,7 +74,8 @@ def source_lines(results: Sequence[SourceRow], port: str = "", *, lists_all: boo
         names = ", ".join(result.source.display_key for result in group[:max_names])
         omitted = len(group) - max_names
         more = tr(" and {count} more (--all)", count=omitted) if omitted > 0 else ""
-        lines += [[outcome, (f"  {len(group):,}  ", "strong"), (visible(_sentence(reason)), "")]]
+        text = stated.get(_sentence(reason), _sentence(reason))
+        lines += [[outcome, (f"  {len(group):,}  ", "strong"), (visible(text), "")]]
         lines.append([(f"  {visible(names)}{more}", "dim")])
     return lines
 

@@ -37,6 +37,9 @@ from ko_tui.render.status.signs import sign
 from ko_tui.render.trace.command import render_trace
 from ko_tui.render.whois import whois_lines
 from ko_tui.texts.i18n import english, tr
+from ko_tui.util.regex import regex
+
+_SENTENCE_START = regex(r"(?<=\.) |(?<=。)(?=.)")
 
 
 def render_why(result: WhyResult, query: Why, page: Page) -> Iterator[Block]:
@@ -73,7 +76,7 @@ def _checks(result: WhyResult, query: Why, page: Page, messages: Sequence[Line])
                 if is_of_problem(finding) or finding.key in ("unread", *VIEW_KEYS)
             ]
             sources = [
-                *source_lines(result.sources, result.port, lists_all=query.all),
+                *source_lines(result.sources, result.port, causes, lists_all=query.all),
                 *port_lines(result.other_ports),
                 *trace_advice(result, words, page),
             ]
@@ -121,7 +124,7 @@ def _report(
         for step in result.checks
         if RANK[step.severity] < RANK[Severity.INFO] and step.key != PATH_NOT_CHECKED
     ]
-    steps = [step for step in result.checks if step not in problems]
+    steps = list(_with_causes_once(step for step in result.checks if step not in problems))
     problems = list(_without_repeats(problems, result.title))
     fault = next(iter(problems or [step for step in steps if step.severity is Severity.INFO]), None)
     if fault and (title := _joined_title(result, fault)):
@@ -148,6 +151,17 @@ def _without_repeats(problems: Sequence[Finding], headline: str) -> Iterator[Fin
         yield replace(problem, evidence=evidence, effect="" if problem.effect in effects else problem.effect)
         effects.add(problem.effect)
         quoted = quoted or problem.evidence
+
+
+def _with_causes_once(steps: Iterable[Finding]) -> Iterator[Finding]:
+    """Yield the steps. A note with the same cause as an earlier one has only the sentences that are new."""
+    said: set[str] = set()
+    for step in steps:
+        sentences = _SENTENCE_START.split(step.evidence) if step.severity is Severity.INFO else []
+        new = [sentence for sentence in sentences if sentence not in said]
+        is_repeated = step.evidence and sentences[:1] != new[:1]
+        yield replace(step, evidence=" ".join([tr("Same cause."), *new])) if is_repeated else step
+        said.update(sentences)
 
 
 def _joined_title(result: ReportResult, fault: Finding) -> str:
