@@ -85,6 +85,11 @@ class DetailsScreen(TableScreen[R]):
         """Whether the pane is below the table, as it is on a narrow terminal and for a short table."""
         return self.has_class("-narrow") or self.has_class("-stacked")
 
+    @property
+    def is_pane_open(self) -> bool:
+        """Whether the user has opened the pane, so that Esc closes it."""
+        return self.pane.display
+
     def share_height(self) -> None:
         """Give a stacked pane the lines that the table does not need."""
         is_open = self.pane.display
@@ -111,7 +116,7 @@ class DetailsScreen(TableScreen[R]):
         self.call_after_refresh(self.share_height)
 
     def activate_line(self) -> None:
-        if self.pane.display:
+        if self.is_pane_open:
             self.pane.focus()
         elif self.selected_row() is not None:
             self.open_pane()
@@ -133,7 +138,7 @@ class DetailsScreen(TableScreen[R]):
         self.table.keep_cursor_in_sight()
 
     def action_other_pane(self) -> None:
-        if self.pane.display:
+        if self.is_pane_open:
             (self.table if self.focused is self.pane else self.pane).focus()
         elif self.selected_row() is not None:
             self.open_pane()
@@ -141,7 +146,7 @@ class DetailsScreen(TableScreen[R]):
     async def action_back(self) -> None:
         if self.focused is self.pane:
             self.table.focus()
-        elif self.pane.display:
+        elif self.is_pane_open:
             self.close_pane()
         else:
             await super().action_back()

@@ -57,7 +57,12 @@ class RowWriter:
         columns = dict(zip(self._widths, self._writer.columns(end), strict=True))
         for name in self.cell_names:
             width = self._widths[CELL_TITLES[name]]
-            columns[CELL_TITLES[name]] = _cell(cell_of(state, name), width, is_selected=name == selected)
+            text, tone = cell_of(state, name)
+            piece = (
+                cut(text, width - 2, middle=True),
+                tone,
+            )  # as other names; this keeps the number of policies
+            columns[CELL_TITLES[name]] = _cell(piece, width, is_selected=name == selected)
         if self._span and not (state and state.cells):
             width = sum(self._widths[title] for title in self._span)
             columns |= dict.fromkeys(self._span, ())

@@ -10,6 +10,7 @@ from textual.timer import Timer
 from textual.widget import Widget
 
 from ko_tui.errors import KoError
+from ko_tui.render.endpoint import state_piece
 from ko_tui.render.lines import Piece
 from ko_tui.screens.frame.demo_guide import FIRST_POD, show_hint
 from ko_tui.screens.frame.links import object_of_endpoint
@@ -141,6 +142,10 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         if group := self.table.current_group:
             action = N_("fold") if group.is_open else N_("unfold")
         return (("enter", tr(action)), ("← →", tr("cell")))
+
+    @property
+    def is_pane_open(self) -> bool:
+        return self._is_card_open or bool(self.table.cell)
 
     def share_height(self) -> None:
         """Leave it to the style sheet: the card is below the list, and as high as its text."""
@@ -360,16 +365,18 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         self._describe_rows()
 
     def show_details(self) -> None:
-        """Show the reason for the selected cell in the card, or else the current row if the card was opened."""
+        """Show the reason for the selected cell in the card, or else the opened row, or else the row's problem."""
         table = self.table
         row = table.current
         state = self.states.get(row.key) if row is not None else None
         card = self.query_one(EndpointDetails)
-        card.display = self._is_card_open or bool(table.cell)
+        card.display = self.is_pane_open or bool(state and state.cells and state.has_problem)
         if group := table.current_group:
             card.show_sentence(group.title, group_sentence(group, table.cell))
         elif row and state and table.cell in state.cells:
             card.show_sentence(row.display_key, cell_sentence(state, table.cell))
+        elif row and state and not self.is_pane_open:
+            card.show_sentence(row.display_key, [state_piece(state.state)])
         else:
             card.show_endpoint(row, state.state if state else None)
         if (hints := self.hints()) != self._hints:

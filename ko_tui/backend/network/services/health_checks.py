@@ -36,7 +36,7 @@ class Offline(Problem, frozen=True):
     verdict = Effect.STOPS
     title = N_("OVN's health check has removed endpoints of svc/{name}: {addresses}")
     many = N_("OVN's health checks have removed endpoints of {count} Services")
-    brief = N_("endpoints fail OVN's health check")
+    brief = N_("health check fails")
     advice = N_(
         "Check that these pods accept connections from the health check (src_ip): ko-tui sbctl find "
         "Service_Monitor status=offline"
