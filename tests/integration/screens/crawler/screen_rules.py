@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from tests.integration.screens.crawler.view import Finding, Pane, View
 
@@ -20,6 +20,7 @@ DECIDES = re.compile(
 FOLDED = re.compile(r"(\d+)(?: \w+){0,3} folded|\[\w\] (?:show )?(\d+)|(\d+) [\w ]+ \(z\)")
 TOTAL = re.compile(r"(?<!of )(?<![\d,])(\d+) (stages|rules)\b")  # a row may stand for several flows
 STAGE_ROW = re.compile(r"^\W*\d+ +l[rs]_(in|out)_")
+SECTION = re.compile(r"^[├╎] (\w+)")
 FOLD_ROW = re.compile(r"^\W*(?:[\w ,-]+: )?(\d+) (?:more |other )?(?:stage|flow|rule)s?\b")
 CLAUSE_END = re.compile(r"[.:;] | · |\s{2,}|\.$")
 CLAUSE_WORDS = 4
@@ -88,12 +89,21 @@ def totals(view: View) -> Iterator[Finding]:
         stated = FOLDED.search(pane.label)
         folded = int(stated[stated.lastindex or 0]) if stated else sum(folds)
         if total[2] == "stages":
-            shown = sum(bool(STAGE_ROW.match(line)) for line in pane.lines)
+            shown = sum(bool(STAGE_ROW.match(line)) for line in _without_openflow(pane.lines))
         else:
             shown = sum(bool(re.match(r"\s*\d", line)) for line in pane.lines) - len(folds)
         if shown > 0 and shown + folded != int(total[1]):
             text = f"{total[0]}, but {shown} shown and {folded} folded"
             yield Finding("counts", "shown plus folded is not the total", _where(view, pane), text)
+
+
+def _without_openflow(lines: Sequence[str]) -> Iterator[str]:
+    """Yield the lines of a path without its OpenFlow tables, which have the names of stages."""
+    section = ""
+    for line in lines:
+        section = heading[1] if (heading := SECTION.match(line)) else section
+        if section != "OpenFlow":
+            yield line
 
 
 def _clauses(row: str) -> Iterator[str]:
