@@ -13,6 +13,7 @@ from unittest.mock import patch
 from ko_tui.app import KoTuiApp
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.config import Settings
+from ko_tui.screens.frame.content import ContentScreen
 from ko_tui.screens.registry import commands_here
 from ko_tui.widgets.commands import EVERYWHERE, Command
 from ko_tui.widgets.form import Field
@@ -92,6 +93,8 @@ class Program:
     def _is_quiet(self) -> bool:
         screen = self._app.screen
         if not screen.is_mounted or self._app.key_order.busy or getattr(screen, "tasks", None):
+            return False
+        if isinstance(screen, ContentScreen) and not screen.load_started:
             return False
         if screen._layout_required or screen._repaint_required or screen._callbacks or screen._dirty_widgets:
             return False
