@@ -21,6 +21,7 @@ from textual.drivers.linux_driver import LinuxDriver
 from textual.events import Key, Mount
 from textual.message import Message
 from textual.screen import Screen
+from textual.timer import Timer, TimerCallback
 from textual.widget import MountError, Widget
 from textual.worker import WorkerFailed
 
@@ -137,6 +138,21 @@ class CompatApp(App[int], inherit_bindings=False):
 
 class CompatScreen(Screen[Any]):
     """A screen that is styled only once when it opens, and tolerates missing widgets while it closes."""
+
+    def set_timer(
+        self,
+        delay: float,
+        callback: TimerCallback | None = None,
+        *,
+        name: str | None = None,
+        pause: bool = False,
+    ) -> Timer:
+        """Call back once. Textual would drop the call if the process stalls for ``delay`` as the timer starts."""
+        timer = super().set_timer(delay, callback, name=name, pause=True)
+        timer._skip = False
+        if not pause:
+            timer.resume()
+        return timer
 
     def _post_register(self, app: App[Any]) -> None:
         super()._post_register(app)

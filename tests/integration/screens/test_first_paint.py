@@ -17,6 +17,7 @@ from textual.css.stylesheet import Stylesheet
 
 from ko_tui.app import KoTuiApp
 from ko_tui.config import Settings
+from ko_tui.screens.frame.app.timing import Timing
 from ko_tui.screens.status.screen import StatusScreen
 from ko_tui.widgets.prompt import PromptLine
 from tests.integration.screens.conftest import Driven
@@ -136,3 +137,9 @@ async def test_keys_pressed_before_the_first_paint_are_not_lost(early: str) -> N
         await driven.until(lambda: prompt.sign == sign, f"a prompt with {sign}")
         typed = early.replace("l\x7f", "").replace("c\x7f", "").rpartition(sign)[2]
         await driven.until(lambda: prompt.field.value == typed, f"{typed!r} behind {sign}")
+
+
+async def test_the_first_load_starts_although_its_timer_is_overdue() -> None:
+    app = KoTuiApp(open_recorded, timing=Timing(first_paint=1e-9))
+    async with app.run_test() as pilot:
+        await Driven(app, pilot, []).until(lambda: app.screen.load_started)
