@@ -176,7 +176,7 @@ async def test_details_come_part_by_part_and_errors_stand_in_their_place(running
         await driven.press("tab")
         assert driven.app.focused is driven.app.screen.query_one("#details")
         await driven.press("tab", "escape")
-        await driven.until(lambda: not driven.app.screen.query_one("#details").display)
+        await driven.until(lambda: not driven.app.screen.is_pane_open)
 
 
 @pytest.mark.slow

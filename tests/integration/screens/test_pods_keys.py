@@ -24,7 +24,7 @@ async def test_pods_details_open_get_the_focus_and_close(running: Running) -> No
         await driven.press("escape")
         assert isinstance(driven.app.focused, LineView) and pane.display
         await driven.press("escape")
-        await driven.until(lambda: not pane.display)
+        await driven.until(lambda: not driven.app.screen.is_pane_open)
 
 
 @drives("pods.problems")
