@@ -66,7 +66,7 @@ class ContentScreen(WorkerScreen):
             view.lines_changed()
             return True
         if isinstance(view, TextView) and not self.taken_at:
-            view.show_lines(paragraph_lines(paragraphs), fold=True)
+            view.show_lines(paragraph_lines(paragraphs), stay=True, fold=True)
             return True
         return False
 
