@@ -21,7 +21,7 @@ from ko_tui.render.trace.stage_card import (
     stage_entries,
     stage_title,
 )
-from ko_tui.render.trace.whole_path import lookup_lines, row_card
+from ko_tui.render.trace.whole_path import row_card
 from ko_tui.texts.i18n import tr
 from ko_tui.widgets.panel import Group, Panel
 from ko_tui.widgets.rail_view import RailView
@@ -117,7 +117,11 @@ class TraceView(Group):
         view = self.rail_view
         row = plain(view.line(view.cursor)) if view.opens_rows else ""
         _, lookup = view.rail.table_at(view.current_row) or (None, None)
-        card = lookup_lines(lookup) if lookup and view.opens_rows else self.step_card()[1]
+        card = self.step_card()[1]
+        if (
+            lookup and view.opens_rows
+        ):  # the title of its table, or else how it differs from the logical flows
+            card = card[2:] if lookup.fit in ("other-flow", "follows", "parts") else card[:1]
         lines = (line for line in card if plain(line) not in row)
         rows = [row for line in lines for row in fold(line, size.width, hanging=2)]
         return squeezed([rows], size.width, size.height // 2 if view.opens_rows else size.height)

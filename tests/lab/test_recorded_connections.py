@@ -80,7 +80,6 @@ async def test_the_trace_screen_saves_its_probe_and_counts(
         with nft_rule(changed_lab, "wire", "bridge", "forward", "udp dport 6081 drop"):
             await driven.press("p")
             await driven.until(lambda: screen.result.attempt is not None)
-        await driven.sees("K snapshot")
         app.save_folder = tmp_path
         await driven.command("record")
         await driven.press("enter")

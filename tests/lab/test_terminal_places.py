@@ -14,14 +14,14 @@ pytestmark = [pytest.mark.e2e, pytest.mark.lab, needs_tmux]
 
 
 @pytest.mark.slow
-def test_the_reply_is_one_key_away(running_lab: RunningLab, tmp_path: Path) -> None:
+def test_the_reply_is_traced_on_request(running_lab: RunningLab, tmp_path: Path) -> None:
     with Terminal(PROGRAM, tmp_path, width=160, height=48, environment=running_lab.environment()) as terminal:
         terminal.wait("Dropping now")
         terminal.keys(":")
         terminal.type("trace default/client default/web-1 tcp 8080")
         terminal.keys("Enter")
         terminal.wait("Allowed: No fault up to default/web-1", "● default/client")
-        terminal.keys("b")
+        terminal.keys(":reply", "Enter")
         terminal.wait("OVN forwards it to default/client", "reply")
 
 

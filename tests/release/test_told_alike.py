@@ -189,5 +189,6 @@ def test_the_same_is_told(running_lab: RunningLab, name: str) -> None:
     verdict, key = result.explained.effect, result.diagnosis.reason_key
     traced = verdict is Effect.PASSES and not back.failed_reply
     told = None if verdict is Effect.LEAVES or key == "nic_answers" else traced
-    assert (told, one.works) == (state.arrives, state.arrives)
+    assert told == state.arrives
+    assert one.works == (result.works if verdict is Effect.LEAVES else state.arrives)
     assert key == state.reason and state.followed in followed

@@ -80,16 +80,6 @@ def row_card(path: WholePath, row: RailRow, keys: Mapping[str, str]) -> tuple[st
     return step_title(step), step_card(step, advice)
 
 
-def lookup_lines(lookup: TableLookup) -> list[Line]:
-    """Return the match and the actions of the OpenFlow flow that a packet takes."""
-    if lookup.rule.no_match:
-        return []
-    return [
-        highlight(one_line(openflow.lookup_match(lookup)), "match"),
-        highlight(one_line(",".join(lookup.rule.actions)), "openflow"),
-    ]
-
-
 def _row_line(path: WholePath, row: RailRow, width: int, margin: int, *, registers: bool) -> Line:
     signs = glyphs()
     if row.table and (table := path.table_at(row)):

@@ -18,12 +18,12 @@ REGULAR, BOLD = (ImageFont.truetype(f"DejaVuSansMono{style}.ttf", 15) for style 
 
 ANIMATION = (
     Step("ko-tui --demo", (), "2 problems"),
-    Step("2: the pods, and what each can reach", ("2",), "NAMESPACE"),
+    Step("2: the pods, and what each can reach", ("2", "/server", "Enter"), "NAMESPACE"),
     Step("t: trace from the selected pod", ("t",), "[default/server", 1.5),
     Step("Type the destination", ("prod/api",), "[prod/api", 1.5),
     Step("The preview shows the verdict", ("Enter",), "prod/np1", 2),
     Step("Enter: the path, and the rule that drops the packet", ("Enter",), "reg8", 5),
-    Step("w: the flows that lost, and the clause that failed", ("w",), "Lost", 5),
+    Step("w: the flows that lost, and the clause that failed", ("w",), "takes it", 5),
     Step("Enter: a packet that takes this flow, and where the two diverge", ("Enter",), "Allowed", 6),
 )
 TUTORIAL = (

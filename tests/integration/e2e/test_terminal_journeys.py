@@ -41,5 +41,5 @@ def test_the_language_is_a_setting(tmp_path: Path) -> None:
 def test_what_is_wrong_stays_in_sight_while_status_is_watched(tmp_path: Path) -> None:
     """On a terminal that has no room for all of it, its end is left out and not its beginning."""
     with Terminal([*PROGRAM, "--demo", "status", "--watch"], tmp_path, height=15) as terminal:
-        lines = terminal.wait("why vpc2/tenant-b", "web-0 cannot reach DNS", "more lines").splitlines()
+        lines = terminal.wait("iface-id=tenant-b.vpc2", "web-0 cannot reach DNS", "more lines").splitlines()
         assert "demo.kosnap: critical" in lines[0]

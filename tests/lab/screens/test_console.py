@@ -13,7 +13,7 @@ from tests.support.lab.running import RunningLab
 
 
 @pytest.mark.lab
-async def test_on_the_real_cluster_bridges_are_offered_and_output_comes(
+async def test_on_the_real_cluster_the_bridge_is_offered_and_output_comes(
     running: Running, running_lab: RunningLab
 ) -> None:
     options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin")
@@ -23,7 +23,7 @@ async def test_on_the_real_cluster_bridges_are_offered_and_output_comes(
         await driven.until(lambda: driven.app.completion_names.get("node"))
         await driven.until(lambda: driven.app.screen.query_one(PromptLine).sign)
         await driven.paste("ofctl kube-ovn-worker dump-flows ")
-        await driven.sees("br-provider", "br-int")
+        await driven.sees("br-int")
         await driven.paste("br-int")
         await driven.press("enter")
         await driven.sees("cookie=0x", " lines")

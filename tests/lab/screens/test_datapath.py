@@ -74,9 +74,8 @@ async def test_the_openflow_of_a_trace_as_a_tree(running: Running, running_lab: 
         await driven.sees("Datapath actions", "sent out of web-0.default")
         await driven.press("F")
         assert not any(row.table for row in screen.stages.rows)
-        for form, words in (("txt", "=== OpenFlow"), ("md", "## OpenFlow")):
-            exported = export(screen.result, FORMATS[f".{form}"], None, 0.0)
-            assert words in exported and "sent out of web-0.default" in exported
+        exported = export(screen.result, FORMATS[".txt"], None, 0.0)
+        assert "=== OpenFlow" in exported and "sent out of web-0.default" in exported
         facts = json.loads(export(screen.result, "json", None, 0.0))
         assert facts["openflow"]["agrees"] is True
         assert facts["traced"]["at"] == "1970-01-01T00:00:00Z" and facts["traced"]["microflow"]

@@ -135,7 +135,7 @@ async def test_an_acl_that_drops_all_dns_is_critical_within_a_refresh(
         def is_critical() -> bool:
             screen = driven.app.screen
             checks = screen.health.connections.checks if screen.health.connections else ()
-            lost = {failure.pod for check in checks if check.target == "dns" for failure in check.failures}
+            lost = {pod for check in checks if check.target == "dns" for pod in check.failures}
             # The lab's web-0 has no DNS from the start.
             return "default/client" in lost and screen.model.headline().state == "critical"
 
