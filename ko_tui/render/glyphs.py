@@ -21,7 +21,6 @@ class Glyphs(NamedTuple):
     arrow: str = "→"
     left: str = "←"
     filled: str = "●"
-    hollow: str = "○"
     dashed: str = "╎"
     crumb: str = "›"
     open: str = "▾"
@@ -32,7 +31,6 @@ class Glyphs(NamedTuple):
     down: str = "│"
     corner: str = "└"
     tee: str = "├"
-    heavy: str = "━"
     alike: str = "═"
     head: str = "▶"
     ellipsis: str = "…"
@@ -44,8 +42,8 @@ ASCII = Glyphs(
     diamond="#", allowed=">", blocked="/",
     ok="+", bad="X", warn="!", unknown="?", changed="*", dot="-", arrow="->", crumb=">", open="v", closed=">",
     bullet="*", line="-", down="|", corner="`", tee="|",
-    alike="=", left="<-", filled="@", hollow="o", dashed=":",
-    heavy="=", head=">", ellipsis="..", spark="_.-=+*#@",
+    alike="=", left="<-", filled="@", dashed=":",
+    head=">", ellipsis="..", spark="_.-=+*#@",
 )  # fmt: skip
 ASCII_SIGNS = str.maketrans(
     {

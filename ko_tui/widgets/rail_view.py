@@ -34,8 +34,7 @@ if TYPE_CHECKING:
 
 _SIDEWAYS = ("list.left", "list.right")
 _KEYS = tuple(move for move in MOVES if move.id not in _SIDEWAYS)
-CARD_ROWS = 3  # of an open stage
-RULE_CARD_ROWS = 7  # the same with its rivals
+RIVAL_ROWS = 5  # of a card
 
 
 class RailView(LineView, inherit_bindings=False):
@@ -64,7 +63,7 @@ class RailView(LineView, inherit_bindings=False):
         self._card: Sequence[Line] = ()
         self._fork: dict[int, StagePair] = {}  # from the previous trace, by the stage that its row precedes
         self._first = -1  # the stage that the cursor started on
-        self._card_rows = CARD_ROWS  # that the folded rows leave free
+        self._card_rows: int | None = None  # that the folded rows leave free; None before the first card
 
     def show(self, rail: WholePath, comparison: TraceComparison | None = None, flow: str = "") -> None:
         """Show a rail, with its fork from the first trace of a ``comparison``.
@@ -85,7 +84,7 @@ class RailView(LineView, inherit_bindings=False):
         chosen = (index for index, stage in enumerate(rail.stages) if flow and stage.stage.uuid == flow)
         row = next((RailRow("stage", index) for index in chosen), rail.deciding_row())
         self._first = row.stage
-        self._card_rows = RULE_CARD_ROWS if rail.stages and rail.is_decided_by_rule(row.stage) else CARD_ROWS
+        self._card_rows = None
         self._list_rows(row)
 
     def extend(self, rail: WholePath, row: RailRow | None = None) -> None:
@@ -101,10 +100,15 @@ class RailView(LineView, inherit_bindings=False):
         return not self.screen.has_class("-wide")
 
     def show_card(self, card: Sequence[Line]) -> None:
-        """Show lines below the row under the cursor. If they leave room, more stages fill it, and stay."""
-        awaits_rivals = self._card_rows == RULE_CARD_ROWS and self.current_number == self._first
-        if self.opens_rows and self.size and len(card) < self._card_rows and not awaits_rivals:
-            self._card_rows = len(card)
+        """Show lines below the row under the cursor.
+
+        The folded rows leave room for the first card. If a later one is shorter, more stages fill that room, and stay.
+        """
+        rows = len(card) if self._card_rows is None else min(len(card), self._card_rows)
+        if card and self.current_number == self._first and self.rail.is_decided_by_rule(self._first):
+            rows = self._card_rows or len(card) + RIVAL_ROWS  # they come later
+        if self.opens_rows and self.size and rows != self._card_rows:
+            self._card_rows = rows
             self._refit(self.current_row)
         if card or self._card:
             self._card = card
@@ -200,6 +204,7 @@ class RailView(LineView, inherit_bindings=False):
         was_searching = bool(self.filter.text)
         found = super().set_filter(text)
         if was_searching != bool(text):
+            self.followed = None
             self._refit(self.current_row)
             self.search()
         return found
@@ -293,7 +298,7 @@ class RailView(LineView, inherit_bindings=False):
     def _fitting_rows(self, needed: set[int], wanted: RailRow) -> list[RailRow]:
         """Return all rows, or else the ``needed`` stages and the ``wanted`` one, and the weightiest that fit."""
         rail = self.rail
-        room = self.page - len(self._fork) - (self._card_rows if self.opens_rows else 0)
+        room = self.page - len(self._fork) - (self._card_rows or 0) * self.opens_rows
         rows = rail.rows(Weight.IDLE, is_unfolded=True)
         if self.is_unfolded or self.filter.text or len(rows) <= room:
             return rows

@@ -24,7 +24,7 @@ from ko_tui.render.trace.stage_card import (
 from ko_tui.render.trace.whole_path import row_card
 from ko_tui.texts.i18n import tr
 from ko_tui.widgets.panel import Group, Panel
-from ko_tui.widgets.rail_view import RailView
+from ko_tui.widgets.rail_view import RIVAL_ROWS, RailView
 from ko_tui.widgets.sized_text import SizedText
 
 if TYPE_CHECKING:
@@ -32,7 +32,6 @@ if TYPE_CHECKING:
     from ko_tui.render.trace.rivals import ShownRivals
 
 STATE_FROM = 30  # rows from which the packet and the registers have a panel of their own
-RIVAL_ROWS = 5  # that a card leaves to the rivals
 
 
 class TraceView(Group):

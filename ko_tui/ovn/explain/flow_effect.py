@@ -66,7 +66,8 @@ def _packet_effect(flow: Flow, actions: Sequence[Action], context: MatchContext)
     verdict = verdict_of(flow.stage, flow.actions, context.version)
     is_applied_later = holds_acls(flow.stage) and flow.stage.endswith("_eval")
     if verdict in ("drop", "reject") and not is_applied_later:
-        return StageEffect(verdict, text_for(f"effect.{verdict}"), kind="drop")
+        key = "general.denied" if verdict == "drop" and holds_acls(flow.stage) else verdict
+        return StageEffect(verdict, text_for(f"effect.{key}"), kind="drop")
     return next(filter(None, (_action_effect(action, context) for action in actions)), None)
 
 

@@ -155,7 +155,7 @@ def _content_lines(
     lines: Iterable[Line]
     match section.content:
         case ExplainedTrace() as trace:  # it names its objects itself
-            return iter(explained_trace_lines(trace, width, everything=everything))
+            return iter(explained_trace_lines(trace, width))
         case list() as flows:
             lines = (line for flow in flows for line in flow_lines(flow, everything=everything))
         case ExplainedState() as state:

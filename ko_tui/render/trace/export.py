@@ -63,7 +63,7 @@ def summary_lines(result: Connection) -> list[str]:
 
 def as_text(result: Connection, origin: str = "") -> str:
     """Return the summary, all stages and the commands as plain text. ``origin`` is from :func:`describe_origin`."""
-    lines = trace_lines(result.explained, 120, everything=True)
+    lines = trace_lines(result.explained, 120)
     lines += _reply_and_counts(result)
     if result.datapath is not None:
         lines += [BLANK, [("=== OpenFlow", "")], BLANK, *datapath_lines(result.datapath)]
@@ -78,7 +78,7 @@ def _reply_and_counts(result: Connection) -> list[Line]:
         lines += [
             BLANK,
             [(f"=== {tr('reply')}", "")],
-            *trace_lines(worded(reply.flows, reply.diagnosis, reply.end), 120, everything=True),
+            *trace_lines(worded(reply.flows, reply.diagnosis, reply.end), 120),
         ]
     if result.counts:
         lines += [BLANK, *point_lines(result.counts)]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from itertools import groupby, zip_longest
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
@@ -25,13 +25,6 @@ MAX_FIELDS = 4
 _LEAD = 2  # cells for the sign of a row
 
 
-class ForkRow(NamedTuple):
-    """A line, and the pair of stages that begins on it."""
-
-    line: Line
-    pair: StagePair | None = None
-
-
 def comparison_lines(
     comparison: TraceComparison, names: Sequence[str], width: int, traces: Sequence[Connection] = ()
 ) -> list[Line]:
@@ -40,7 +33,7 @@ def comparison_lines(
     return [
         *fork_head(comparison, names, verdicts, width),
         BLANK,
-        *(row.line for row in fork_rows(comparison, width)),
+        *fork_rows(comparison, width),
     ]
 
 
@@ -89,7 +82,7 @@ def fork_line(fork: StagePair, key: str, width: int) -> Line:
     return spread(line, (tr("[{key}] show both", key=key), "dim"), width)
 
 
-def fork_rows(comparison: TraceComparison, width: int, *, is_unfolded: bool = False) -> Iterator[ForkRow]:
+def fork_rows(comparison: TraceComparison, width: int, *, is_unfolded: bool = False) -> Iterator[Line]:
     """Yield the fork and the later decisions that differ, each below its pipeline, and count the stages between."""
 
     def is_shown(item: tuple[PipelinePair, StagePair]) -> bool:
@@ -104,13 +97,12 @@ def fork_rows(comparison: TraceComparison, width: int, *, is_unfolded: bool = Fa
     headed = None
     for shown, run in groupby(items, key=is_shown):
         if not shown:
-            yield ForkRow(_folded_line([pair for _, pair in run], width, is_first=headed is None))
+            yield _folded_line([pair for _, pair in run], width, is_first=headed is None)
             continue
         for pipeline, pair in run:
             if pipeline is not headed:
-                yield ForkRow(_heading(headed := pipeline, width))
-            first, *others = _pair_lines(pipeline, pair, width, signs.get(pair))
-            yield from (ForkRow(first, pair), *map(ForkRow, others))
+                yield _heading(headed := pipeline, width)
+            yield from _pair_lines(pipeline, pair, width, signs.get(pair))
 
 
 def side_by_side(

@@ -111,7 +111,7 @@ def _endpoint_lines(result: Connection, width: int, keys: Mapping[str, str]) -> 
     if not result.endpoints:
         return []
     place = f"{result.shown + 1}/{len(result.paths)} "
-    hint = f"  {place}{keys.get('next-endpoint', '')} {tr('next')}"
+    hint = f"  {place}{keys.get('next-endpoint', '')} {tr('next endpoint')}"
     room = width - cell_len(hint) - 3
     items = [_endpoint_pieces(result, path, path.endpoint) for path in result.paths if path.endpoint]
     pieces = _window(items, result.shown, room)

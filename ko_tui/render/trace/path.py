@@ -7,15 +7,12 @@ from collections.abc import Iterator, Sequence
 from msgspec.structs import replace
 from rich.cells import cell_len
 
-from ko_tui.ovn.effects import Part
 from ko_tui.ovn.explain.model import ExplainedTrace, Waypoint
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, Tone, cut
-from ko_tui.render.trace.steps import step_lines
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import one_line
 
-MIN_CHAIN_NAME = 10
 _ENDINGS = {"drop": N_("DROPPED"), "reply": N_("answered"), "controller": N_("to controller")}
 _TONES: dict[str, Tone] = {
     "drop": "bad",
@@ -50,17 +47,6 @@ def path_lines(trace: ExplainedTrace, width: int) -> list[Line]:
     return picture(hops, width, nodes=ending.nodes, is_underlay=ending.is_underlay)
 
 
-def whole_path_lines(trace: ExplainedTrace, width: int) -> list[Line]:
-    """Return the picture of a path, and its steps outside of OVN. A last hop whose kernel drops it is marked."""
-    hops = without_repeated_notes(trace.hops, trace.headline)
-    places = {
-        step.place for step in trace.steps if step.stops and step.place and step.part is not Part.SOCKET
-    }
-    if hops and hops[-1].label in places:
-        hops[-1] = replace(hops[-1], kind="drop", note="")
-    return [*picture(hops, width, nodes=trace.nodes, is_underlay=trace.is_underlay), *step_lines(trace.steps)]
-
-
 def without_repeated_notes(hops: Sequence[Waypoint], headline: str) -> list[Waypoint]:
     """Return the hops without the notes that are already on the screen, in the headline or in their own names."""
     return [
@@ -70,11 +56,9 @@ def without_repeated_notes(hops: Sequence[Waypoint], headline: str) -> list[Wayp
 
 
 def _chain_lines(hops: Sequence[Waypoint], width: int) -> list[Line]:
-    """Return the names with arrows between them, cut to fit one row, or in several rows if that is not enough."""
+    """Return the names with arrows between them, in as many rows as they need."""
     arrow = f" {glyphs().line}{glyphs().head} "
-    room = width - 2 - len(arrow) * (len(hops) - 1) - 2 * sum(hop.kind in _BRACKETS for hop in hops)
-    sizes = _shrink([cell_len(_label(hop)) for hop in hops], room, MIN_CHAIN_NAME)
-    first, *others = (_chain_link(hop, size) for hop, size in zip(hops, sizes, strict=True))
+    first, *others = (_chain_link(hop, width - len(arrow) - 4) for hop in hops)
     rows: list[list[Piece]] = [[(" ", ""), first]]
     used = 1 + cell_len(first[0])
     for link in others:
@@ -90,14 +74,6 @@ def _chain_lines(hops: Sequence[Waypoint], width: int) -> list[Line]:
 def _chain_link(hop: Waypoint, size: int) -> Piece:
     opening, closing = _BRACKETS.get(hop.kind, ("", ""))
     return f"{opening}{cut(_label(hop), size, middle=True)}{closing}", _tone(hop)
-
-
-def _shrink(sizes: Sequence[int], room: int, minimum: int) -> list[int]:
-    """Reduce the largest sizes until their sum fits into ``room``, but none below ``minimum``."""
-    sizes = list(sizes)
-    while sum(sizes) > room and max(sizes) > minimum:
-        sizes[sizes.index(max(sizes))] -= 1
-    return sizes
 
 
 def _node_lines(nodes: Sequence[str], is_underlay: bool) -> list[Line]:

@@ -7,14 +7,12 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rich.cells import cell_len
 
-from ko_tui.ovn.explain.rules import rule_match
 from ko_tui.render.flows.traffic import nodes_read_text, rate_text
 from ko_tui.render.folding import fold
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
-from ko_tui.render.highlight import highlight
 from ko_tui.render.lines import Line, Tone, padded, plain, section
 from ko_tui.render.trace.rail import spread
-from ko_tui.render.trace.stage_card import LABEL_CELLS, squeezed
+from ko_tui.render.trace.stage_card import LABEL_CELLS, match_line, squeezed
 from ko_tui.texts.i18n import N_, join, plural, tr
 from ko_tui.util.escaping import one_line
 
@@ -22,7 +20,6 @@ if TYPE_CHECKING:
     from ko_tui.backend.model.flows.counts import FlowCounts
     from ko_tui.backend.paths.debugger.rivals import ListedFlow, TableFlows
 
-_VERDICTS = {"allow": N_("allow"), "drop": N_("drop"), "reject": N_("reject")}
 _STANDINGS = {"wins": N_("Won"), "ties": N_("Tied")}
 MAX_UNASKED = 3  # rivals
 NEAR = 0.5  # by how much more a further rival may miss than the first
@@ -84,7 +81,7 @@ class ShownRivals(NamedTuple):
         traffic = _traffic(flow, self.counts) if is_own else ""
         first, *rows = fold(title, width - cell_len(traffic) - 2, hanging=LABEL_CELLS)
         details: list[Line] = [[(one_line(join("; ", flow.reasons)), "")]] if flow.reasons else []
-        if with_match and plain(match := _match(flow)) not in "".join(flow.reasons):
+        if with_match and plain(match := match_line(flow.stage, is_short=True)) not in "".join(flow.reasons):
             details.append(match)
         for detail in details:
             rows += fold([(" " * LABEL_CELLS, ""), *detail], width, hanging=LABEL_CELLS)
@@ -105,8 +102,7 @@ def why_not_lines(tables: Sequence[TableFlows], width: int) -> Iterator[Line]:
 def _title(flow: ListedFlow, table: str, *, is_selected: bool) -> Line:
     """Return ``Lost   3001 allow  prod/np1``, with the name of a ``table`` before the priority."""
     label = tr(_STANDINGS.get(flow.rival.standing, N_("Lost")))
-    action = tr("next") if flow.stage.quiet else flow.stage.effect.text
-    action = tr(_VERDICTS[flow.verdict]) if flow.verdict else adapt_glyphs(one_line(action))
+    action = adapt_glyphs(one_line(flow.stage.effect.text))
     owners = [each.owner or each for each in flow.stage.objects[:1]]
     tone: Tone = "" if flow.reasons else "strong"
     return [
@@ -124,13 +120,6 @@ def _title(flow: ListedFlow, table: str, *, is_selected: bool) -> Line:
             if owner.path not in action
         ),
     ]
-
-
-def _match(flow: ListedFlow) -> Line:
-    stage = flow.stage.stage
-    if stage.match == "1":
-        return [(tr("any packet"), "")]
-    return highlight(one_line(rule_match(stage.name, stage.match)), "match")
 
 
 def _traffic(flow: ListedFlow, counts: FlowCounts | None) -> str:

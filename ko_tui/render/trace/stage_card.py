@@ -13,6 +13,7 @@ from ko_tui.ovn.explain.dataflow import OUTPORT, find_setter, values_first
 from ko_tui.ovn.explain.labels import object_label, port_label
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.objects import ObjectNames, owner_label
+from ko_tui.ovn.explain.rules import rule_match
 from ko_tui.render.flows.logical import priority_label
 from ko_tui.render.folding import fold, with_ellipsis
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
@@ -88,7 +89,7 @@ def stage_entries(stages: Sequence[ExplainedStage], index: int, selected: str = 
     priority: Piece = (f"  {priority_label(stage.stage.priority)}", "dim")
     return StageEntries(
         table=_table_entry(stage),
-        flow=[CardEntry(tr("Match"), [[*_match(stage), priority]]), *action, owner],
+        flow=[CardEntry(tr("Match"), [[*match_line(stage), priority]]), *action, owner],
         reads=CardEntry(tr("Reads"), read_items(stages, index, selected)),
         writes=[
             CardEntry(tr("Sets"), [register_pieces(register, selected) for register in values_first(stage)]),
@@ -106,7 +107,7 @@ def printed_card(stage: ExplainedStage, width: int, *, with_effect: bool) -> lis
         entries.append(CardEntry(tr("Effect"), [[(one_line(stage.effect.text), "")]]))
     if stage.effect.weight is Weight.MAJOR:
         priority = text_lines(priority_label(stage.stage.priority), tone="dim")
-        entries.append(CardEntry(tr("Match"), [_match(stage), *priority]))
+        entries.append(CardEntry(tr("Match"), [match_line(stage), *priority]))
         entries.append(CardEntry(tr("Note"), text_lines(*stage.assumptions, tone="dim")))
     entries.append(CardEntry(tr("Sets"), [register_pieces(register, "") for register in values_first(stage)]))
     entries += [CardEntry(tr("Packet"), changed_fields(stage)), _owner_entry(stage)]
@@ -180,12 +181,15 @@ def _table_entry(stage: ExplainedStage) -> CardEntry:
     return CardEntry(tr("Table"), [[(summary, "")]])
 
 
-def _match(stage: ExplainedStage) -> Line:
+def match_line(stage: ExplainedStage, *, is_short: bool = False) -> Line:
+    """Return the match of a flow. A short one lacks the terms that ovn-northd adds to an ACL."""
     if stage.stage.no_match:
         return [(tr("No flow of this table matched"), "bad")]
     if stage.stage.match == "1":
         return [(tr("any packet"), "")]
-    return highlight(one_line(stage.stage.match), "match")
+    return highlight(
+        one_line(rule_match(stage.stage.name, stage.stage.match) if is_short else stage.stage.match), "match"
+    )
 
 
 def _flow_entries(stage: ExplainedStage) -> Iterator[CardEntry]:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 from rich.cells import cell_len
 
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.ovn.effects import Part
 from ko_tui.render import openflow
 from ko_tui.render.glyphs import glyphs
@@ -97,8 +98,11 @@ def _row_line(path: WholePath, row: RailRow, width: int, margin: int, *, registe
         point = path.result.counts[row.point]
         node = tr("on {node}", node=point.node)
         return spread([(f"{signs.dashed} {_point_name(point)}", "accent")], (node, "dim"), width - margin)
-    if row.kind == "sender" and path.is_lost_at_sender:
-        return [outcome_sign(path.result.outcome), *row_line(path.request, row, width, margin)[1:]]
+    if row.kind in ("sender", "receiver") and row.kind == path.failing_end:
+        return [
+            outcome_sign(Outcome.of(False, is_by_policy=path.result.outcome is Outcome.BLOCKED)),
+            *row_line(path.request, row, width, margin)[1:],
+        ]
     rail, index = path.locate(row.stage)
     return row_line(rail, replace(row, stage=index), width, margin, registers=registers)
 
@@ -113,8 +117,7 @@ def _summary_line(path: WholePath, width: int) -> Line:
     names = f" {signs.crumb} ".join(
         name for name, _ in groupby(rail.stages[index].datapath for index in rail.path)
     )
-    template = N_("{count} stages, allowed") if path.reply else N_("{count} stages, not reached")
-    note = tr(template, count=len(rail.path))
+    note = tr("allowed") if path.reply else tr("not reached")
     names = cut(one_line(names), width - cell_len(note) - 4, middle=True)
     return spread([(f"{signs.tee} ", "dim"), (names, "head" if path.reply else "dim")], (note, "dim"), width)
 

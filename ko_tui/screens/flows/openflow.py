@@ -151,6 +151,8 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
                 )
                 screen.mode = self.mode
                 screen.transient = True
+                screen.stage = self.browser.table.stage if self.browser.table else ""
+                screen.only_drops = self.only_drops
                 self.app.push_screen(screen)
             else:
                 self.notices.explain_key(tr("This is the only node."))

@@ -16,7 +16,7 @@ GUIDED_REGISTER = "reg0[15]"
 Step = Literal["status", "pods", "form", "trace", "rivals", "register", "flows"]
 _HINTS: dict[Step, str] = {
     "status": N_("Follow the first problem. Press 2 to see its pod."),
-    "pods": N_("tenant-b is selected. Press Enter for details, T to trace to it."),
+    "pods": N_("On vpc2/tenant-b, press Enter for details, then T to trace to it."),
     "form": N_("Type tenant-a as the sender, and press Enter twice."),
     "trace": N_("It fails at the last stage. Press w: did a rule drop it?"),
     "rivals": N_("No: a drop needs reg0[15]=1. Press Esc, ↑ and → to follow it."),

@@ -16,17 +16,18 @@ from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.debugger.fork import compare_connections, trace_beside
 from ko_tui.backend.paths.trace.request import parse_other
 from ko_tui.ovn.explain.trace.comparison import TraceComparison
+from ko_tui.render.folding import FRAME
 from ko_tui.render.lines import plain
-from ko_tui.render.trace.fork import comparison_lines, fork_head
+from ko_tui.render.trace.fork import comparison_lines, fork_head, fork_rows
 from ko_tui.render.trace.verdict import outcome_line
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.screen_query import TaskFrontend
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.content import content
-from ko_tui.widgets.fork_view import ForkView
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.shortcuts import Shortcut
+from ko_tui.widgets.text_view import TextView
 
 COPY_WIDTH = 100  # cells
 
@@ -64,11 +65,11 @@ class ForkScreen(BaseScreen):
         super().__init__()
         self.fork = fork
         self._names = names or [each.plan.request.line() for each in (fork.a, fork.b)]
-        self.pairs = ForkView(fork.comparison)
+        self._is_unfolded = fork.comparison.same
 
     def body(self) -> Iterable[Widget]:
         yield Static(id="fork-head", markup=False)
-        yield Panel(self.pairs, title=tr("Paths"), id="fork-panel")
+        yield Panel(TextView(id="fork"), title=tr("Paths"), id="fork-panel")
 
     def load(self, *, fresh: bool = False) -> None:
         self.mark_loaded("", self.taken_at or None)
@@ -79,9 +80,12 @@ class ForkScreen(BaseScreen):
         self.query_one("#fork-head", Static).update(
             content(fork_head(comparison, self._names, verdicts, self.app.size.width - 4))
         )
+        rows = fork_rows(comparison, self.app.size.width - FRAME - 1, is_unfolded=self._is_unfolded)
+        self.view.show_lines(list(rows))
 
     def action_unfold(self) -> None:
-        self.pairs.toggle_folding()
+        self._is_unfolded = not self._is_unfolded
+        self.on_resize()
 
     def action_path(self) -> None:
         self.app.pop_screen()

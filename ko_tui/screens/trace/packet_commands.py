@@ -54,9 +54,11 @@ class PacketCommands:
 
     def action_swap(self) -> None:
         """Trace a new connection in the other direction, with the same protocol and port."""
-        result = self._screen.result
-        request = result.plan.request
-        swapped = replace(request, source=request.destination, destination=request.source)
-        self._screen.open_other(
-            lambda _: replace(swapped, backend="", hostname="", src_ip="", src_mac="", dst_mac="")
-        )
+        request = self._screen.result.plan.request
+        if not request.is_ordinary:  # such as a reply
+            self._screen.notices.warn(
+                tr("Only the first packet of a connection can be swapped. Press e to edit this one.")
+            )
+            return
+        ends = {"source": request.destination, "destination": request.source}
+        self._screen.open_other(lambda _: replace(request, **ends, backend="", hostname="", src_port=0))

@@ -141,13 +141,15 @@ class PacketForm:
             self.suggest_port(name)
 
     def suggest_port(self, changed_field: str) -> None:
-        """If To names a new destination with a known port, fill that in. A typed port stays, and none is cleared."""
+        """If To names a new destination with a known port, fill that in. A typed port or protocol stays."""
         destination = self.fields["destination"].value
         if changed_field != "destination" or destination == self._port_is_for:
             return
         endpoint = self.find(destination)
         port = first_port(endpoint, self._allowed_ports) if endpoint is not None else None
-        if port and self.fields["port"].value in ("", self._suggested_port):
+        values = self.values()
+        is_suggested = values["port"] == self._suggested_port != ""
+        if port and (is_suggested or (not values["port"] and values["protocol"] in ("", "auto", port[0]))):
             self._port_is_for = destination
             self.fields["protocol"].value = str(port[0])
             self.fields["port"].value = self._suggested_port = str(port[1])

@@ -287,6 +287,9 @@ class TraceScreen(VerdictScreen):
         watched = view.followed.name if view.followed else ""
         position = names.index(watched) + step if watched in names else min(step, 0)
         name = names[position % len(names)]
+        if self.filter_text():  # both use n
+            self.filter_changed("")
+        self.notices.clear()
         view.follow(Watch.of(view.rail.stages, view.current_number, name))
         if name == GUIDED_REGISTER:
             show_hint(self, "register", self.result.plan.destination.key)
@@ -300,6 +303,7 @@ class TraceScreen(VerdictScreen):
         current = self._pending_endpoint if "trace" in self.tasks else result.shown
         self._pending_endpoint = (current + step) % len(choices)
         endpoint = choices[self._pending_endpoint]
+        self.previous_result = None  # it went to the endpoint that was shown
 
         def trace(session: Cluster, cancel: Cancel) -> Connection:
             return show_endpoint(session, self._logical, endpoint, cancel=cancel)
@@ -394,14 +398,17 @@ class TraceScreen(VerdictScreen):
             self.with_datapath(lambda _: self._unfold_tables())
 
     async def action_back(self) -> None:
-        """First leave the rivals, the register, the flow, or the OpenFlow tables that the cursor is in."""
+        """First leave the rivals, the search, the register, the flow, or the OpenFlow tables that the cursor is in."""
         if self.rivals.current:
             self.rivals.action_why_not()
+        elif self.filter_text():
+            self.filter_changed("")
+            self.notices.clear()
         elif self.stages.followed:
             self.stages.follow(None)
         elif self.trace_view.shows_flow:
             self._toggle_flow()
-        elif self.stages.current_row.table and not self.stages.filter.text:
+        elif self.stages.current_row.table:
             self.action_openflow()
         else:
             await super().action_back()

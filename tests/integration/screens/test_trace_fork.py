@@ -24,7 +24,6 @@ async def test_fork_opens_where_another_flow_decides(running: Running) -> None:
         screen = driven.app.screen
         assert isinstance(screen, ForkScreen)
         await driven.press("z")
-        assert screen.pairs.current is screen.fork.comparison.fork
         assert "equivalent stages" not in driven.text()
         await driven.sees("A server", "B client")
         await driven.press("equals_sign")
@@ -55,3 +54,30 @@ async def test_one_key_swaps_the_ends(running: Running) -> None:
         await driven.traced(BLOCKED)
         await driven.press("b")
         await driven.sees("prod/api -> server:80 tcp")
+
+
+async def test_an_edit_keeps_a_protocol_without_a_port_and_marks_the_fork_of_a_lost_reply(
+    running: Running,
+) -> None:
+    async with running((80, 30), open_session=open_demo) as driven:
+        await driven.traced("dhcp-pod web-1 icmp")
+        await driven.press("e", "ctrl+u", *"default/web-0", "enter")
+        await driven.sees("dhcp-pod -> default/web-0 icmp", "Reply lost", "◆ last trace")
+
+
+async def test_another_endpoint_is_no_fork(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.traced("client svc/kube-system/kube-dns udp 53")
+        await driven.press("r")
+        await driven.sees("same path")
+        await driven.press("]")
+        assert "◆" not in await driven.sees("[coredns-7d9c4-fghij]")
+
+
+async def test_a_reply_is_not_swapped(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.traced("client 8.8.8.8 tcp 443")
+        await driven.command("reply")
+        await driven.sees("reply from 8.8.8.8:443")
+        await driven.press("b")
+        await driven.sees("Only the first packet of a connection can be swapped.")

@@ -21,7 +21,9 @@ async def test_enter_on_a_rival_traces_its_packet_and_marks_the_fork(
 ) -> None:
     async with running(size, open_session=open_demo) as driven:
         screen = await driven.traced(BLOCKED)
-        await driven.sees("3000 drop", "needs ip4.src in {default/client}", "packets on kube-ovn-worker2")
+        await driven.sees(
+            "3000 blocked by prod/np1", "needs ip4.src in {default/client}", "packets on kube-ovn-worker2"
+        )
         await driven.press("w", "enter")
         await driven.sees("default/client -> prod/api", "▷ Allowed", "◆ last trace: blocked by prod/np1")
         assert driven.app.screen.stages.current.stage.priority == 3001
@@ -74,3 +76,21 @@ async def test_rivals_of_other_stages_appear_on_request(running: Running) -> Non
         assert screen.stages.current is stage and screen.trace_view.rivals.selected == 5
         await driven.press("w")
         assert "Won" not in driven.text()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "line",
+    [
+        BLOCKED,
+        "client svc/default/empty tcp 80",
+        "vpc2/tenant-b vpc2/tenant-a",
+        "dhcp-pod web-0 icmp",
+        "client host-agent tcp 9100",
+    ],
+)
+async def test_one_row_has_the_sign_of_a_loss(running: Running, line: str) -> None:
+    async with running(open_session=open_demo) as driven:
+        view = (await driven.traced(line)).stages
+        await driven.press("z")
+        assert sum(view.line(index)[0][0] in "✖⊘" for index in range(len(view.rows))) == 1

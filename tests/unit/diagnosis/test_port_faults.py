@@ -487,7 +487,7 @@ def test_what_leaves_without_an_snat_rule_has_the_address_of_the_pod() -> None:
         return session
 
     session = model()
-    assert told in "\n".join(map(plain, trace_lines(traced(session, line).explained, 100, everything=True)))
+    assert told in "\n".join(map(plain, trace_lines(traced(session, line).explained, 100)))
     flows = session.rows("sb", "Logical_Flow", ("_uuid", "match", "priority")).value
     (rule,) = (
         str(row["_uuid"]) for row in flows if "10.17.0.0/16" in row["match"] and row["priority"] == 145

@@ -73,7 +73,7 @@ class Explain(Query[ExplainResult], frozen=True):
     ] = ""
     all: Annotated[
         bool,
-        option("also show the path, the actions of each lookup, and the table of each flow", group=_TRACES),
+        option("also show the actions of each lookup, and the table of each flow", group=_TRACES),
     ] = False
     compare: Annotated[
         str, option("second trace: show where the two diverge (exit 1)", metavar="FILE", group=_TRACES)

@@ -49,6 +49,7 @@ class SwitchPort(Struct, frozen=True):
     error: str = ""
     netns: str = ""  # of its pod
     is_down: bool = False
+    pod: str = ""  # NAMESPACE/NAME, as kube-ovn-cni wrote it
     addresses: tuple[str, ...] = ()  # that kube-ovn-cni gave its pod
 
     @property
@@ -200,6 +201,7 @@ def _switch_port(interface: Row) -> SwitchPort:
         netns=str(external_ids.get("pod_netns", "")),
         # Open vSwitch cannot see the state of an internal interface that was moved into a pod.
         is_down=interface["link_state"] == "down" and interface["type"] != "internal",
+        pod="/".join(str(external_ids.get(key, "")) for key in ("pod_namespace", "pod_name")),
         addresses=split_addresses(str(external_ids.get("ip", ""))),
     )
 

@@ -83,6 +83,8 @@ class WholePath(Struct, frozen=True, dict=True):
 
     def by_weight(self) -> list[int]:
         """Return the stages of the request, or those of a lost reply, the most important first."""
+        if self.is_lost_before_stages:
+            return []
         offset = len(self.request.stages) if self.reply else 0
         return [offset + index for index in (self.reply or self.request).by_weight()]
 
@@ -109,7 +111,7 @@ class WholePath(Struct, frozen=True, dict=True):
         """Return the rows for the stages of at least this weight, and for the ``revealed`` ones."""
         rows = self.request.rows(least, revealed)
         if rows and not is_unfolded and (self.reply or self.is_lost_before_stages):
-            rows = _with_summary(rows)
+            rows = _with_summary(rows, {*revealed} - {self.deciding_stage()})
         if least >= Weight.MAJOR:
             rows = _with_merged_checks(rows)
         if rows and self.datapath:
@@ -133,11 +135,12 @@ class WholePath(Struct, frozen=True, dict=True):
                 yield replace(row, stage=row.stage + offset)
 
     @property
-    def is_lost_at_sender(self) -> bool:
-        """Whether the sender itself is the cause, and so no other row."""
-        is_elsewhere = self.reply or self.request.deciding_step() or self.request.culprit is not None
-        hop = self.result.diagnosis.hop
-        return hop.stops and not is_elsewhere and hop.place == self.result.plan.source.display_key
+    def failing_end(self) -> str:
+        """The end that has the sign of a loss for which no other row has it: "sender", "receiver" or ""."""
+        hop = self.result.path.end
+        if not hop.stops or self.reply or self.request.deciding_step() or self.request.culprit is not None:
+            return ""
+        return "sender" if hop.place == self.result.plan.source.display_key else "receiver"
 
     @property
     def is_lost_before_stages(self) -> bool:
@@ -193,10 +196,11 @@ def _lost_reply(reply: Leg, request: Connection) -> Rail:
     return replace(rail, stages=stages)
 
 
-def _with_summary(rows: Sequence[RailRow]) -> list[RailRow]:
-    """Replace all rows in OVN with one."""
+def _with_summary(rows: Sequence[RailRow], kept: Collection[int]) -> list[RailRow]:
+    """Replace the rows in OVN with one, which the ``kept`` stages follow."""
     inside = [index for index, row in enumerate(rows) if row.kind not in ("sender", "step", "receiver")]
-    return [*rows[: inside[0]], RailRow("summary", 0), *rows[inside[-1] + 1 :]]
+    stages = (row for row in rows if row.kind == "stage" and row.stage in kept)
+    return [*rows[: inside[0]], RailRow("summary", 0), *stages, *rows[inside[-1] + 1 :]]
 
 
 def _with_merged_checks(rows: Sequence[RailRow]) -> list[RailRow]:

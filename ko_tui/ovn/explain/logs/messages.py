@@ -195,7 +195,11 @@ class LogMessage(Struct):
         if self.weight != "info" and self.root_cause:
             heading = N_("error: {means}") if self.weight == "bad" else _HEADINGS[self.weight]
             return tr(heading, means=self._quoted_values()["text"])
-        return tr("Informational message without an entry.") if self.weight == "info" else self.meaning
+        return (
+            tr("An informational message, with no further explanation.")
+            if self.weight == "info"
+            else self.meaning
+        )
 
     def _quoted_values(self) -> dict[str, str]:
         values = self.values | {"text": _WRAPPER.sub("", self.text)}

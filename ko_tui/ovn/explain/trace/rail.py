@@ -101,13 +101,11 @@ class Rail(Struct, frozen=True, dict=True):
         return is_from_acl(flow) or (index == self.culprit and flow.name in ROUTING_STAGES)
 
     def deciding_step(self) -> PathStep | None:
-        """Return the part outside of OVN that loses the packet or may lose it, unless a stage stops it."""
+        """Return the part outside of OVN that loses the packet or may lose it, unless a stage stops it first."""
         losses = (step for step in self.trace.steps if not step.passes and step.effect is not Effect.NOT_READ)
-        return (
-            min(losses, key=lambda step: not step.stops, default=None)
-            if self._stopping_stage() is None
-            else None
-        )
+        if self._stopping_stage() is not None:
+            losses = (step for step in self.trace.steps_before if step.stops)
+        return min(losses, key=lambda step: not step.stops, default=None)
 
     def by_weight(self) -> list[int]:
         """Return the stages of the path that can have a row, the most important first."""
