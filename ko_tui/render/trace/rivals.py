@@ -112,7 +112,7 @@ def _title(flow: ListedFlow, table: str, *, is_selected: bool) -> Line:
         ),
         (
             f"{one_line(table)} {flow.stage.stage.priority} {action}".lstrip(),
-            "marked" if is_selected else tone,
+            "match" if is_selected else tone,
         ),
         *(
             (f"  {one_line(owner.path or owner.kind)}", "name")

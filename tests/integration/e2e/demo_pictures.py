@@ -18,8 +18,8 @@ REGULAR, BOLD = (ImageFont.truetype(f"DejaVuSansMono{style}.ttf", 15) for style 
 
 ANIMATION = (
     Step("ko-tui --demo", (), "2 problems"),
-    Step("2: the pods, and what each can reach", ("2", "/server", "Enter"), "NAMESPACE"),
-    Step("t: trace from the selected pod", ("t",), "[default/server", 1.5),
+    Step("2: the pods, and what each can reach", ("2",), "NAMESPACE"),
+    Step("t: trace from the selected pod", ("/server", "Enter", "t"), "[default/server", 1.5),
     Step("Type the destination", ("prod/api",), "[prod/api", 1.5),
     Step("The preview shows the verdict", ("Enter",), "prod/np1", 2),
     Step("Enter: the path, and the rule that drops the packet", ("Enter",), "reg8", 5),

@@ -65,7 +65,9 @@ def _unplug(cluster: ChangedCluster, port: str) -> None:
 def _remove_iface_id(cluster: ChangedCluster, port: str) -> None:
     address = cluster.south_row("Port_Binding", f'logical_port="{port}"')["mac"].split()[1]
     _set(cluster, port, chassis=NONE)
-    _edit_interface(cluster, port, external_ids=["map", [["ip", address]]])
+    name, namespace = port.split(".")[:2]
+    ids = [["ip", address], ["pod_name", name], ["pod_namespace", namespace]]
+    _edit_interface(cluster, port, external_ids=["map", ids])
 
 
 def _disable(cluster: ChangedCluster, port: str) -> None:

@@ -243,8 +243,8 @@ def _by_interface(model: Model, nic: Nic) -> Problem:
     interface = switch.by_port.get(nic.port)
     if interface is None:
         for port in switch.ports:
-            is_own = port.pod == nic.endpoint.pod_key and set(port.addresses).intersection(nic.endpoint.ips)
-            if is_own and port.works and not port.lsp:  # pods in different VPCs can share an address
+            is_own = port.pod in (nic.endpoint.pod_key, nic.endpoint.vm_key)  # VPCs can share an address
+            if is_own and port.works and not port.lsp and set(port.addresses) & set(nic.endpoint.ips):
                 return Unlabelled(nic, port.name)
         if address := read_or("", foreign_address, model, nic.endpoint):
             return PluggedByOther(nic, address)
