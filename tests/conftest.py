@@ -41,6 +41,10 @@ settings.register_profile(
 )
 settings.load_profile("any machine")
 
+# pytest loads readline, which exports COLUMNS behind the back of os.environ. It would fold the output of ko-tui.
+os.environ.pop("COLUMNS", None)
+os.unsetenv("COLUMNS")
+
 
 @pytest.fixture(autouse=True, scope="session")
 def modules_in_english() -> None:

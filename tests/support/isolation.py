@@ -40,7 +40,6 @@ SETTINGS = (
     "KUBE_OVN_NS",
     "KUBECONFIG",
     "NO_COLOR",
-    "COLUMNS",
     "WITHOUT_KUBE_PROXY",
 )
 

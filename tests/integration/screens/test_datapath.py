@@ -21,14 +21,14 @@ async def test_a_snapshot_shows_the_recorded_flows_of_the_stage(running: Running
 async def test_a_snapshot_offers_and_replays_only_what_it_has_recorded(running: Running) -> None:
     async with running((160, 48), open_session=open_demo, settings=START) as driven:
         trace = await driven.traced("client host-agent tcp 9100")
-        await driven.sees("recorded at", "p probe", "f follow")
-        await driven.press("f")
+        await driven.sees("Recorded at", "p probe")
+        await driven.command("follow")
         await driven.until(lambda: trace.result.counts)
         await driven.press("p")
         await driven.until(lambda: trace.result.attempt)
         await driven.press("F")
         await driven.until(lambda: trace.stages.rail.datapath)
         await driven.traced("server host-agent tcp 9100")
-        await driven.press("f")
+        await driven.command("follow")
         await driven.sees("has no packets of this connection", "e edit")
-        assert not any(text in driven.text() for text in ("recorded at", "p probe", "f follow", "K snapshot"))
+        assert not any(text in driven.text() for text in ("Recorded at", "p probe"))

@@ -314,13 +314,13 @@ async def test_commands_without_a_key_are_given_by_name(running: Running) -> Non
     ("keys", "expected"),
     [
         ({}, []),
-        ({"capture": "f11"}, []),
-        ({"capture": "t"}, ["t is assigned to trace and capture"]),
-        ({"capture": "t", "trace": "c"}, []),
-        ({"capture": "?"}, ["question_mark is assigned to help and capture"]),
-        ({"pods.capture": "K"}, ["'pods.capture'. Did you mean capture?"]),
-        ({"capture": "notakey"}, ["Unknown key for capture in [keys]: 'notakey'"]),
-        ({"capture": "ctrl+b"}, ["ctrl+b for capture is reserved for tmux"]),
+        ({"probe": "f11"}, []),
+        ({"probe": "t"}, ["t is assigned to trace and probe"]),
+        ({"probe": "t", "trace": "c"}, []),
+        ({"probe": "?"}, ["question_mark is assigned to help and probe"]),
+        ({"pods.probe": "K"}, ["'pods.probe'. Did you mean probe?"]),
+        ({"probe": "notakey"}, ["Unknown key for probe in [keys]: 'notakey'"]),
+        ({"probe": "ctrl+b"}, ["ctrl+b for probe is reserved for tmux"]),
     ],
 )
 def test_keymap_problems(keys: dict[str, str], expected: list[str]) -> None:

@@ -40,7 +40,7 @@ async def test_the_logs_start_at_the_pod_wrap_and_explain_the_current_line(runni
     async with running((80, 24), open_session=open_model) as driven:
         driven.app.screen.filter_changed("tenant-b")
         await driven.press("L")
-        await driven.sees("76 lines", "Informational message")
+        await driven.sees("76 lines", "An informational message")
         view = driven.app.screen.view
         assert view.copied(view.cursor).endswith("add port request for pod vpc2/tenant-b")
         assert max(map(len, view.texts)) <= 80

@@ -48,7 +48,7 @@ def topics(driven: Driven) -> list[str]:
 @lab
 @drives(
     "trace.openflow",
-    "stages.unfold",
+    "trace.unfold",
 )
 async def test_the_openflow_of_a_trace_as_a_tree(running: Running, running_lab: RunningLab) -> None:
     async with running((160, 48), open_session=opening(running_lab), settings=START) as driven:

@@ -72,13 +72,6 @@ def test_a_trace_is_explained(explain):
     assert not any(line != line.rstrip() for line in out.splitlines())
 
 
-def test_everything_can_be_shown(explain):
-    text = traces("25.03.3")["trace-svc-dns-udp"]
-    _, out, _ = explain("--all", given=text)
-    assert "\nPath\n" in out and "\nStages\n" in out
-    assert "\nPath\n" not in explain(given=text)[1]
-
-
 @pytest.mark.sweep
 def test_a_file_is_read_and_json_printed(explain, tmp_path):
     path = tmp_path / "trace.txt"

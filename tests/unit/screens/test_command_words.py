@@ -36,7 +36,7 @@ def parse(line: str) -> ParsedCommand:
     [
         ("$ ko-tui --demo pods -A  # all of them", ("pods", "-n all")),
         (r"kubectl ko-tui -n prod pods ~^api\w", ("pods", r"-n prod ~^api\w")),
-        ("kubectl ko nb status", ("status", "")),
+        ("kubectl ko nb status", None),
         ("changes web --since 2026-12-22 14:00", ("changes", "web --since '2026-12-22 14:00'")),
         ("changes --since='2026-12-22 14:00'", ("changes", "--since '2026-12-22 14:00'")),
         ("trace -n prod node/a 10.0.0.1:80", ("trace", "node/a 10.0.0.1:80")),

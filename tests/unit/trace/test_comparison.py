@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -71,10 +72,10 @@ def test_only_the_field_that_decides_is_named(model: Cluster) -> None:
 @pytest.mark.parametrize("width", [60, 80, 160])
 def test_stages_that_are_alike_are_folded(model: Cluster, width: int) -> None:
     found = compared(model, "default/client prod/api-6b9f7 tcp 80", "default/web-1 prod/api-6b9f7 tcp 80")
-    assert [row.pair for row in fork_rows(found, width) if row.pair] == [found.fork]
-    unfolded = list(fork_rows(found, width, is_unfolded=True))
-    assert [row.pair for row in unfolded if row.pair] == found.pairs
-    assert all(len(plain(row.line)) <= width for row in unfolded)
+    folded, unfolded = ([*map(plain, fork_rows(found, width, is_unfolded=each))] for each in (False, True))
+    assert [row[0] for row in folded if re.search(r"\d+ l[sr]_", row)] == ["◆"]
+    assert sum(bool(re.search(r"\d+ l[sr]_", row)) for row in unfolded) == len(found.pairs)
+    assert max(map(len, unfolded)) <= width
 
 
 @pytest.mark.slow

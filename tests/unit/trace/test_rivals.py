@@ -137,7 +137,7 @@ def test_fork_of_two_switches_skips_their_bookkeeping(
 ) -> None:
     comparison = compare_connections(*(trace_request(demo, parse_line(line)) for line in (a, b)))
     assert [pair.stage.stage.name for pair in (comparison.fork, comparison.loss) if pair] == [fork, loss]
-    assert "equivalent" not in plain(next(fork_rows(comparison, 80)).line)
+    assert "equivalent" not in plain(next(fork_rows(comparison, 80)))
 
 
 @pytest.mark.slow
