@@ -80,6 +80,9 @@ class RuleBrowser(Vertical, Generic[R]):
         table = self.table
         rule = self.rules.current
         self.is_open = self.is_open and self.in_rules and table is not None
+        if table is not None and self._tables_panel.has_class("-empty"):
+            for view in (self.tables, self.rules):  # they may get no Resize when the tables reappear
+                self.call_after_refresh(view.lines_changed)
         self._tables_panel.set_class(table is None, "-empty")
         self._details_panel.display = table is not None
         self._show_rules_title()

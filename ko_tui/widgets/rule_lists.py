@@ -267,7 +267,7 @@ class RuleList(PaneList, WrappingView, Generic[R]):
 
     @property
     def _width(self) -> int:
-        return max(1, self.outer_size.width - self.styles.scrollbar_size_vertical)
+        return max(1, self.size.width - self.styles.scrollbar_size_vertical)
 
     def lines_changed(self, *, cursor: int | None = None) -> None:
         self._columns = None

@@ -58,6 +58,7 @@ class BrowserScreen(BaseScreen, Generic[R]):
         self.stage = stage  # the table to select when the filter changes
         self.text = text
         self.only_drops = False
+        self._has_own_drops = False  # that was chosen on this screen, so Esc undoes it
         self.total = 0  # flows
         self.shown: Sequence[RuleTable[R]] = ()
         self.in_rules = bool(stage or text)  # the rules have the focus, not the tables
@@ -190,7 +191,7 @@ class BrowserScreen(BaseScreen, Generic[R]):
 
     def action_only_drops(self) -> None:
         self.keep_table()
-        self.only_drops = not self.only_drops
+        self.only_drops = self._has_own_drops = not self.only_drops
         if self.taken_at:
             self.apply_filter()
 
@@ -219,7 +220,7 @@ class BrowserScreen(BaseScreen, Generic[R]):
             self.refresh_bindings()
         elif self._entered_rules and not self.back_clears_filter():
             self.set_focus(self.browser.tables)
-        elif self.only_drops and not self.back_clears_filter():
+        elif self._has_own_drops and not self.back_clears_filter():
             self.action_only_drops()
         else:
             await super().action_back()

@@ -140,8 +140,9 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
         self.show_details()
 
     def back_clears_filter(self) -> bool:
-        """Return whether Esc clears the filter. A jump to a cookie is undone even if this node lacks the flow."""
-        return super().back_clears_filter() and (self.is_own_filter or not self.text.startswith("cookie="))
+        """Return whether Esc clears the filter. A jump to a cookie or a node is undone even if it found no flow."""
+        is_jump = self.transient or self.text.startswith("cookie=")
+        return super().back_clears_filter() and (self.is_own_filter or not is_jump)
 
     def action_node(self) -> None:
         def show(nodes: list[str]) -> None:

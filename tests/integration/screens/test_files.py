@@ -35,7 +35,9 @@ async def test_tab_completes_file_names(
 
         driven.app.screen.run_line("capture")
         await driven.sees("pcap file")
-        await driven.press("shift+tab", "d", "tab", "tab", "tab")
+        await driven.press(
+            "shift+tab", "shift+tab", "d", "tab", "tab", "tab"
+        )  # the selected pod is filled in
         assert driven.app.screen.field("file").value == "dir/a b.yaml"
         assert driven.app.screen.focused_field == "endpoint"
 

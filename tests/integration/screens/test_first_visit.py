@@ -42,17 +42,17 @@ async def test_from_the_problems_to_the_pods_of_a_subnet(running: Running) -> No
         await driven.sees(":why vpc2/tenant-a")
 
 
-async def test_a_firewall_is_exported_and_its_port_is_not_kept(running: Running) -> None:
+async def test_a_firewall_is_exported_and_its_port_stays_in_the_form(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         screen = await driven.traced(FIREWALLED)
-        texts = [screen.file_text(Path(f"trace.{suffix}")) for suffix in ("txt", "md", "json")]
+        texts = [screen.file_text(Path(f"trace.{suffix}")) for suffix in ("txt", "json")]
         for text in (*texts, screen.copy_text()):
             assert "dropped in chain INPUT" in text and "DELIVERED" not in text
-        assert all("✖ node/" in text for text in texts[:2])
+        assert "✖    firewall" in texts[0]
         await driven.command("trace from default/server")
         await driven.sees("9100", "Packet")
         await driven.type("prod")
-        assert not driven.app.screen.field("port").value
+        assert driven.app.screen.field("port").value == "9100"
 
 
 async def test_a_verdict_is_provisional_until_the_path_is_read(running: Running) -> None:

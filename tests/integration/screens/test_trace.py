@@ -473,7 +473,7 @@ async def test_a_mistake_in_the_command_does_not_show_the_earlier_packet(running
 async def test_a_stage_is_explained_in_one_language(running: Running) -> None:
     chinese = Settings(start="pods", lang="zh")
     async with running((100, 40), open_session=open_model, settings=chinese) as driven:
-        await driven.command("trace default/server prod/api-6b9f7 tcp 80")
+        await driven.traced("default/server prod/api-6b9f7 tcp 80")
         await driven.press("enter")
         shown = await driven.sees("匹配", "读取", "在表 3 中设置")
         assert not any(word in shown for word in (" Match", " Reads", "table 4"))

@@ -70,6 +70,7 @@ async def test_a_pod_is_traced_to_what_is_typed_next(running: Running) -> None:
         await driven.type("prod/api")
         assert builder.field("destination").value == "prod/api"
         assert builder.field("source").value == "default/web-0"
+        builder.field("protocol").value = "auto"
         builder.field("port").value = ""
         for end, port in (
             ("svc/kube-system/kube-dns", "53"),

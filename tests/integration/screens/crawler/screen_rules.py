@@ -115,15 +115,28 @@ def _clauses(row: str) -> Iterator[str]:
             yield " ".join(words)
 
 
+def _without_tails(rows: list[str], width: int) -> Iterator[str]:
+    """Yield the rows, but not the last of a wrapped sentence: different sentences may end in the same words."""
+    for above, row in zip(["", *rows], rows, strict=False):
+        text = row.strip()
+        is_wrapped = len(above.rstrip()) + len(
+            text.partition(" ")[0]
+        ) >= width - 2 and not above.rstrip().endswith(".")
+        if not (is_wrapped and text[:1].islower() and text.endswith(".")):
+            yield row
+
+
 def repetitions(view: View) -> Iterator[Finding]:
     """Yield the clauses that are on the screen twice. The rows of a list or table may repeat a cell."""
     places: dict[str, list[str]] = defaultdict(list)
     for pane in view.panes:
         lefts = (row.partition(" │ ")[0] for row in pane.rows)  # two traces side by side may agree
-        rows = [row.strip().partition("  ") for row in (lefts if pane.kind == "prose" else pane.rows)]
+        texts = _without_tails(list(lefts if pane.kind == "prose" else pane.rows), len(pane.columns))
+        rows = [row.strip().partition("  ") for row in texts]
         firsts = [clause for first, _, _ in rows for clause in _clauses(first)]
         cells = dict.fromkeys(clause for _, _, rest in rows for clause in _clauses(rest))
-        for clause in [*firsts, *cells] if pane.kind == "prose" else dict.fromkeys([*firsts, *cells]):
+        is_own_prose = pane.kind == "prose" and view.screen != "NodeLogsScreen"  # a daemon may repeat itself
+        for clause in [*firsts, *cells] if is_own_prose else dict.fromkeys([*firsts, *cells]):
             places[clause].append(pane.name)
     for clause, names in places.items():
         if len(names) > 1:
