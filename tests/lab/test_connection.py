@@ -296,7 +296,7 @@ async def test_screen_selects_the_row_that_loses_the_packet(lab: RunningLab) -> 
         await driven.settled()
         await driven.press("escape")
         await driven.command(f"trace {CLIENT} {SERVER} tcp 81")
-        await driven.until(lambda: f"socket · {SERVER}" in driven.text(), "the card of the socket")
+        await driven.until(lambda: "TCP 81 is closed" in driven.text(), "the row of the socket")
         await driven.until(lambda: "ss -lntup" in driven.text(), "the advice")
 
 

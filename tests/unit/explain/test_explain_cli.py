@@ -67,8 +67,8 @@ def test_a_trace_is_explained(explain):
     status, out, _ = explain(given=traces("25.03.3")["trace-svc-dns-udp"])
     assert status == 0
     assert out.startswith("▷ OVN forwards it to coredns-")
-    assert "Table  Service: Picks an endpoint" in out
-    assert "Sets   reg0[2]=1" in out
+    assert "Table    Service: Picks an endpoint" in out
+    assert "Sets     reg0[2]=1" in out
     assert not any(line != line.rstrip() for line in out.splitlines())
 
 

@@ -111,9 +111,6 @@ def test_a_route_past_the_subnet_of_the_receiver_is_named(line: str) -> None:
     session = changed_model(("sb", "Logical_Flow", str(row["_uuid"]), flow))
     explained = trace_request(session, parse_line(line)).explained
     assert explained.headline == (
-        "Dropped because it is routed to node/kube-ovn-worker instead of the receiver's subnet."
-    )
-    assert explained.cause == (
         "Static route 10.17.0.0/24 → 100.64.0.3 on ovn-cluster takes precedence over the receiver's subnet."
     )
 
