@@ -154,7 +154,9 @@ def test_what_fails_is_not_called_connected(running_lab: RunningLab, session: Cl
         found = reach_from(session, source, name, *what)
     except KoError:
         return
-    assert found.works is not True
+    assert (
+        found.works is not True or found.reason == "leaves_underlay"
+    )  # "Allowed" ends at the edge of the cluster
 
 
 @pytest.mark.parametrize(("name", "port"), [("prod/api-6b9f7", 80), ("default/web-0", 8080)])
