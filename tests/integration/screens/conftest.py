@@ -154,6 +154,19 @@ class Driven:
         await self.until(lambda: not getattr(self.app.screen, "tasks", None), "all questions answered")
         await self.until(self._shows_keys, "the key bar")
 
+    async def painted(self) -> None:
+        """Wait until no task runs and no frame is due."""
+        screen = self.app.screen
+
+        def is_due() -> bool:
+            return bool(
+                screen.tasks or screen._layout_required or screen._repaint_required or screen._dirty_widgets
+            )
+
+        await self.handled()
+        while is_due():
+            await self.until(lambda: not is_due(), "the last frame")
+
     def _shows_keys(self) -> bool:
         """Return whether the key bar is drawn."""
         return all(bar.entries and bar.size for bar in self.app.screen.query(KeyBar))

@@ -20,7 +20,6 @@ from ko_tui.widgets.prompt import PromptLine
 from tests.integration.e2e.terminal import PROGRAM, Terminal
 from tests.integration.screens.conftest import Driven, Running
 from tests.integration.screens.driving import drives
-from tests.integration.screens.test_repainting import painted
 from tests.support.lab.places import until
 from tests.support.prerequisites import needs_tmux
 from tests.support.saved import ON_MODEL, open_model
@@ -355,7 +354,7 @@ async def test_lists_move_by_arrows_pages_and_as_in_vim(running: Running) -> Non
         table = driven.app.screen.table
         last = len(table.shown()) - 1
         await driven.press("g")
-        await painted(driven)  # the reason of a broken pod takes some rows
+        await driven.painted()  # the reason of a broken pod takes some rows
         page = table.page
         steps = [
             ("j", 1), ("down", 2), ("k", 1), ("up", 0), ("G", last), ("g", 0), ("end", last), ("home", 0),
@@ -364,7 +363,7 @@ async def test_lists_move_by_arrows_pages_and_as_in_vim(running: Running) -> Non
         ]  # fmt: skip
         for key, wanted in steps:
             await driven.press(key)
-            await painted(driven)
+            await driven.painted()
             assert table.cursor == wanted, key
         assert {m.index for m in driven.heard(LineView.Moved)} >= {0, 1, page, last}
         driven.app.screen.show_text("raw", "wider than the screen " * 10)

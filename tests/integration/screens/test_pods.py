@@ -26,7 +26,6 @@ from ko_tui.widgets.prompt import PromptLine
 from tests.integration.screens.conftest import Driven, Running
 from tests.integration.screens.driving import drives
 from tests.integration.screens.recorded import OPTIONS, Recorded, kube
-from tests.integration.screens.test_repainting import painted
 from tests.support.saved import open_model
 
 
@@ -288,7 +287,7 @@ async def test_news_move_neither_cursor_nor_lines(running: Running, changing: Ch
     async with running((80, 16), open_session=opened(changing)) as driven:
         screen = screen_of(driven)
         await driven.press("G", "k", "k")
-        await painted(driven)  # the reason of a broken pod that the cursor has passed changes the height
+        await driven.painted()  # the reason of a broken pod that the cursor has passed changes the height
         chosen, top = screen.table.current, round(screen.table.scroll_y)
         assert chosen is not None and top
         line = screen.table.cursor - top

@@ -30,30 +30,16 @@ class Work:
 
     async def measure(self, driven: Driven, *keys: str) -> None:
         """Keep only the work for these keys."""
-        await painted(driven)
+        await driven.painted()
         self.layouts, self.frames, self.styled = [], [], []
         for key in keys:
             await driven.press(key)
-            await painted(driven)
+            await driven.painted()
 
     def rows(self, widget: Widget) -> list[int]:
         """Return the rows of the screen that were repainted within a widget, once for each frame."""
         parts = [[region.intersection(widget.region) for region in frame] for frame in self.frames]
         return [y for frame in parts for y in {y for part in frame if part for y in part.line_range}]
-
-
-async def painted(driven: Driven) -> None:
-    """Wait until no task runs and no frame is due."""
-    screen = driven.app.screen
-
-    def is_due() -> bool:
-        return bool(
-            screen.tasks or screen._layout_required or screen._repaint_required or screen._dirty_widgets
-        )
-
-    await driven.handled()
-    while is_due():
-        await driven.until(lambda: not is_due(), "the last frame")
 
 
 @pytest.fixture
@@ -118,7 +104,7 @@ async def test_a_theme_reaches_the_screens_that_were_hidden(running: Running) ->
         await driven.until(lambda: driven.app.theme == "ko-day")
         await driven.press("3")
         await driven.until(lambda: driven.app.screen is screen)
-        await painted(driven)
+        await driven.painted()
         for widget in screen.query("#stages, #card, #verdict"):
             colour = screen.get_style_at(*widget.region.offset).bgcolor
             assert colour.triplet.hex == driven.app.current_theme.background.lower()
