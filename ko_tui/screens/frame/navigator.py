@@ -84,6 +84,13 @@ class Navigator:
             target.transient = True
             target.call_later(target.apply_args, args)
 
+    async def jump(self, mode: str, args: str) -> None:
+        """Open a mode so that Esc returns here. A :meth:`visit` would close this screen if it is above that mode."""
+        if self._screen.app.current_mode == mode:
+            self.open_above(mode, args)
+        else:
+            await self.visit(mode, args)
+
     def forward_to(self, target: ContentScreen) -> None:
         """Open the screen that a command's arguments select. Esc returns from it to where the command was typed."""
         screen = self._screen
@@ -92,7 +99,11 @@ class Navigator:
             target.opened_by_command = True
             screen.came_from = ""
             screen.opened_by_command = False
-        screen.app.push_screen(target)
+        if screen.transient:
+            target.transient = True
+            screen.app.switch_screen(target)
+        else:
+            screen.app.push_screen(target)
 
     async def back(self) -> None:
         """Stop long work, or else clear a filter, or else return to the previous screen."""

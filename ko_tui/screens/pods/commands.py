@@ -56,14 +56,14 @@ class EndpointCommands:
     async def action_logical(self) -> None:
         """Open the flows in the endpoint's switch; for a Service, the switches and routers that have some."""
         if (endpoint := self._endpoint_with_flows()) is not None:
-            await self._navigator.visit("flows", f"{endpoint.switch} /{endpoint.key}".strip())
+            await self._navigator.jump("flows", f"{endpoint.switch} /{endpoint.key}".strip())
 
     async def action_openflow(self) -> None:
         endpoint = self._endpoint_with_flows()
         if endpoint is None:
             return
         if endpoint.node:
-            await self._navigator.visit("openflow", f"{endpoint.node} {endpoint.key}")
+            await self._navigator.jump("openflow", f"{endpoint.node} {endpoint.key}")
         else:
             self._notices.warn(
                 tr("{name} is not on a node. Press P for its logical flows.", name=endpoint.key)

@@ -55,6 +55,22 @@ async def test_esc_returns_from_a_screen_that_is_still_empty(
         assert driven.app.screen is pods
 
 
+@pytest.mark.parametrize(("key", "mode"), [("P", "flows"), ("F", "openflow")])
+async def test_esc_returns_to_a_list_that_was_opened_above_the_flows(
+    running: Running, key: str, mode: str
+) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.app.switch_mode(mode)
+        await driven.until(lambda: driven.app.screen.taken_at)
+        driven.app.screen.navigator.open_above("pods", "-n default --name client")
+        await driven.sees("1 of ")
+        pods = driven.app.screen
+        await driven.press(key)
+        await driven.sees("PRIO")
+        await driven.press("escape")
+        await driven.until(lambda: driven.app.screen is pods)
+
+
 @drives("pods.trace-from", "pods.trace-to", "pods.capture")
 async def test_pods_trace_and_capture_take_the_pod_along(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
