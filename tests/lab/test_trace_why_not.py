@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from contextlib import closing
 
 import pytest
@@ -29,8 +30,8 @@ def test_the_policy_is_named(running_lab: RunningLab, capsys: pytest.CaptureFixt
     words = ["--kubeconfig", str(running_lab.kubeconfig), "--context", "admin", "trace", "default/client"]
     assert main([*words, "prod/api-6b9f7", "tcp", "8080", "--why-not"]) == 1
     said = " ".join(capsys.readouterr().out.split())
-    assert "Won 3000 blocked" in said
-    assert "Lost 3001 allowed by prod/np1 needs tcp.dst == 80, not 8080" in said
+    assert re.search(r"Won blocked .*priority 3000 .*Lost", said)
+    assert "Lost allowed by prod/np1 priority 3001 needs tcp.dst == 80, not 8080" in said
 
 
 def test_as_json(running_lab: RunningLab, capsys: pytest.CaptureFixture[str]) -> None:

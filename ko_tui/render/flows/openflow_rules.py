@@ -42,7 +42,7 @@ from ko_tui.util.escaping import one_line
 from ko_tui.util.regex import regex
 
 FIRST_MULTICAST_KEY = 0x8000  # ovn-sb(5), Multicast_Group
-MAX_PHRASES = 3  # of the actions in a row
+MAX_PHRASES = 8  # of the actions in a row; a flood has one for each port
 _ENTERS = regex(r"load:(0x[\da-f]+)->OXM_OF_METADATA\[\],load:(0x[\da-f]+)->NXM_NX_REG14\[\]")
 _IN_PORT = regex(r"\bin_port=(\d+)")
 _CLEARS_VERDICT = "load:0->OXM_OF_PKT_REG4"
@@ -247,9 +247,9 @@ class OpenFlowRules:
             main.pop()
         main = [action for action in main if not action.startswith("load:0->")] or main
         phrases = [self._phrase(flow, action) for action in main[:MAX_PHRASES]]
-        more = ["…"] if len(main) > MAX_PHRASES else []
+        more = [tr("{count:,} more", count=len(main) - MAX_PHRASES)] if len(main) > MAX_PHRASES else []
         texts = [*(text for text, _ in phrases), *more]
-        return "; ".join(texts), "; ".join([*dict.fromkeys(general for _, general in phrases), *more])
+        return "; ".join(texts), "; ".join(dict.fromkeys(general for _, general in phrases))
 
     def _phrase(self, flow: OpenFlow, action: str) -> tuple[str, str]:
         context = self.context(flow)

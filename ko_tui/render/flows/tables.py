@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import starmap
 from typing import Any, Protocol, TypeVar
 
 from rich.cells import cell_len
@@ -13,16 +14,15 @@ from ko_tui.ovn.explain.catalogue import meaning_of, purpose_parts, section_text
 from ko_tui.ovn.explain.rules import blocks_by_policy
 from ko_tui.ovn.output.dump_flows import Traffic
 from ko_tui.render.flows.rows import BLOCKED_TONE, RuleRow
-from ko_tui.render.folding import fold, with_ellipsis
-from ko_tui.render.glyphs import adapt_glyphs, glyphs
+from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, cut, padded, plain, short_count, text_lines
 from ko_tui.render.trace.rail import table_name
+from ko_tui.render.trace.stage_card import CardEntry, joined_rows, squeezed
 from ko_tui.texts.i18n import tr
 
 R_contra = TypeVar("R_contra", contravariant=True)
 Card = dict[str, Sequence[Line]]  # the items beside each label
 
-LABEL_CELLS = 7
 NAME_CELLS = 15
 MIN_STAGE_CELLS = 12  # from which OVN's name of a table is shown beside ours
 
@@ -99,16 +99,8 @@ def table_card(stage: str) -> Card:
 
 
 def card_lines(card: Card, width: int, height: int) -> list[Line]:
-    """Return a card in the given size. Items without a label get a row each. An ellipsis marks that there is more."""
-    rows: list[Line] = []
-    for label, items in card.items():
-        pieces = [piece for item in items for piece in ((f" {glyphs().dot} ", "dim"), *item)][1:]
-        for line in filter(None, [pieces] if label else items):
-            adapted = [(adapt_glyphs(text), tone) for text, tone in line]
-            rows += fold([(padded(label, LABEL_CELLS), "dim"), *adapted], width, hanging=LABEL_CELLS)
-    if len(rows) > height > 0:
-        rows[height - 1] = with_ellipsis(rows[height - 1], width)
-    return rows[:height]
+    """Return a card in the given size. An ellipsis marks that there is more."""
+    return squeezed([joined_rows(starmap(CardEntry, card.items()), width)], width, height)
 
 
 def dotted(*parts: str) -> str:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rich.cells import cell_len
 
+from ko_tui.render.flows.logical import priority_label
 from ko_tui.render.flows.traffic import nodes_read_text, rate_text
 from ko_tui.render.folding import fold
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
@@ -75,7 +76,7 @@ class ShownRivals(NamedTuple):
         return page
 
     def block(self, flow: ListedFlow, width: int, *, with_match: bool) -> list[Line]:
-        """Return the lines of one flow: its priority, action, owner and packets, and why it lost."""
+        """Return the lines of one flow: its action, owner, priority and packets, and why it lost."""
         is_own = flow.stage.stage.name == self.tables[0].name  # only these are counted
         title = _title(flow, "" if is_own else flow.stage.stage.name, is_selected=flow is self.current)
         traffic = _traffic(flow, self.counts) if is_own else ""
@@ -100,7 +101,7 @@ def why_not_lines(tables: Sequence[TableFlows], width: int) -> Iterator[Line]:
 
 
 def _title(flow: ListedFlow, table: str, *, is_selected: bool) -> Line:
-    """Return ``Lost   3001 allow  prod/np1``, with the name of a ``table`` before the priority."""
+    """Return ``Lost   allowed  prod/np1  priority 3001``, with the name of a ``table`` before the action."""
     label = tr(_STANDINGS.get(flow.rival.standing, N_("Lost")))
     action = adapt_glyphs(one_line(flow.stage.effect.text))
     owners = [each.owner or each for each in flow.stage.objects[:1]]
@@ -111,7 +112,7 @@ def _title(flow: ListedFlow, table: str, *, is_selected: bool) -> Line:
             "accent" if is_selected else "dim",
         ),
         (
-            f"{one_line(table)} {flow.stage.stage.priority} {action}".lstrip(),
+            f"{one_line(table)} {action}".lstrip(),
             "match" if is_selected else tone,
         ),
         *(
@@ -119,6 +120,7 @@ def _title(flow: ListedFlow, table: str, *, is_selected: bool) -> Line:
             for owner in owners
             if owner.path not in action
         ),
+        (f"  {priority_label(flow.stage.stage.priority)}", "dim"),
     ]
 
 

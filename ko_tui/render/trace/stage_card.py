@@ -74,6 +74,11 @@ class _Columns(NamedTuple):
         return fold([(padded(label, LABEL_CELLS), "dim"), *pieces], self.width, hanging=LABEL_CELLS)
 
 
+def joined_rows(entries: Iterable[CardEntry], width: int) -> list[Line]:
+    """Return each entry with as many whole items on a row as fit."""
+    return [row for entry in entries for row in _Columns(width).joined(entry)]
+
+
 def stage_title(stage: ExplainedStage) -> str:
     """Return ``ls_out_acl · receiver's ACLs · table 4``."""
     flow = stage.stage
@@ -111,7 +116,7 @@ def printed_card(stage: ExplainedStage, width: int, *, with_effect: bool) -> lis
         entries.append(CardEntry(tr("Note"), text_lines(*stage.assumptions, tone="dim")))
     entries.append(CardEntry(tr("Sets"), [register_pieces(register, "") for register in values_first(stage)]))
     entries += [CardEntry(tr("Packet"), changed_fields(stage)), _owner_entry(stage)]
-    return [row for entry in entries for row in _Columns(width).joined(entry)]
+    return joined_rows(entries, width)
 
 
 def brief_card(stages: Sequence[ExplainedStage], index: int, selected: str, width: int) -> list[Line]:
@@ -128,8 +133,7 @@ def brief_card(stages: Sequence[ExplainedStage], index: int, selected: str, widt
         items = [register_pieces(each, "")[: 2 if each in minor else 3] for each in registers]
         fields = [item for item in changed_fields(stage) if not plain(item).startswith("eth.")]
         entries = [CardEntry(tr("Sets"), [*items, *fields])]
-    rows = (row for entry in entries for row in _Columns(width).joined(entry))
-    return [*fold(table.items[0], width, hanging=0), *rows]
+    return [*fold(table.items[0], width, hanging=0), *joined_rows(entries, width)]
 
 
 def fitted_card(

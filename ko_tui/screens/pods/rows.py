@@ -58,10 +58,7 @@ class RowWriter:
         for name in self.cell_names:
             width = self._widths[CELL_TITLES[name]]
             text, tone = cell_of(state, name)
-            piece = (
-                cut(text, width - 2, middle=True),
-                tone,
-            )  # as other names; this keeps the number of policies
+            piece = (cut(text, width - 2, middle=True), tone)  # the end has the number of policies
             columns[CELL_TITLES[name]] = _cell(piece, width, is_selected=name == selected)
         if self._span and not (state and state.cells):
             width = sum(self._widths[title] for title in self._span)
