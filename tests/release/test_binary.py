@@ -59,7 +59,7 @@ def test_on_a_bastion(bastion: list[str], tmp_path: Path) -> None:
     with Terminal([*bastion, "ko-tui", "--snapshot", "/root/saved.kosnap"], tmp_path) as terminal:
         terminal.wait("Status", "Pods")
         terminal.keys("2")
-        terminal.wait("client", "10.16.0.10")
+        terminal.wait("client", "tenant-b", "2 problems")
 
 
 def test_it_logs_in_to_a_cluster(bastion: list[str]) -> None:
