@@ -16,9 +16,10 @@ from typing import NoReturn
 from tests.integration.e2e.pseudoterminal import Pseudoterminal, load_program, start, start_loaded
 
 # Each goes on where the one before it ended: keys, and what the screen shows once they are obeyed.
+# Flows selects the busiest row once the packets are counted, so its rows are chosen by name.
 JOURNEYS = (
-    (("4", "TUNNEL KEY"), ("\r", "› attach-net")),
-    (("\x1b", "TUNNEL KEY"), ("jjjj\r", "› ovn-default"), ("\r", "o object")),
+    (("4", "TUNNEL KEY"), ("/attach-net\r", "/attach-net"), ("\r", "PRIO")),
+    (("\x1b", "TUNNEL KEY"), ("\x1b", "ovn-default"), ("/ovn-default\r", "/ovn-default"), ("\r", "PRIO")),
     ((":lflow ovn-default ls_in_lb\r", "ls_in_lb ·"), ("/np1\r", "› /np1")),
     (("\x1b", "Flows › ovn-default"), ("\x1b", "TUNNEL KEY"), ("1", "northd")),
     (("2", "NAMESPACE"), ("/web-1\r", "1 of 49"), ("t", "default/web-1")),

@@ -132,8 +132,8 @@ def change_notes(model: Model, keys: Collection[ObjectKey], *, reads_log: bool) 
     pods = [name for kind, name in keys if kind == Pod.kind]
     needed = [*dependencies(model, keys), *(("Namespace", pod.partition("/")[0]) for pod in pods)]
     changes = {key: edit for key in needed if (edit := recent_edit(model, key))}
-    logged = read_or([], _logged_changes, model.cluster, needed, pods) if reads_log else []
-    for change in logged:
+    logged = read_or(None, _logged_changes, model.cluster, needed, pods) if reads_log else []
+    for change in logged or ():
         age = cluster_now(model.cluster) - change.time
         text = join("; ", (*change.parts[:1], *change.commands[:1]))
         changes[change.object.key] = (
@@ -153,7 +153,11 @@ def change_notes(model: Model, keys: Collection[ObjectKey], *, reads_log: bool) 
     ]
     if more := len(recent[MAX_CHANGES:]):
         texts[-1] = tr("{first} (and {count} more)", first=texts[-1], count=more)
-    return [info_note(CHANGE_NOTE, text) for text in texts]
+    notes = [info_note(CHANGE_NOTE, text) for text in texts]
+    if logged is None and model.cluster.live:
+        title = tr("Recent changes in OVN were not read. To read them: ko-tui changes")
+        notes.append(Finding(Severity.UNKNOWN, "path.changes_unread", title))
+    return notes
 
 
 def _logged_changes(cluster: Cluster, keys: Collection[ObjectKey], pods: Sequence[str]) -> list[ObjectChange]:
