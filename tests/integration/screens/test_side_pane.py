@@ -17,7 +17,7 @@ from tests.support.saved import open_model
 
 
 async def test_vim_keys_scroll_the_details(running: Running) -> None:
-    async with running((80, 24), open_session=open_model) as driven:
+    async with running((80, 20), open_session=open_model) as driven:
         await driven.press("enter", "tab")
         pane = driven.app.screen.query_one(SidePane)
         await driven.sees("scroll", "back to the list")

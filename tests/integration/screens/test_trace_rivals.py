@@ -22,7 +22,9 @@ async def test_enter_on_a_rival_traces_its_packet_and_marks_the_fork(
     async with running(size, open_session=open_demo) as driven:
         screen = await driven.traced(BLOCKED)
         await driven.sees(
-            "3000 blocked by prod/np1", "needs ip4.src in {default/client}", "packets on kube-ovn-worker2"
+            "blocked by prod/np1  priority 3000",
+            "needs ip4.src in {default/client}",
+            "packets on kube-ovn-worker2",
         )
         await driven.press("w", "enter")
         await driven.sees("default/client -> prod/api", "▷ Allowed", "◆ last trace: blocked by prod/np1")
@@ -71,7 +73,9 @@ async def test_rivals_of_other_stages_appear_on_request(running: Running) -> Non
         screen = await driven.traced(DNS)
         assert "Lost" not in driven.text() and screen.rivals.counter.counts is None
         stage = screen.stages.current
-        await driven.press("w", *["down"] * 5)
+        await driven.press("w")
+        await driven.until(lambda: screen.rivals.current)
+        await driven.press(*["down"] * 5)
         await driven.sees("Won", *screen.rivals.current.reasons)
         assert screen.stages.current is stage and screen.trace_view.rivals.selected == 5
         await driven.press("w")
