@@ -42,16 +42,18 @@ def trace(cluster: Cluster, line: str, **options: Any) -> Any:
 
 
 @pytest.mark.slow
-def test_a_recorded_connection_is_delivered_by_any_name(demo: Cluster) -> None:
+def test_a_recorded_connection_is_found_by_any_name(demo: Cluster) -> None:
     for line in (
         "client svc/kube-system/kube-dns udp 53",
         "client 10.96.0.10:53 udp",
         "client web.default:80",
     ):
         report = trace(demo, line, ovs=True)
-        assert report.outcome is Outcome.DELIVERED and report.traced.recorded_at and report.openflow.agrees
+        assert report.outcome is Outcome.ALLOWED and report.traced.recorded_at and report.openflow.agrees
         assert {"route", "openflow", "socket"} <= {step.part for step in report.explained.steps}
         assert not report.attempt
+    # The paths cross nodes, and only a probe tests the wire.
+    assert trace(demo, "client 10.96.0.10:53 udp", probe=True).outcome is Outcome.DELIVERED
 
 
 @pytest.mark.slow
