@@ -25,7 +25,7 @@ JOURNEYS = (
     (("2", "NAMESPACE"), ("/web-1\r", "1 of 49"), ("t", "default/web-1")),
     (
         ("\x1b:trace default/client svc/kube-system/kube-dns udp 53\r", "Allowed"),
-        ("j", "lr_in_ip_routing"),
+        ("j", "Picks next hop"),
     ),
     ((":raw\r", "ingress(dp="), ("\x1b", "Allowed"), ("\x1b", "/web-1")),
     (
