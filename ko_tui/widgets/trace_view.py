@@ -117,9 +117,8 @@ class TraceView(Group):
         row = plain(view.line(view.cursor)) if view.opens_rows else ""
         _, lookup = view.rail.table_at(view.current_row) or (None, None)
         card = self.step_card()[1]
-        if (
-            lookup and view.opens_rows
-        ):  # the title of its table, or else how it differs from the logical flows
+        if lookup and view.opens_rows:
+            # The title of its table, or else how it differs from the logical flows.
             card = card[2:] if lookup.fit in ("other-flow", "follows", "parts") else card[:1]
         lines = (line for line in card if plain(line) not in row)
         rows = [row for line in lines for row in fold(line, size.width, hanging=2)]

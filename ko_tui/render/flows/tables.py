@@ -95,7 +95,10 @@ def table_card(stage: str) -> Card:
     if meaning is None:
         return {tr("Table"): text_lines(section_text("oftables", stage) or "")}
     notes = [f"{label}{text}" for label, text in purpose_parts(meaning)]
-    return {tr("Table"): text_lines(meaning.summary), "": text_lines(*notes[2:], *notes[:2], tone="dim")}
+    return {
+        tr("Table"): text_lines(meaning.summary),
+        "": text_lines(*notes[2:], " ".join(notes[:2]), tone="dim"),
+    }
 
 
 def card_lines(card: Card, width: int, height: int) -> list[Line]:

@@ -39,7 +39,6 @@ def preview_lines(
     for row in path.request.rows(Weight.MAJOR):
         line = path_line(path, row, width, keys)
         is_cut = row.kind == "stage" and is_effect_cut(path.stages[row.stage], line)
-        lines.append(
-            path_line(path, row, UNCUT, keys, registers=False) if is_cut else line
-        )  # the pane folds it
+        # The pane folds a long line.
+        lines.append(path_line(path, row, UNCUT, keys, registers=False) if is_cut else line)
     return lines

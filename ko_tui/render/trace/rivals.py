@@ -111,10 +111,7 @@ def _title(flow: ListedFlow, table: str, *, is_selected: bool) -> Line:
             padded(f"{label} {glyphs().crumb}" if is_selected else label, LABEL_CELLS),
             "accent" if is_selected else "dim",
         ),
-        (
-            f"{one_line(table)} {action}".lstrip(),
-            "match" if is_selected else tone,
-        ),
+        (f"{one_line(table)} {action}".lstrip(), "match" if is_selected else tone),
         *(
             (f"  {one_line(owner.path or owner.kind)}", "name")
             for owner in owners

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from functools import cached_property
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from textual import on
 from textual.binding import Binding
@@ -22,9 +22,6 @@ from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.prompt import PromptLine
 from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
-
-if TYPE_CHECKING:
-    pass
 
 SIGN = "> "
 WELCOME = (

@@ -18,8 +18,8 @@ _HINTS: dict[Step, str] = {
     "status": N_("Follow the first problem. Press 2 to see its pod."),
     "pods": N_("On vpc2/tenant-b, press Enter for details, then T to trace to it."),
     "form": N_("Type tenant-a as the sender, and press Enter twice."),
-    "trace": N_("It fails at the last stage. Press w: did a rule drop it?"),
-    "rivals": N_("No: a drop needs reg0[15]=1. Press Esc, ↑ and → to follow it."),
+    "trace": N_("It fails at the last stage. Press w to see its rules."),
+    "rivals": N_("The drop rule reads reg0[15]. To follow it, press Esc, ↑, →."),
     "register": N_("Port security set it to 0. Press P to see that table in Flows."),
     "flows": N_("No flow drops it, so the port is the cause. Press 1 for the fix."),
 }

@@ -22,7 +22,7 @@ from ko_tui.widgets.line_view import MOVES
 
 _OTHER_ROWS = 6  # of the terminal: the bars, and the border of the panel
 _LABEL_WIDTH = 10
-_COMMANDS = ":why :whois :changes :drops :ns :svc :subnets :netpol :nb status :save :raw :shell :ctx"
+_COMMANDS = "why,whois,changes,drops,ns,svc,subnets,netpol,nb status,save,raw,shell,ctx"
 _GENERAL = {  # by the id of a command
     "list.down": N_("down"),
     "list.up": N_("up"),
@@ -148,4 +148,4 @@ def _general_keys(screen: BaseScreen) -> Iterator[Line]:
             yield _pair(keys[-1], tr(_GENERAL[command.id]))
     yield _pair("ctrl+p", tr("search all actions"))
     if not screen.ko.dashboard:
-        yield from (_pair(word, "") for word in _COMMANDS.split())
+        yield from (_pair(f":{command}", "") for command in _COMMANDS.split(","))

@@ -89,7 +89,7 @@ class StaleNatTarget(ObjectProblem, frozen=True):
     key = "nat.stale_target"
     delay = OBJECT_DELAY
     title = N_("{kind} {name} is for {address}, which pod {pod} does not have")
-    many = N_("{count} NAT rules are for addresses that their pods no longer have")
+    many = N_("{count} NAT rules are for addresses that their pods do not have")
     evidence = N_("ipName: {ip_name}; the pod has {actual}")
     advice = N_("Create the rule again, for the current address of the pod.")
     pod: str
