@@ -144,7 +144,7 @@ def _report(
 
 def _without_repeats(problems: Sequence[Finding], headline: str) -> Iterator[Finding]:
     """Yield each problem without the evidence and the effect that the headline or an earlier one has."""
-    effects = {tr(PortProblem.effect)} if "has no network" in english(headline) else set()
+    effects = {tr(PortProblem.impact)} if "has no network" in english(headline) else set()
     quoted = ""
     for problem in problems:
         evidence = "" if problem.evidence in quoted else problem.evidence.removesuffix(quoted).rstrip()

@@ -11,7 +11,6 @@ from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.row_subjects import RowBatch
-from ko_tui.backend.network import row_checks  # noqa: F401 (registers the checks)
 from ko_tui.backend.network.difference import Difference, differences_in
 from tests.support.changed_rows import ROWS_MODEL
 

@@ -29,10 +29,15 @@ from ko_tui.backend.model.checks import CheckResult, check_all
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.object_subject import ObjectAudit
-from ko_tui.backend.network import object_checks  # noqa: F401 (registers the checks)
 from ko_tui.backend.network.objects.events import WarnedObject
-from ko_tui.backend.network.objects.subject import ObjectStatus, Outlier
+from ko_tui.backend.network.objects.subject import (
+    ObjectAddresses,
+    ObjectInCluster,
+    ObjectReferences,
+    ObjectSettings,
+    ObjectStatus,
+)
+from ko_tui.backend.network.services.health_checks import HealthChecks
 from ko_tui.backend.network.subnets.refusals.subject import PendingPod
 from tests.support.recordings import FOLDER, Object, Recording, load_recordings
 
@@ -85,7 +90,17 @@ def cluster_of(source: ObjectSource) -> Cluster:
 def check_objects(model: Model) -> CheckResult:
     """Run the checks of a status that read only objects."""
     with question():
-        return check_all(model, ObjectStatus, ObjectAudit, Outlier, WarnedObject, PendingPod)
+        return check_all(
+            model,
+            ObjectStatus,
+            ObjectReferences,
+            ObjectSettings,
+            ObjectAddresses,
+            ObjectInCluster,
+            HealthChecks,
+            WarnedObject,
+            PendingPod,
+        )
 
 
 def object_findings(objects: Iterable[Object]) -> list[Finding]:

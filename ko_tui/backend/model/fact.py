@@ -13,12 +13,16 @@ from ko_tui.errors import KoError
 T = TypeVar("T")
 Ts = TypeVarTuple("Ts")
 
+SOURCES: set[str] = set()
+"""The sources of all facts that have been imported."""
+
 
 def fact(source: str) -> Callable[[Callable[[Model, *Ts], T]], Callable[[Model, *Ts], T]]:
     """Decorate a function that reads ``source`` through ``model.cluster``; see :meth:`Model.read`.
 
     Its arguments must be hashable. A KoError becomes an UnreadError.
     """
+    SOURCES.add(source)
 
     def decorate(function: Callable[[Model, *Ts], T]) -> Callable[[Model, *Ts], T]:
         @wraps(function)

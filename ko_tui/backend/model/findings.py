@@ -57,7 +57,7 @@ def _merged(problems: Sequence[Problem], namespace: str, shown: str = "") -> Fin
     texts = (
         first.many if is_many and first.many else first.title,
         first.evidence,
-        first.effect_of_many if is_many and first.effect_of_many else first.effect,
+        first.impact_of_many if is_many and first.impact_of_many else first.impact,
         first.advice,
     )
     title, evidence, effect, advice = (_fill(text, facts, namespace) for text in texts)

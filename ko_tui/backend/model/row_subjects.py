@@ -1,10 +1,11 @@
 """The rows of the northbound database as subjects: those that an object should have, and each row by itself.
 
-Their checks need a copy of that database, so no other subject depends on them. Import ``network/row_checks.py`` first.
+Their checks need a copy of that database, so no other subject depends on them.
 """
 
 from __future__ import annotations
 
+from bisect import insort
 from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from functools import cache
@@ -13,11 +14,11 @@ from zlib import crc32
 
 from msgspec import Struct
 
-from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.access.kinds.registry import KINDS, KUBE_OVN_KINDS
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.model import NORTHBOUND, Index, Model
 from ko_tui.backend.model.object_subject import ObjectSubject
-from ko_tui.backend.model.problem import Check, Problem, Subject
+from ko_tui.backend.model.problem import Check, Cost, ObjectKey, Problem, Subject, load_checks, module_of
 from ko_tui.backend.model.slow_reads import list_in_parallel
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.ovn.object_ref import ObjectRef
@@ -28,12 +29,17 @@ RowCheck = Callable[[Model, "TableRow", Row], Iterable[Problem]]
 BATCHES = 256  # of each kind or table; a change repeats the checks of its batch
 
 _CHECKS: dict[str, list[Check[Any]]] = defaultdict(list)
+_OWNERS: dict[str, set[str]] = defaultdict(set)  # the kinds of objects that a table's rows can belong to
 
 
 class ObjectRows(ObjectSubject, frozen=True):
     """The rows that kube-ovn-controller should have written for an object."""
 
-    def depends_on(self, model: Model) -> Iterator[Subject]:
+    cost = Cost.EXTRA_READS
+
+    @classmethod
+    def all(cls, model: Model) -> Iterator[Self]:
+        """Yield none: a :class:`RowBatch` stands for them."""
         return iter(())
 
 
@@ -43,24 +49,38 @@ class TableRow(Subject, frozen=True):
     kind: str
 
     @classmethod
+    def all(cls, model: Model) -> Iterable[Self]:
+        """Return none: a :class:`RowBatch` stands for them."""
+        return ()
+
+    @classmethod
     def of(cls, table: str, uuid: str) -> Self:
         return cls(uuid, "", table)
 
     @classmethod
-    def check_table(cls, table: str, *columns: str) -> Callable[[RowCheck], RowCheck]:
-        """Register a check for each row of a table. It gets these columns, or all."""
+    def check_table(
+        cls, table: str, *columns: str, owners: Collection[str] = (*KUBE_OVN_KINDS, "Node")
+    ) -> Callable[[RowCheck], RowCheck]:
+        """Register a check for each row of a table. It gets these columns, or all.
+
+        ``owners`` are the kinds of existing objects that its problems can belong to. For those, ``why`` checks the
+        whole table. For a pod it never does; see ``network.row_checks.pod_subjects``.
+        """
 
         def register(function: RowCheck) -> RowCheck:
             def check(model: Model, subject: TableRow) -> Iterable[Problem]:
                 row = model.row(table, subject.name, columns)
                 return () if row is None else function(model, subject, row)
 
-            _CHECKS[table].append(check)
+            check.__module__ = function.__module__
+            insort(_CHECKS[table], check, key=module_of)
+            _OWNERS[table].update(owners)
             return function
 
         return register
 
     def checks(self) -> Sequence[Check[Self]]:
+        load_checks()
         return _CHECKS.get(self.kind, ())
 
     @property
@@ -73,7 +93,10 @@ class TableRow(Subject, frozen=True):
 
 
 class RowBatch(Subject, frozen=True, cache_hash=True):
-    """A share of the ObjectRows of a ``kind``, or of the rows of that table. An unread one has the ``number`` 0."""
+    """One of BATCHES parts of the objects of a ``kind``, or of the rows of that table.
+
+    If the kind or table cannot be read, it has one batch, with the ``number`` 0.
+    """
 
     kind: str
     number: int
@@ -81,6 +104,13 @@ class RowBatch(Subject, frozen=True, cache_hash=True):
     @classmethod
     def all(cls, model: Model) -> Iterator[Self]:
         return cls.of(model, compared_kinds())
+
+    @classmethod
+    def of_objects(cls, model: Model, keys: Collection[ObjectKey], cost: Cost) -> Iterable[Self]:
+        """Return the batches of the tables whose rows can belong to these objects. Only a check finds a row's owner."""
+        kinds = {kind for kind, _ in keys}
+        tables = sorted(table for table, owners in _OWNERS.items() if owners & kinds)
+        return cls.of(model, [*tables, "Pod"] if "Subnet" in kinds else tables)  # its pods share port groups
 
     @classmethod
     def of(cls, model: Model, kinds: Collection[str]) -> Iterator[Self]:
@@ -92,6 +122,10 @@ class RowBatch(Subject, frozen=True, cache_hash=True):
             except UnreadError:  # its check reports that
                 numbers = [0]
             yield from (cls("", "", kind, number) for number in numbers)
+
+    @property
+    def object(self) -> ObjectKey:
+        return self.kind, ""
 
     @property
     def group(self) -> Hashable:
@@ -134,6 +168,7 @@ def row_subject(kind: str, key: str) -> ObjectRows | TableRow:
 
 def compared_kinds() -> list[str]:
     """Return the kinds and tables that have checks."""
+    load_checks()
     return [*(kind for kind in KINDS if ObjectRows("", "", kind).checks()), *sorted(_CHECKS)]
 
 

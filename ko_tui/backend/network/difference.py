@@ -54,9 +54,9 @@ class Difference(Problem, frozen=True, kw_only=True):
 
     is_central = True
     delay = 10.0
-    effects: ClassVar[Mapping[str, str]] = {}
+    impacts: ClassVar[Mapping[str, str]] = {}
     evidence = "{seen}"
-    effect = "{outcome}"
+    impact = "{outcome}"
     advice = N_(
         "Restart kube-ovn-controller, which writes it ({interrupts_controller}): kubectl rollout restart -n "
         "{namespace} deployment kube-ovn-controller"
@@ -105,7 +105,7 @@ class Difference(Problem, frozen=True, kw_only=True):
                 "kind": self.owner.kind,
                 "name": self.label,
                 "difference": self.type,
-                "outcome": tr(self.effects.get(self.case, "")),
+                "outcome": tr(self.impacts.get(self.case, "")),
             }
         )
 

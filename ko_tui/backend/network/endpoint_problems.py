@@ -39,7 +39,7 @@ class EndpointProblems:
             if (
                 isinstance(subject, Nic)
                 and subject.endpoint.kind == "node"
-                and problem.verdict is Effect.STOPS
+                and problem.packet_effect is Effect.STOPS
             ):
                 self._of_node_ports[subject.endpoint.vpc, subject.node].append(problem)
         for difference in differences_in(result.problems):

@@ -9,8 +9,10 @@ from collections.abc import Iterator, Sequence
 
 from ko_tui.backend.model.facts.static_routes import POD_GATEWAY_PRIORITY
 from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.problem import Layer
 from ko_tui.backend.model.row_subjects import TableRow
 from ko_tui.backend.network.difference import Difference, nbctl_command
+from ko_tui.backend.network.policies.decoding import POLICY_KINDS
 from ko_tui.backend.network.policies.written_rows.by_hand import ACL_PARENTS
 from ko_tui.backend.network.subnets.rows.keys import PORT_GROUP, compared_values, pods_in, router_of
 from ko_tui.backend.network.subnets.rows.unowned import PODS_WITH_NAT
@@ -35,11 +37,12 @@ class InvalidMatch(Difference, frozen=True):
     """``row`` is the router, switch or port group that has the rule, and ``actual`` is its match."""
 
     key = "row.invalid_match"
+    layer = Layer.SIDE_EFFECTS
     is_central = False
     delay = 0.0
     title = N_("OVN cannot parse a rule of {kind} {name}")
     many = N_("OVN cannot parse rules of {count} objects")
-    effect = N_("Such a rule has no effect.")
+    impact = N_("Such a rule has no effect.")
     advice = N_(
         "Correct the match in {kind} {name}, or in OVN if it was added by hand. See the row: {command}"
     )
@@ -80,7 +83,7 @@ def invalid_policy_subjects(model: Model) -> list[TableRow]:
     return [TableRow.of(POLICY, uuid) for uuid in sorted(model.lookup(_INVALID_POLICIES, None))]
 
 
-@TableRow.check_table("ACL", "match")
+@TableRow.check_table("ACL", "match", owners=("Subnet", "SecurityGroup", *POLICY_KINDS))
 @TableRow.check_table(POLICY, "match")
 def check_match(model: Model, subject: TableRow, row: Row) -> Iterator[Difference]:
     """Yield a rule with an invalid match, once for each router, switch or port group that has it."""

@@ -1,4 +1,4 @@
-"""Register all checks of northbound rows, and choose their subjects. This loads all writers."""
+"""Choose the northbound rows that can affect some pods or objects, and check them."""
 
 from __future__ import annotations
 
@@ -6,42 +6,25 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.base import TypedObject
+from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Namespace, Pod
 from ko_tui.backend.access.kinds.registry import CLUSTER_POLICY_KINDS, KINDS, OVN_NAT_KINDS
+from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.model import NORTHBOUND, Model
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.row_subjects import ObjectRows, RowBatch, TableRow, row_subject
 from ko_tui.backend.model.unread import UnreadError, read_if_available
-from ko_tui.backend.network.gateways import rows as gateway_rows
 from ko_tui.backend.network.invalid_matches import invalid_policy_subjects
 from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.backend.network.policies.peers import Pods
-from ko_tui.backend.network.policies.written_rows import security_groups
-from ko_tui.backend.network.policies.written_rows import unowned as unowned_groups
 from ko_tui.backend.network.policies.written_rows.by_hand import ACL_PARENTS
 from ko_tui.backend.network.policies.written_rows.groups import GROUPS, SET_USERS, SETS
 from ko_tui.backend.network.policies.written_rows.infrastructure import AclRows
-from ko_tui.backend.network.ports import node_rows, pod_rows, unowned_rows
 from ko_tui.backend.network.ports.pod_rows import PORTS
 from ko_tui.backend.network.services import rows as service_rows
-from ko_tui.backend.network.subnets.rows import objects, unowned
-from ko_tui.backend.network.subnets.rows.keys import NAT
-from ko_tui.backend.network.writers.topology_rows import POLICY, ROUTE, ROUTER, ROUTER_PORT, SWITCH
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.row_names import port_group_of
-
-__all__ = [
-    "gateway_rows",
-    "node_rows",
-    "objects",
-    "pod_rows",
-    "security_groups",
-    "service_rows",
-    "unowned",
-    "unowned_groups",
-    "unowned_rows",
-]
 
 _SELECTING_KINDS = ("NetworkPolicy", "SecurityGroup")
 _KINDS_FOR_ANY_POD = ("Vpc", "VpcEgressGateway", *OVN_NAT_KINDS, *CLUSTER_POLICY_KINDS, "ACL")
@@ -71,12 +54,7 @@ def subject_of(item: ObjectRef) -> Subject:
 def filter_subjects(model: Model) -> Iterator[Subject]:
     """Yield the subjects that can have a PolicyDifference."""
     yield from RowBatch.of(model, (*_SELECTING_KINDS, *CLUSTER_POLICY_KINDS, GROUPS))
-    yield from AclRows.all(model)
-
-
-def topology_rows(model: Model) -> Iterator[Subject]:
-    """Return the subjects for the single rows of switches and routers, which may belong to a Subnet or Vpc."""
-    return RowBatch.of(model, (SWITCH, ROUTER, ROUTER_PORT, ROUTE, POLICY, NAT))
+    yield from AclRows.listed(model, (Subnet, Node))
 
 
 def pod_subjects(model: Model, nics: Sequence[Endpoint]) -> Iterator[Subject]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
-from ko_tui.backend.commands.status.consequences import UNREACHABLE
+from ko_tui.backend.commands.status.consequences import CLUSTER_KEYS
 from ko_tui.render.changes import change_rows
 from ko_tui.render.folding import fold, folded, packed
 from ko_tui.render.glyphs import glyphs
@@ -85,7 +85,7 @@ class StatusModel:
                 signed(state if state != "ok" or self.has_ticks() else "info", f"{label} {value}".strip())
             )
         health = self.assessment.overview.health
-        is_listed = any(entry.check.key.startswith(UNREACHABLE) for entry in self.assessment.entries)
+        is_listed = any(entry.check.key in CLUSTER_KEYS.values() for entry in self.assessment.entries)
         allowed = [] if is_listed or self.assessment.dns_age else connection_summary(health.connections)
         return [*packed(parts, width), *folded([*allowed, *age_lines(health)], width)]
 

@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from msgspec.structs import replace
 
-from ko_tui.backend.commands.status.consequences import UNREACHABLE
+from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.commands.status.consequences import CLUSTER_KEYS
 from ko_tui.backend.model.finding import NEW_SINCE, Finding, Severity, as_new, causes_first, is_consequence
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.network.messages.errors import ObjectError
 from ko_tui.backend.network.nodes.foreign_flows import ForeignDrop
 from ko_tui.backend.network.objects.events import RepeatedWarning
-from ko_tui.backend.network.objects.readiness import NatUnready, Unready
 from ko_tui.render.status.banner import Headline
 from ko_tui.render.status.observations import StatusObservations
 from ko_tui.render.status.signs import is_problem, worst
@@ -79,31 +79,42 @@ def _subject(finding: Finding) -> tuple[str, str]:
 
 def _observed_onset(finding: Finding, observations: StatusObservations, overview: Overview) -> float:
     """The first traces end after the first query, so their findings are not new."""
-    is_found_late = finding.key.startswith(UNREACHABLE) and not observations.has_traced
+    is_found_late = finding.key in CLUSTER_KEYS.values() and not observations.has_traced
     unread = overview.collected.unread.keys()
     return 0.0 if is_found_late else observations.onset(_subject(finding), overview.time, unread)
 
 
 def _with_age(finding: Finding, age: str) -> Finding:
     """Return a failed connection as unknown if its trace is old."""
-    if not age or not finding.key.startswith(UNREACHABLE):
+    if not age or finding.key not in CLUSTER_KEYS.values():
         return finding
     title = tr("{problem} (checked {age})", problem=finding.title, age=age)
     return replace(finding, title=title, severity=Severity.UNKNOWN)
 
 
 def _command(finding: Finding) -> str:
-    if finding.key.startswith(UNREACHABLE) and finding.facts["destination"]:
+    if finding.key in CLUSTER_KEYS.values() and finding.facts["destination"]:
         words = (finding.facts[fact] for fact in ("pod", "destination", "protocol", "port"))
         return " ".join(["trace", *map(str, filter(None, words))])
     if finding.key == ForeignDrop.key:
         return f"openflow {finding.facts['node']} table={finding.facts['table']}"
-    if finding.key.startswith("service."):
-        return f"why svc/{finding.object}"
-    if finding.key in (ObjectError.key, RepeatedWarning.key, Unready.key, NatUnready.key):
+    if finding.key in (ObjectError.key, RepeatedWarning.key):  # their objects need not be their subjects
         return f"why {finding.facts['kind']}/{finding.object}"
-    is_about_pod = finding.key.startswith(("port.", "pod.")) or finding.facts.get("kind") == "Pod"
-    return f"why {finding.object}" if finding.object and is_about_pod else ""
+    return f"why {name}" if (name := _why_argument(finding)) else ""
+
+
+def _why_argument(finding: Finding) -> str:
+    """Return the object of a finding as ``why`` takes it; "" if it has none that exists and that ``why`` checks."""
+    owner = finding.cause
+    if owner is None or owner.kind not in KINDS or finding.facts.get("difference") == "unowned":
+        return ""
+    names = {
+        "Pod": finding.object,  # with the network of an attached NIC
+        "Service": f"svc/{owner.path}",
+        "Node": f"node/{owner.name}",
+        "Namespace": "",
+    }
+    return names.get(owner.kind, f"{owner.kind}/{owner.path}")
 
 
 def _findings(overview: Overview) -> Iterator[Finding]:

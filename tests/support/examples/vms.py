@@ -170,7 +170,7 @@ EXAMPLES = [
         problem,
         nic,
         change,
-        f"{nic} default/server tcp 8080" if problem.verdict else "",
+        f"{nic} default/server tcp 8080" if problem.packet_effect else "",
         nic,
         variant="guest",
     )

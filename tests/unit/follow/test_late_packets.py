@@ -163,7 +163,7 @@ def run_round(
         mock.patch.object(capture_round, "time", SimpleNamespace(monotonic=lambda: now)),
         mock.patch.object(capture_round, "tracked_endpoints", return_value={}),
         mock.patch.object(evidence, "check_subjects", return_value=CheckResult()),
-        mock.patch.object(loss, "explain_leg", return_value=cause("few", count=0, enough=0, line="")),
+        mock.patch.object(loss, "explain_span", return_value=cause("few", count=0, enough=0, line="")),
         mock.patch.object(recorder.changed, "wait", wait),
         mock.patch.multiple(recorder, capture=mock.Mock(), flush=flush),
     ):

@@ -12,7 +12,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.drops.counters import DropReport
 from ko_tui.backend.commands.follow.evidence import LossEvidence
 from ko_tui.backend.commands.follow.kernel_drops import KernelDrops
-from ko_tui.backend.commands.follow.model import CapturePoint, Leg
+from ko_tui.backend.commands.follow.model import CapturePoint, Span
 from ko_tui.backend.commands.follow.ports import (
     check_diverting_filters,
     check_link,
@@ -54,10 +54,10 @@ def evidence_of(
 
 def leg_of(
     session: Cluster, lost: int, *, is_reply: bool = False, size: int = 84, protocol: str = "icmp"
-) -> Leg:
+) -> Span:
     path = way(session, f"default/client default/web-0 {protocol}", V1, V2)
     missing = {(number, number): size for number in range(lost)}
-    return Leg(path, int(is_reply), V1 if is_reply else V2, is_reply, missing, [])
+    return Span(path, int(is_reply), V1 if is_reply else V2, is_reply, missing, [])
 
 
 @pytest.mark.sweep

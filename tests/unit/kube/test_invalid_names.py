@@ -15,10 +15,10 @@ from ko_tui.backend.access.kube.urls import collection_path, object_path
 from ko_tui.backend.access.source import PODS, NotFoundError, Resource
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.row_subjects import ObjectRows
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.gateways.pods import pods_of_gateway
+from ko_tui.backend.network.services.health_checks import HealthChecks
 from ko_tui.errors import KoError
 from tests.support.changed_rows import ChangedCluster
 from tests.support.folders import FIXTURES
@@ -105,7 +105,7 @@ def test_no_field_fails_a_read(name: str) -> None:
     failed = []
     for (kind, path), (item, fields) in cases.items():
         cluster.add_object(kind, fields)
-        check_subjects(Model(cluster.session, is_narrow=True), [ObjectSubject.of(item), ObjectRows.of(item)])
+        check_subjects(Model(cluster.session, is_narrow=True), [HealthChecks.of(item), ObjectRows.of(item)])
         failed += [kind + path] if refused else []
         refused.clear()
         cluster.undo()

@@ -5,18 +5,17 @@ from __future__ import annotations
 from ko_tui.backend.access.cluster.question import question
 from ko_tui.backend.model.checks import CheckResult, check_all, check_subjects
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
-from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.row_subjects import RowBatch
+from ko_tui.backend.model.subjects import subject_types
 from ko_tui.backend.network.difference import Difference
-from ko_tui.backend.network.objects.references import Referrer
 from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.ovn.effects import Effect
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.nodes import NODE
-from tests.support.problem_examples import Example, all_examples, subclasses_in_network
+from tests.support.problem_examples import Example, all_examples
 
 POD = "default/web-1"
 PORT = "web-1.default"
@@ -56,13 +55,12 @@ def check_everything(model: Model, example: Example) -> CheckResult:
     with question():
         if issubclass(example.problem, Difference):
             return check_all(model, RowBatch)
-        return check_all(model, ObjectSubject, ObjectAudit, *subclasses_in_network(Subject))
+        return check_all(model, *(each for each in subject_types() if each is not RowBatch))
 
 
 def check_its_subject(model: Model, example: Example) -> CheckResult:
     """Check only what has the example's name, which takes a fraction of the time. Rows are compared as a whole."""
-    types = (ObjectSubject, ObjectAudit, *subclasses_in_network(Subject))
-    kinds = [kind for kind in types if kind is not Referrer]  # an Outlier has its check
+    kinds = [each for each in subject_types() if each is not RowBatch]
     with question():
         members = (member for kind in kinds for item in kind.all(model) for member in item.members(model))
         is_row = issubclass(example.problem, Difference)

@@ -18,8 +18,8 @@ from ko_tui.backend.model.dependencies import dependencies
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.finding import NEW_SINCE, Finding, Severity, is_consequence
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.network.control_plane.controller import controller_leases
+from ko_tui.backend.network.services.health_checks import HealthChecks
 from ko_tui.backend.paths.diagnosis.model import CAUSE_OF
 from ko_tui.cli.entry import main
 from ko_tui.util.escaping import utc_time
@@ -274,9 +274,7 @@ def test_an_offline_metrics_port_is_a_note(cluster: ChangedCluster, name: str, s
     for item in model.objects(EndpointSlice, "default"):
         if item.name.startswith("web-"):
             cluster.edit_object(item.kind, item.key, lambda fields: fields["ports"][0].update(name=name))
-    (problem,) = check_subjects(
-        Model(cluster.session), [ObjectSubject.named(Service, "default/web")]
-    ).problems
+    (problem,) = check_subjects(Model(cluster.session), [HealthChecks.named(Service, "default/web")]).problems
     assert (problem.severity, problem.facts()["addresses"]) == (severity, ("10.16.0.13:8080",))
 
 

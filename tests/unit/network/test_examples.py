@@ -29,7 +29,7 @@ def fixed_time() -> Iterator[None]:
 
 def described(problem: Problem, cause: Problem | None) -> str:
     finding = finding_of(problem, "kube-system")
-    verdict = problem.verdict.name if problem.verdict else ""
+    verdict = problem.packet_effect.name if problem.packet_effect else ""
     head = f"{finding.severity.name} {finding.key} {verdict} {finding.object} {problem.owner or ''}"
     facts = json.dumps(finding.facts, sort_keys=True, default=repr)
     lines = (head, finding.title, finding.evidence, finding.effect, finding.next_step, facts)

@@ -9,15 +9,15 @@ import pytest
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.services import health_checks
+from ko_tui.backend.network.services.health_checks import HealthChecks
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.services import WEB, fail_health_check
 
 
 def problems_of_web(cluster: ChangedCluster) -> list[Problem]:
-    return check_subjects(Model(cluster.session), [ObjectSubject.named(Service, WEB)]).problems
+    return check_subjects(Model(cluster.session), [HealthChecks.named(Service, WEB)]).problems
 
 
 @pytest.mark.sweep

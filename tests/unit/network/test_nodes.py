@@ -51,7 +51,7 @@ Cached: 0.0.0.0/0 dev eth0 GW 172.18.0.1
 @pytest.mark.slow
 def test_real_cluster_has_no_problem() -> None:
     result = check_all(Model(ChangedCluster().session), *subclasses_in_network(Subject))
-    assert not [problem for problem in result.problems if problem.verdict]
+    assert not [problem for problem in result.problems if problem.packet_effect]
 
 
 @pytest.mark.sweep

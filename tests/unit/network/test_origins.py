@@ -13,7 +13,7 @@ from ko_tui.backend.model.facts.controller_flags import FEATURES, Feature
 from ko_tui.backend.model.flows.owners import NorthboundRows
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.objects.ignored import Ignored
-from ko_tui.backend.network.objects.subject import Outlier
+from ko_tui.backend.network.objects.subject import ObjectSettings
 from ko_tui.backend.network.origins import origin_of
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
@@ -62,7 +62,7 @@ def test_a_feature_is_ignored_only_without_its_flag(cluster: ChangedCluster, fea
     cluster.add_object(feature.kind, {"metadata": {"name": "new", "annotations": annotations}})
     for value in ("true", "false"):
         set_flag(cluster, f"--{feature.flag}={value}")
-        problems = check_all(Model(cluster.session), Outlier).problems
+        problems = check_all(Model(cluster.session), ObjectSettings).problems
         ignored = [(each.about, each.flag) for each in problems if isinstance(each, Ignored)]
         assert ignored.count(("new", feature.flag)) == (value == "false")
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Iterable
 
 import pytest
@@ -13,20 +14,21 @@ from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.checks import CheckResult, check_subjects
-from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.dependencies import object_of
+from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import LogProblem, Problem
 from ko_tui.backend.network.nodes.daemons import NoFlows
 from ko_tui.backend.network.nodes.devices import NoBridgeMapping
-from ko_tui.backend.network.objects.subject import CHECKED_KINDS
 from ko_tui.backend.network.services.endpoints import NoEndpoints
-from ko_tui.backend.network.subnets.rows.unowned import OrphanRow
+from ko_tui.backend.paths.reach import reachability
+from ko_tui.backend.paths.trace.request import EVERY_SOURCE, parse_words
 from tests.support.changed_rows import ChangedCluster
 from tests.support.pod_states import summary, surveyed
 from tests.support.problem_examples import Example, all_examples, subclasses_in_network
 from tests.support.read_failures import ReadFailures, hiding_reads
-from tests.support.sources import reach_from
-from tests.unit.network.questions import check_everything, make
+from tests.support.sources import reach_all, reach_from
+from tests.unit.network.questions import check_everything, check_its_subject, make
 
 EXAMPLES = all_examples()
 ONLY_LIVE = {"clock.skew", "restore.stopped"}  # no saved cluster has these; see the lab tests
@@ -54,8 +56,8 @@ def test_each_problem_has_an_example() -> None:
 @pytest.mark.sample(every=3, rest="sweep")
 @each_example
 def test_example_covers_the_commands_that_show_its_problem(example: Example) -> None:
-    assert example.connection or example.problem.verdict is None
-    assert example.pod or not example.problem.brief or example.problem.key.startswith("service.")
+    assert example.connection or example.problem.packet_effect is None
+    assert example.pod or not example.problem.brief or ".services." in example.problem.__module__
 
 
 @pytest.mark.sweep
@@ -102,30 +104,52 @@ def test_an_endpoint_alone_has_the_state_that_it_has_among_all(
         assert summary(surveyed(cluster.session, {key}).cells().get(key)) == summary(whole[key]), key
 
 
-def examples_of(*packages: str) -> pytest.MarkDecorator:
-    chosen = [example for example in EXAMPLES if example.problem.__module__.split(".")[3] in packages]
-    return pytest.mark.parametrize("example", chosen, ids=str)
-
-
-@pytest.mark.slow
-@examples_of("objects", "subnets", "gateways")
-def test_why_names_the_problem_of_a_network_object(cluster: ChangedCluster, example: Example) -> None:
+@pytest.mark.sample(every=2, rest="long")
+@each_example
+def test_why_names_each_problem_that_status_finds_for_an_object(
+    cluster: ChangedCluster, example: Example
+) -> None:
     example.change(cluster)
-    owner = problem_of(example, check_everything(Model(cluster.session), example)).owner
-    if owner and owner.kind in CHECKED_KINDS and not issubclass(example.problem, OrphanRow):
-        why = Why(owner.kind.lower(), (owner.path,)).run(cluster.session)
-        assert example.problem.key in keys(why.findings)
+    model = Model(cluster.session)
+    problem = problem_of(example, check_its_subject(model, example))
+    for item in filter(None, (object_of(model, key) for key in problem.objects(model))):
+        if item.kind == "Namespace" or (
+            isinstance(problem, LogProblem) and problem.subject.object[0] != item.kind
+        ):
+            continue  # why has no view of a namespace, and does not read the logs of all nodes
+        why = Why(f"{item.kind}/{item.key}").run(cluster.session)
+        steps = [*why.findings, *getattr(why, "checks", ())]
+        assert problem.key in [key for step in steps for key in (step.key, step.facts.get("reason"))], (
+            item.key
+        )
+        assert not why.ok or problem.severity is Severity.INFO
 
 
-@pytest.mark.slow
-@examples_of("services")
-def test_why_names_the_problem_of_a_service_or_its_subnet(cluster: ChangedCluster, example: Example) -> None:
+@pytest.mark.sample(every=3, rest="long")
+@pytest.mark.parametrize("example", [each for each in EXAMPLES if each.connection or each.pod], ids=str)
+def test_grouping_the_sources_changes_no_answer(
+    cluster: ChangedCluster, example: Example, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """If this fails for a new rule, ``reach/likeness.py`` lacks something that the rule reads about an endpoint."""
     example.change(cluster)
-    owner = problem_of(example, check_everything(Model(cluster.session), example)).owner
-    if owner.kind in ("Service", "Subnet"):
-        why = Why(owner.kind.lower(), (owner.path,)).run(cluster.session)
-        assert example.problem.key in keys(why.findings)
-        assert not why.ok
+    destinations = [("svc/kube-system/kube-dns", "udp", "53"), ("198.51.100.1", "tcp", "443")]
+    destinations += [tuple(example.connection.split()[1:])] if example.connection else []
+    answers = []
+    for least in (0, sys.maxsize):
+        monkeypatch.setattr(reachability, "MIN_SOURCES_TO_GROUP", least)
+        monkeypatch.setattr(reachability, "MIN_PAIRS_TO_GROUP", least)
+        with question():
+            answers.append(
+                {
+                    (source, *words): (result.outcome, result.reason, str(result.why), result.cause)
+                    for words in destinations
+                    for source, result in reach_all(
+                        cluster.session, parse_words([EVERY_SOURCE, *words])
+                    ).items()
+                }
+            )
+    grouped, one_by_one = answers
+    assert [(key, grouped[key], each) for key, each in one_by_one.items() if grouped[key] != each] == []
 
 
 @pytest.mark.slow

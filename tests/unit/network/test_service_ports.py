@@ -6,10 +6,11 @@ from itertools import product
 
 import pytest
 
+from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.network.objects.subject import ObjectInCluster
 from ko_tui.backend.network.services.backends import SERVICE_NAME_LABEL
-from ko_tui.backend.network.subjects import service_subjects
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.services import WEB, add_unknown_target_port
 from tests.support.odd_values.demo import run
@@ -28,7 +29,7 @@ def test_each_port_without_endpoint_has_a_problem(cluster: ChangedCluster, state
             "ports": None if state == "absent" else [port],
         }
         cluster.add_object("EndpointSlice", fields)
-    problems = check_subjects(Model(cluster.session), service_subjects(WEB)[:1]).problems
+    problems = check_subjects(Model(cluster.session), [ObjectInCluster.named(Service, WEB)]).problems
     keys = {problem.facts()["port"]: problem.key for problem in problems}
     assert [keys.get("TCP 1"), keys.get("TCP 2")] == [KEYS[state] for state in states]
 
@@ -36,7 +37,7 @@ def test_each_port_without_endpoint_has_a_problem(cluster: ChangedCluster, state
 def test_the_ports_of_a_headless_service_are_not_used(cluster: ChangedCluster) -> None:
     add_unknown_target_port(cluster)
     cluster.patch_object("Service", WEB, spec={"clusterIP": "None", "clusterIPs": ["None"]})
-    assert not check_subjects(Model(cluster.session), service_subjects(WEB)[:1]).problems
+    assert not check_subjects(Model(cluster.session), [ObjectInCluster.named(Service, WEB)]).problems
 
 
 @pytest.mark.parametrize("command", ["why svc/default/web", "trace default/client svc/default/web tcp 81"])

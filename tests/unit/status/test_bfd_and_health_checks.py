@@ -15,8 +15,8 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.network.services.health_check_sources import GatewayInHealthCheck
+from ko_tui.backend.network.services.health_checks import HealthChecks
 from tests.support.changed_rows import REAL_FILE
 from tests.support.saved import uncached
 
@@ -49,5 +49,5 @@ def test_a_health_check_from_the_gateway(
     mac = gateway.mac if has_router_mac else "56:45:71:b3:b8:bf"
     for port in (80, 443):
         insert(session, "Service_Monitor", logical_port=backend.name, port=port, src_ip=address, src_mac=mac)
-    result = check_subjects(Model(session), [ObjectSubject.named(Subnet, "ovn-default")])
+    result = check_subjects(Model(session), [HealthChecks.named(Subnet, "ovn-default")])
     assert sum(isinstance(problem, GatewayInHealthCheck) for problem in result.problems) == count

@@ -22,12 +22,12 @@ from ko_tui.backend.model.facts.controller import controller_release
 from ko_tui.backend.model.finding import Finding, Severity, caused_by, causes_first, is_consequence
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.object_subject import ObjectAudit
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.row_subjects import row_subject
 from ko_tui.backend.model.session_state import session_state
 from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.network.difference import Difference
+from ko_tui.backend.network.objects.subject import ObjectInCluster
 from ko_tui.backend.network.services.lost_endpoints import LostEndpoints
 from ko_tui.backend.paths.connection.summary import ConnectionSummary
 from ko_tui.ovn.object_ref import ObjectRef
@@ -208,7 +208,7 @@ def _lost(cluster: ChangedCluster, *waiting: str) -> list[str]:
     for pod in waiting:
         port = ".".join(reversed(pod.split("/")))
         cluster.set_south("Port_Binding", f"logical_port={port}", chassis=["set", []])
-    result = check_subjects(Model(cluster.session), [ObjectAudit.named(Service, "kube-system/kube-dns")])
+    result = check_subjects(Model(cluster.session), [ObjectInCluster.named(Service, "kube-system/kube-dns")])
     return [problem.subject.name for problem in result.problems if isinstance(problem, LostEndpoints)]
 
 

@@ -17,10 +17,10 @@ from ko_tui.backend.model.facts.daemon_logs import LogLine
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.object_subject import ObjectAudit
 from ko_tui.backend.network.gateways import pods as nat_gateway
 from ko_tui.backend.network.gateways.nat import NatGatewayPod
 from ko_tui.backend.network.messages.entries import log_entries
+from ko_tui.backend.network.objects.subject import ObjectInCluster
 from ko_tui.backend.network.services.load_balancer_pods import check_external_address
 from ko_tui.ovn.linux.packet import KernelPacket
 from tests.support.folders import FIXTURES
@@ -145,7 +145,7 @@ def pending(errors: Sequence[str], objects: Any = OBJECTS, *, enabled: bool = Tr
     return [
         finding_of(problem, "")
         for service in model.objects(Service)
-        for problem in check_external_address(model, ObjectAudit.of(service), service)
+        for problem in check_external_address(model, ObjectInCluster.of(service), service)
     ]
 
 

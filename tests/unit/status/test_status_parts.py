@@ -17,11 +17,11 @@ from ko_tui.backend.commands.status.overview import Overview
 from ko_tui.backend.model.facts.members import RaftMember
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import finding_of
-from ko_tui.backend.model.object_subject import ObjectAudit
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.network.control_plane.central import NorthdHealth
 from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.network.control_plane.workloads import ComponentHealth
+from ko_tui.backend.network.objects.subject import ObjectInCluster
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.paths.connection.summary import ConnectionSummary
 from ko_tui.backend.paths.trace.request import TraceRequest
@@ -35,7 +35,7 @@ from ko_tui.render.status.model import StatusModel
 NOW = 1_800_000_000.0
 WARNING = Finding(Severity.WARNING, "chassis.lag", "Lag", "seen " * 40, "effect", "step " * 40)
 CRITICAL = Finding(Severity.CRITICAL, "raft.no_leader", "No leader")
-EMPTY = finding_of(NoEndpoints(ObjectAudit.named(Service, "prod/api")), "")
+EMPTY = finding_of(NoEndpoints(ObjectInCluster.named(Service, "prod/api")), "")
 
 
 @pytest.fixture(autouse=True)

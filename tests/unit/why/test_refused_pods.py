@@ -22,8 +22,9 @@ from ko_tui.backend.model.finding import PASSED, Severity
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import find_destination
+from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.model.subjects import subject_types
 from ko_tui.backend.network.control_plane.subject import Components
-from ko_tui.backend.network.object_checks import AUDITS, TOPOLOGY
 from ko_tui.backend.network.subnets.counters import SubnetFull
 from ko_tui.backend.network.subnets.refusals.check import Refused, find_refusal
 from ko_tui.backend.network.subnets.refusals.subject import PendingPod
@@ -73,7 +74,11 @@ def test_status_has_the_same_causes(monkeypatch: pytest.MonkeyPatch) -> None:
         patched("Pod", case.path, status={"conditions": []})(cluster)
     patched("Subnet", "orphan")(cluster)
     with closing(cluster.session), question():
-        result = check_all(Model(cluster.session), Components, *TOPOLOGY, *AUDITS)
+        result = check_all(
+            Model(cluster.session),
+            Components,
+            *(each for each in subject_types() if issubclass(each, ObjectSubject)),
+        )
     of_pods = [problem for problem in result.problems if problem.owner and problem.owner.kind == "Pod"]
     assert {(problem.about, problem.key) for problem in of_pods} == {(case.path, case.key) for case in cases}
     roots = {problem.about: cause.about for problem, cause in result.causes.items()}

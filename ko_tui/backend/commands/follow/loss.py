@@ -9,21 +9,21 @@ from itertools import takewhile
 from ko_tui.backend.commands.follow.ends import check_ignored_packets, check_interfaces
 from ko_tui.backend.commands.follow.evidence import LossEvidence, diagnose_small_sample
 from ko_tui.backend.commands.follow.kernel_drops import NO_NFT
-from ko_tui.backend.commands.follow.leg import explain_leg
 from ko_tui.backend.commands.follow.model import (
     ENOUGH,
     ENOUGH_PER_ENDPOINT,
     CapturePoint,
     Gap,
-    Leg,
     PacketSizes,
     PathCapture,
+    Span,
     cause,
 )
 from ko_tui.backend.commands.follow.netns_checks import check_addresses
 from ko_tui.backend.commands.follow.no_reply import explain_no_reply
 from ko_tui.backend.commands.follow.ports import check_ports
 from ko_tui.backend.commands.follow.segments import capture_tolerance, missing_packets
+from ko_tui.backend.commands.follow.span import explain_span
 from ko_tui.backend.model.finding import Finding
 from ko_tui.ovn.packet import Protocol
 
@@ -49,13 +49,13 @@ def find_loss(path: PathCapture, evidence: LossEvidence) -> Finding | None:
     if not path.watched:
         return None
     last = path.watched[-1]
-    leg = _first_lossy_leg(path, is_reply=False)
-    if leg is None and path.requests[last] and not path.server_replies:
+    span = _first_lossy_span(path, is_reply=False)
+    if span is None and path.requests[last] and not path.server_replies:
         return check_interfaces(path, evidence) or _loss_without_replies(path, evidence)
-    if leg := leg or _first_lossy_leg(path, is_reply=True):
-        if corruption := _loss_by_corruption(leg, evidence):
+    if span := span or _first_lossy_span(path, is_reply=True):
+        if corruption := _loss_by_corruption(span, evidence):
             return corruption
-        return _loss_at_full_speed(leg, evidence) if path.is_full_speed else _loss_on(leg, evidence)
+        return _loss_at_full_speed(span, evidence) if path.is_full_speed else _loss_on(span, evidence)
     return (
         check_interfaces(path, evidence)
         or _loss_in_kernels(path, evidence)
@@ -81,21 +81,21 @@ def _loss_in_kernels(path: PathCapture, evidence: LossEvidence) -> Finding | Non
     return finding if finding or path.refused else _loss_in_client_kernel(path, evidence)
 
 
-def _first_lossy_leg(path: PathCapture, *, is_reply: bool) -> Leg | None:
-    """Return the first leg, in the direction of the packets, that loses more of them than a capture may miss."""
+def _first_lossy_span(path: PathCapture, *, is_reply: bool) -> Span | None:
+    """Return the first span, in the direction of the packets, that loses more of them than a capture may miss."""
     packets = path.replies if is_reply else path.requests
     order = path.watched[::-1] if is_reply else path.watched
     for position, index in enumerate(order[:-1]):
         later = order[position + 1 :]
-        leg = _leg(path, index, later[0], is_reply, [packets[point] for point in later])
-        is_lossy = len(leg.missing.keys() - path.ambiguous_ids) > capture_tolerance(len(packets[index]))
-        if is_lossy and not _is_bypassed(leg) and not _has_ended_early(leg, later[0]):
-            return leg
+        span = _span(path, index, later[0], is_reply, [packets[point] for point in later])
+        is_lossy = len(span.missing.keys() - path.ambiguous_ids) > capture_tolerance(len(packets[index]))
+        if is_lossy and not _is_bypassed(span) and not _has_ended_early(span, later[0]):
+            return span
     return None
 
 
-def _leg(path: PathCapture, start: int, end: int, is_reply: bool, seen_later: Sequence[PacketSizes]) -> Leg:
-    """Return the leg between two points. ``seen_later`` are the packets at its end and at each point beyond."""
+def _span(path: PathCapture, start: int, end: int, is_reply: bool, seen_later: Sequence[PacketSizes]) -> Span:
+    """Return the span between two points. ``seen_later`` are the packets at its end and at each point beyond."""
     sent = (path.replies if is_reply else path.requests)[start]
     missing = dict(sent)
     for received in seen_later:
@@ -110,7 +110,7 @@ def _leg(path: PathCapture, start: int, end: int, is_reply: bool, seen_later: Se
         # A gateway drops the first packets while it resolves the MAC address of the next hop.
         for packet_id in list(takewhile(missing.__contains__, sent)):
             del missing[packet_id]
-    return Leg(
+    return Span(
         path,
         start,
         _destination(path, start, is_reply, missing) or path.points[end],
@@ -129,67 +129,67 @@ def _destination(path: PathCapture, start: int, is_reply: bool, missing: PacketS
     return CapturePoint("tunnel", nodes.most_common(1)[0][0], "tunnel", is_entry=not is_reply)
 
 
-def _is_bypassed(leg: Leg) -> bool:
+def _is_bypassed(span: Span) -> bool:
     """Return whether most missing requests get replies: they go to an endpoint that OVN keeps for this client."""
-    path = leg.path
-    if leg.is_reply or leg.arrived_sizes or path.refused or path.replies[path.watched[-1]]:
+    path = span.path
+    if span.is_reply or span.arrived_sizes or path.refused or path.replies[path.watched[-1]]:
         return False
-    return len(path.replies[leg.start_index]) * 2 > len(leg.missing)
+    return len(path.replies[span.start_index]) * 2 > len(span.missing)
 
 
-def _has_ended_early(leg: Leg, end: int) -> bool:
+def _has_ended_early(span: Span, end: int) -> bool:
     """Return whether the capture at the far end of a tunnel stopped before the last packets, as on a busy node.
 
     It then misses only the last ones, and also the last one that its own node sent back.
     """
-    path = leg.path
-    if not leg.arrived_sizes or not path.points[leg.start_index].kind == path.points[end].kind == "tunnel":
+    path = span.path
+    if not span.arrived_sizes or not path.points[span.start_index].kind == path.points[end].kind == "tunnel":
         return False
-    forward, backward = (path.replies, path.requests) if leg.is_reply else (path.requests, path.replies)
-    last_sent = list(forward[leg.start_index])[-len(leg.missing) :]
-    if set(last_sent) != leg.missing.keys() or not backward[end]:
+    forward, backward = (path.replies, path.requests) if span.is_reply else (path.requests, path.replies)
+    last_sent = list(forward[span.start_index])[-len(span.missing) :]
+    if set(last_sent) != span.missing.keys() or not backward[end]:
         return False
-    received = backward[leg.start_index]
+    received = backward[span.start_index]
     return next(reversed(received), None) in missing_packets(path, received, backward[end])
 
 
-def _loss_on(leg: Leg, evidence: LossEvidence) -> Finding:
-    return _gap(leg).caused_by(explain_leg(leg, evidence))
+def _loss_on(span: Span, evidence: LossEvidence) -> Finding:
+    return _gap(span).caused_by(explain_span(span, evidence))
 
 
-def _loss_by_corruption(leg: Leg, evidence: LossEvidence) -> Finding | None:
+def _loss_by_corruption(span: Span, evidence: LossEvidence) -> Finding | None:
     """Return the larger loss at the receiver of corrupted packets. Those with a damaged header are lost earlier."""
-    sender = leg.path.points[-1 if leg.is_reply else 0]
+    sender = span.path.points[-1 if span.is_reply else 0]
     if not evidence.kernels.corrupts_own_packets(sender.name):
         return None
-    loss = check_ignored_packets(leg.path, evidence)
+    loss = check_ignored_packets(span.path, evidence)
     if loss is None or loss.key != "follow.checksum_netem":
         return None
-    return loss if Gap.of(loss).lost > len(leg.missing) else None
+    return loss if Gap.of(loss).lost > len(span.missing) else None
 
 
-def _loss_at_full_speed(leg: Leg, evidence: LossEvidence) -> Finding | None:
+def _loss_at_full_speed(span: Span, evidence: LossEvidence) -> Finding | None:
     """Return the loss only if it is heavy and lasts, or if a port causes it. Congestion loses packets too."""
-    if _is_sustained(leg):
-        return _loss_on(leg, evidence)
-    finding = check_ports(leg, evidence)
-    return _gap(leg).caused_by(finding) if finding else None
+    if _is_sustained(span):
+        return _loss_on(span, evidence)
+    finding = check_ports(span, evidence)
+    return _gap(span).caused_by(finding) if finding else None
 
 
-def _is_sustained(leg: Leg) -> bool:
+def _is_sustained(span: Span) -> bool:
     """Return whether each part of a capture loses a larger share than TCP does when it probes for bandwidth."""
-    sent = list((leg.path.replies if leg.is_reply else leg.path.requests)[leg.start_index])
+    sent = list((span.path.replies if span.is_reply else span.path.requests)[span.start_index])
     parts = [sent[len(sent) * part // _PARTS : len(sent) * (part + 1) // _PARTS] for part in range(_PARTS)]
     return len(sent) >= ENOUGH and all(
-        len(leg.missing.keys() & part) > len(part) * _MAX_CONGESTION_LOSS for part in parts
+        len(span.missing.keys() & part) > len(part) * _MAX_CONGESTION_LOSS for part in parts
     )
 
 
-def _gap(leg: Leg) -> Gap:
-    path = leg.path
-    sent = path.server_replies if leg.is_reply else path.sent
-    total = max(len(sent), len(leg.missing) + len(leg.arrived_sizes))
-    return Gap(leg.start_index, "reply" if leg.is_reply else "request", len(leg.missing), total)
+def _gap(span: Span) -> Gap:
+    path = span.path
+    sent = path.server_replies if span.is_reply else path.sent
+    total = max(len(sent), len(span.missing) + len(span.arrived_sizes))
+    return Gap(span.start_index, "reply" if span.is_reply else "request", len(span.missing), total)
 
 
 def _loss_without_replies(path: PathCapture, evidence: LossEvidence) -> Finding | None:
@@ -201,7 +201,7 @@ def _loss_without_replies(path: PathCapture, evidence: LossEvidence) -> Finding 
         node = path.points[last + 1].node
         return gap.caused_by(cause("not_watched", node=node, reason=path.unwatched[node]))
     if last == 0:  # the path has only one point, since OVN itself should reply
-        return _loss_on(_leg(path, 0, 0, is_reply=False, seen_later=()), evidence)
+        return _loss_on(_span(path, 0, 0, is_reply=False, seen_later=()), evidence)
     finding = diagnose_small_sample(evidence.cluster, path) or explain_no_reply(path, evidence, count)
     return gap.caused_by(finding) if finding else None
 

@@ -277,7 +277,7 @@ class PathCapture(Struct):
         return [stage.packet.get(packet_field, "") for stage in self.result.explained.stages]
 
 
-class Leg(Struct, frozen=True):
+class Span(Struct, frozen=True):
     """The part of a path between two neighbouring points, in the direction of the requests or of the replies."""
 
     path: PathCapture

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ko_tui.backend.commands.follow.evidence import LossEvidence
-from ko_tui.backend.commands.follow.model import CapturePoint, Leg, PathCapture, cause, doubt
+from ko_tui.backend.commands.follow.model import CapturePoint, PathCapture, Span, cause, doubt
 from ko_tui.backend.commands.follow.qos import explain_tc_drops
 from ko_tui.backend.commands.follow.segments import is_stalled
 from ko_tui.backend.commands.follow.traffic_control import CONGESTION_QDISCS, Hook, TcDrops, find_drops
@@ -16,13 +16,13 @@ from ko_tui.ovn.packet import Protocol
 _DATAPATH = "ovs-system"  # the master of each veth in the kernel datapath
 
 
-def check_ports(leg: Leg, evidence: LossEvidence) -> Finding | None:
-    """Return why the port at the start or at the end of a leg loses its packets."""
-    for point, hook in _hooks(leg, evidence):
+def check_ports(span: Span, evidence: LossEvidence) -> Finding | None:
+    """Return why the port at the start or at the end of a span loses its packets."""
+    for point, hook in _hooks(span, evidence):
         drops = find_drops(hook)
-        if drops and _explains(drops, leg):
+        if drops and _explains(drops, span):
             return explain_tc_drops(drops, point)
-    return _check_port_mtu(leg, evidence)
+    return _check_port_mtu(span, evidence)
 
 
 def check_link(point: CapturePoint, evidence: LossEvidence) -> Finding | None:
@@ -39,11 +39,11 @@ def check_link(point: CapturePoint, evidence: LossEvidence) -> Finding | None:
     return None
 
 
-def check_diverting_filters(leg: Leg, evidence: LossEvidence) -> Finding | None:
+def check_diverting_filters(span: Span, evidence: LossEvidence) -> Finding | None:
     """Return a filter that may have taken the packets without counting them, so that Open vSwitch is not blamed."""
-    for _, hook in _hooks(leg, evidence):
+    for _, hook in _hooks(span, evidence):
         for tc_filter in hook.read_filters():
-            if tc_filter.may_divert and tc_filter.applies_to(leg.path.packet.family):
+            if tc_filter.may_divert and tc_filter.applies_to(span.path.packet.family):
                 return cause("filter_or_switch", filter=tc_filter.label, **_place(hook))
     return None
 
@@ -79,13 +79,13 @@ def hook_into_switch(point: CapturePoint, evidence: LossEvidence) -> Hook | None
     return None
 
 
-def _hooks(leg: Leg, evidence: LossEvidence) -> Iterator[tuple[CapturePoint, Hook]]:
-    """Yield the hooks of ports between the two captures of a leg. Those of ovn0 are on the side of the node's stack."""
-    start = leg.start
-    end = leg.end
-    if start.netns or end.netns:  # the leg is inside a gateway pod
+def _hooks(span: Span, evidence: LossEvidence) -> Iterator[tuple[CapturePoint, Hook]]:
+    """Yield the hooks of ports between the captures of a span. Those of ovn0 are on the side of the node's stack."""
+    start = span.start
+    end = span.end
+    if start.netns or end.netns:  # the span is inside a gateway pod
         return
-    if start.kind == "pod" and not (leg.path.probe_packets and leg.start_index == 0):
+    if start.kind == "pod" and not (span.path.probe_packets and span.start_index == 0):
         if hook := hook_into_switch(start, evidence):
             yield start, hook
     elif (start.kind, end.kind) == ("node", "outside"):
@@ -94,40 +94,42 @@ def _hooks(leg: Leg, evidence: LossEvidence) -> Iterator[tuple[CapturePoint, Hoo
         yield end, Hook(evidence.kernels, end.node, end.interface, "egress")
 
 
-def _explains(drops: TcDrops, leg: Leg) -> bool:
+def _explains(drops: TcDrops, span: Span) -> bool:
     """Return whether a counter grew by about the missing packets. A shared limit may also have dropped many others."""
-    lost = len(leg.missing)
-    if drops.count < lost or (leg.path.is_full_speed and drops.qdisc.kind in CONGESTION_QDISCS):
+    lost = len(span.missing)
+    if drops.count < lost or (span.path.is_full_speed and drops.qdisc.kind in CONGESTION_QDISCS):
         return False
-    is_shared = drops.hits_all_connections and bool(leg.arrived_sizes)
+    is_shared = drops.hits_all_connections and bool(span.arrived_sizes)
     return is_shared or drops.count <= drops.hook.kernels.max_drops_per_loss * lost
 
 
-def _check_port_mtu(leg: Leg, evidence: LossEvidence) -> Finding | None:
+def _check_port_mtu(span: Span, evidence: LossEvidence) -> Finding | None:
     """Return a finding if the missing packets exceed the MTU of the port by which they should leave the datapath.
 
     No counter shows that, and offloaded packets of any size pass (ovs_vport_send in Linux 6.1).
     """
-    link = evidence.link(leg.end)
-    if link is None or leg.start.node != leg.end.node or leg.end.kind not in ("pod", "node"):
+    link = evidence.link(span.end)
+    if link is None or span.start.node != span.end.node or span.end.kind not in ("pod", "node"):
         return None
-    smallest = min(filter(None, leg.missing.values()), default=0)  # later fragments have no size
-    if smallest <= link.mtu or any(link.mtu < size <= smallest for size in leg.arrived_sizes):
+    smallest = min(filter(None, span.missing.values()), default=0)  # later fragments have no size
+    if smallest <= link.mtu or any(link.mtu < size <= smallest for size in span.arrived_sizes):
         return None
-    sender = evidence.link(leg.path.points[-1 if leg.is_reply else 0])
-    may_be_offloaded = smallest > sender.mtu if sender else not is_stalled(leg.path)
-    if may_be_offloaded and leg.path.packet.protocol is not Protocol.ICMP:
+    sender = evidence.link(span.path.points[-1 if span.is_reply else 0])
+    may_be_offloaded = smallest > sender.mtu if sender else not is_stalled(span.path)
+    if may_be_offloaded and span.path.packet.protocol is not Protocol.ICMP:
         return None
-    key = _mtu_key(leg, link, evidence)
-    return cause(key, node=leg.end.node, interface=link.name, name=leg.end.owner, mtu=link.mtu, size=smallest)
+    key = _mtu_key(span, link, evidence)
+    return cause(
+        key, node=span.end.node, interface=link.name, name=span.end.owner, mtu=link.mtu, size=smallest
+    )
 
 
-def _mtu_key(leg: Leg, link: Link, evidence: LossEvidence) -> str:
+def _mtu_key(span: Span, link: Link, evidence: LossEvidence) -> str:
     """Return whose MTU is wrong. That of ovn0 is the usual one of pods (Kube-OVN 1.16, ``--mtu``)."""
-    if leg.end.kind == "node":
+    if span.end.kind == "node":
         return "ovn0_mtu"
-    ovn0 = evidence.links.get((leg.end.node, "ovn0"))
-    is_from_outside = leg.path.points[-1 if leg.is_reply else 0].kind == "outside"
+    ovn0 = evidence.links.get((span.end.node, "ovn0"))
+    is_from_outside = span.path.points[-1 if span.is_reply else 0].kind == "outside"
     return "sender_mtu" if is_from_outside and ovn0 is not None and link.mtu == ovn0.mtu else "port_mtu"
 
 

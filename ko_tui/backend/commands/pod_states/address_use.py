@@ -15,8 +15,8 @@ from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.object_subject import ObjectAudit
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.objects.subject import ObjectInCluster
 from ko_tui.backend.network.subnets.counters import LeakedAll, check_count, check_leaks
 from ko_tui.texts.i18n import N_, abbreviate, join, tr
 
@@ -30,7 +30,7 @@ def explain_shortage(model: Model, refusal: Problem, subnets: Sequence[Subnet]) 
         problem
         for subnet in subnets
         for check in (check_leaks, check_count)
-        for problem in check(model, ObjectAudit.of(subnet), subnet)
+        for problem in check(model, ObjectInCluster.of(subnet), subnet)
     )
     cause = next(
         (error for error in errors if isinstance(error, LeakedAll) or error.explains(refusal)), refusal

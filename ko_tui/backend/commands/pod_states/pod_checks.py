@@ -12,6 +12,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import ENDED_PHASES, NODE_PORT, Endpoint
 from ko_tui.backend.access.cluster.inventory import Inventory, describe_incomplete
 from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.pod_states.policy_check import read_policies
@@ -31,7 +32,8 @@ from ko_tui.backend.model.facts.nat import gateway_node, translations
 from ko_tui.backend.model.facts.pods import entered_pods
 from ko_tui.backend.model.facts.ports import nic_of_port
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Subject
+from ko_tui.backend.model.problem import Cost, Subject
+from ko_tui.backend.model.subjects import subjects_of
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.control_plane.subject import Components
 from ko_tui.backend.network.gateways.routes import LogicalRouter
@@ -39,12 +41,9 @@ from ko_tui.backend.network.gateways.subnet_gateways import SubnetGateway
 from ko_tui.backend.network.nodes.foreign_flows import NodeDrops
 from ko_tui.backend.network.nodes.logs import NodeLogs
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.backend.network.objects.references import Referrer
 from ko_tui.backend.network.ports.launchers import Launcher
 from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
 from ko_tui.backend.network.row_checks import pod_subjects, subject_of
-from ko_tui.backend.network.subjects import service_subjects
-from ko_tui.backend.network.subnets.ip_objects import ReportedAddress
 from ko_tui.errors import KoError
 
 
@@ -112,9 +111,9 @@ class FewEndpoints:
     def _row_subjects(self, model: Model) -> Iterator[Subject]:
         for end in self._selected:
             if end.kind == "service":
-                yield from service_subjects(end.title)
+                yield from subjects_of(model, [(Service.kind, end.title)], Cost.WHOLE_KIND)
             elif end.kind != "node":
-                yield from (Referrer.named(Pod, end.pod_key), ReportedAddress.named(Pod, end.pod_key))
+                yield from subjects_of(model, [(Pod.kind, end.pod_key)], Cost.PATH)
             if end.is_unready:
                 yield NodeLogs(end.node, end.node)
             if end.node and end.namespace == model.namespace and (end.restarts or not end.ready):
@@ -132,7 +131,7 @@ class FewEndpoints:
     def _trace(self, checks: EndpointChecks, cancel: Cancel | None) -> EndpointTraces:
         cluster = self._cluster
         problems = checks.result.problems
-        faulty = {problem.subject.node for problem in problems if problem.verdict}
+        faulty = {problem.subject.node for problem in problems if problem.packet_effect}
         limit = limit_to_faults(cluster, faulty.difference(checks.unqueried_nodes), problems)
         connections = PodConnections()
         try:

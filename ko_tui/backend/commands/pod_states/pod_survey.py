@@ -126,7 +126,7 @@ class PodSurvey:
             faulty = {
                 item.subject.node
                 for item in self.checks.result.problems
-                if item.verdict and isinstance(item.subject, NodeSubject)
+                if item.packet_effect and isinstance(item.subject, NodeSubject)
             }
             nodes = {end.node for end in selected}.difference(self.checks.unqueried_nodes, faulty)
             with suppress(RequestCancelledError, ExecCancelledError):

@@ -27,6 +27,8 @@ from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.row_names import POLICY_ID_KEYS, port_group_of
 from ko_tui.texts.i18n import N_, abbreviate, tr
 
+BLOCKED = "connection.blocked"
+UNCHECKED_POLICY = "connection.unchecked"
 MAX_NAMED = 3  # policies in a title
 _TITLES = {
     "ingress": N_("ingress limited by {name}"),
@@ -113,7 +115,7 @@ def _note(nic: Endpoint, policies: Sequence[ObjectRef], direction: str) -> Findi
         advice = N_("Check a connection: ko-tui trace {pod} DESTINATION:PORT")
     return Finding(
         Severity.INFO,
-        "connection.blocked",
+        BLOCKED,
         tr(_TITLES[direction], name=abbreviate(names, MAX_NAMED)),
         next_step=tr(advice, pod=nic.key),
         facts={"pod": nic.key, "name": names[0], "policies": names, "direction": direction},
@@ -128,4 +130,4 @@ def _unchecked_policy(cluster: Cluster, endpoint: Endpoint) -> Finding | None:
         return None
     name = (*ingress, *egress)[0]
     title = tr("NetworkPolicy {name} is not checked (--enable-np=false)", name=name)
-    return Finding(Severity.UNKNOWN, "connection.unchecked", title, facts={"name": name})
+    return Finding(Severity.UNKNOWN, UNCHECKED_POLICY, title, facts={"name": name})

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import ENDED_PHASES, Endpoint, has_own_port
 from ko_tui.backend.access.cluster.pods import CENTRAL, DEFAULT_NAMESPACE
-from ko_tui.backend.commands.pod_states.policy_check import NO_POLICIES, PoliciesByPort, PortPolicies
+from ko_tui.backend.commands.pod_states.policy_check import BLOCKED, NO_POLICIES, PoliciesByPort, PortPolicies
 from ko_tui.backend.commands.pod_states.row_state import RowState
 from ko_tui.backend.commands.status.connections import PodConnections
 from ko_tui.backend.commands.status.consequences import POD_KEYS, pod_state, unverified_states
@@ -280,4 +280,4 @@ def _worst(findings: Sequence[Finding]) -> Finding:
 
 def is_policy_note(state: Finding) -> bool:
     """Return whether a state only shows what a policy is meant to block."""
-    return state.severity is Severity.INFO and state.key.startswith("connection.")
+    return state.severity is Severity.INFO and state.key in (BLOCKED, *POD_KEYS.values())

@@ -45,7 +45,6 @@ from ko_tui.backend.paths.diagnosis.model import SERVICE_SUMMARY
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.texts.i18n import N_, abbreviate, join, plural, tr
 
-UNREACHABLE = "unreachable"
 """The family of these findings. The key ends in the first target that the pods do not reach."""
 MAX_NAMED = 3  # pods in the evidence
 MAX_CAUSES = 5  # findings without a root; the pods with further causes share the last one
@@ -142,7 +141,7 @@ def _can_lose_packets(problem: Problem) -> bool:
         return False
     if isinstance(problem, Difference):
         return problem.is_fault and problem.owner.kind != "ACL"  # an ACL explains only what it drops
-    return problem.severity is not Severity.INFO and bool(problem.verdict or problem.brief)
+    return problem.severity is not Severity.INFO and bool(problem.packet_effect or problem.brief)
 
 
 def with_connections(cluster: Cluster, health: Health, connections: PodConnections) -> Health:

@@ -272,5 +272,5 @@ class Health(Struct, frozen=True):
 
     def working_nodes(self) -> set[str]:
         """Return the nodes whose chassis is healthy, and has no fault that loses packets."""
-        impaired = {problem.subject.name for problem in self.node_problems if problem.verdict}
+        impaired = {problem.subject.name for problem in self.node_problems if problem.packet_effect}
         return {chassis.node for chassis in self.chassis if chassis.is_healthy} - impaired

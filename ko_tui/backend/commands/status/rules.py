@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from functools import partial
 
 from msgspec.structs import replace
 
@@ -18,20 +19,19 @@ from ko_tui.backend.model.crashes import (
 from ko_tui.backend.model.finding import Finding, Severity, caused_by, causes_first
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.model.problem import Layer
 from ko_tui.backend.model.row_subjects import uncompared
-from ko_tui.backend.network.control_plane.certificates import CertificateExpired
 from ko_tui.backend.network.control_plane.components import Unavailable, VersionSkew
 from ko_tui.backend.network.control_plane.leaders import SeveralEndpoints
 from ko_tui.backend.network.control_plane.placement import OmitsNode
 from ko_tui.backend.network.control_plane.raft_members import BadStatus
 from ko_tui.backend.network.control_plane.startup import PodFails
-from ko_tui.backend.network.control_plane.unreached import Unreached
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.messages.errors import VERSION_MISMATCH
 from ko_tui.backend.network.nodes.conditions import NotReady
 from ko_tui.backend.network.ports.binding import Unbound
+from ko_tui.backend.network.ports.subject import PortProblem
 from ko_tui.backend.network.services.endpoints import NoEndpoints
-from ko_tui.backend.network.subnets.rows.unowned import OldRow
 from ko_tui.texts.i18n import N_, tr
 
 
@@ -41,25 +41,6 @@ def _problem_findings(health: Health) -> Iterator[Finding]:
     yield from cluster_findings(problems, health.checked.causes, health.namespace)
 
 
-# Among findings of the same severity, those about the control plane come first, from its base upwards.
-_FIRST = (
-    "restore.",
-    CertificateExpired.key,
-    "central.",
-    "database.",
-    "raft.no_",
-    "raft.",
-    "storage.",
-    "daemonset.",
-    Unreached.key,
-    "label.",
-    "northd.",
-    PodFails.key,
-    "controller.",
-    "component.",
-)
-# An altered row is also reported as missing. The advice that restores it must precede the one that removes it.
-_LAST = (OldRow.key, "log.", "row.", "endpoint.", "version.", "growth.")
 _REACHED = {
     "gateway": N_("OVN allows pods to reach their gateway"),
     "dns": N_("OVN allows pods to reach DNS"),
@@ -72,13 +53,14 @@ def evaluate_health(health: Health) -> list[Finding]:
     findings = findings_of(_problem_findings, health)
     if mismatch := next((each for each in findings if each.facts.get("message") == VERSION_MISMATCH), None):
         findings = [caused_by(each, mismatch) if each.key == VersionSkew.key else each for each in findings]
-    return causes_first(without_repeated_crashes([*findings, *health.crashes]), _position)
+    layers = {problem.key: problem.layer for problem in health.checked.problems}
+    return causes_first(without_repeated_crashes([*findings, *health.crashes]), partial(_position, layers))
 
 
-def _position(finding: Finding) -> tuple[int, bool]:
+def _position(layers: Mapping[str, Layer], finding: Finding) -> tuple[Layer, bool]:
+    """Return a sort key: the control plane from its base upwards. Of the components, ovn-central comes first."""
     is_central = finding.key in (PodFails.key, Unavailable.key) and finding.facts["name"] == CENTRAL
-    positions = (number for number, prefix in enumerate(_FIRST) if finding.key.startswith(prefix))
-    return next(positions, len(_FIRST) + finding.key.startswith(_LAST)), not is_central
+    return layers.get(finding.key, Layer.NETWORK), not is_central
 
 
 def passed_checks(health: Health) -> Iterator[Finding]:
@@ -109,7 +91,8 @@ def passed_checks(health: Health) -> Iterator[Finding]:
         for check in health.connections.checks:
             if check.reached and not (check.failed or check.partly):
                 yield _passed_connections(check)
-    if PORTS not in health.unread and not any(finding.key.startswith("port.") for finding in health.findings):
+    has_port_problem = any(isinstance(problem, PortProblem) for problem in health.checked.problems)
+    if PORTS not in health.unread and not has_port_problem:
         yield Finding(Severity.OK, Unbound.key, tr("Pod ports"), tr("all bound to a node"))
 
 

@@ -11,7 +11,8 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.access.cluster.pods import CENTRAL, PINGER
+from ko_tui.backend.access.cluster.pods import CENTRAL
+from ko_tui.backend.access.kinds.registry import KUBE_OVN_KINDS
 from ko_tui.backend.access.source import ForbiddenError, NotInSnapshotError, advice_for_inconclusive
 from ko_tui.backend.commands.status.model import (
     CHASSIS,
@@ -24,6 +25,7 @@ from ko_tui.backend.commands.status.model import (
 )
 from ko_tui.backend.model.budget import has_own_netns
 from ko_tui.backend.model.checks import CheckResult, check_all, check_subjects
+from ko_tui.backend.model.fact import SOURCES
 from ko_tui.backend.model.facts.drop_counters import DROP_COUNTERS
 from ko_tui.backend.model.facts.nodes import (
     OPEN_VSWITCH,
@@ -36,38 +38,39 @@ from ko_tui.backend.model.facts.nodes import (
     ovs_pod_name,
 )
 from ko_tui.backend.model.facts.pods import INSIDE_PODS
-from ko_tui.backend.model.facts.ports import all_bindings
+from ko_tui.backend.model.facts.ports import BINDINGS, all_bindings
 from ko_tui.backend.model.model import NORTHBOUND, Model
 from ko_tui.backend.model.names.lookup import inventory_on
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.row_subjects import RowSubject, uncompared
+from ko_tui.backend.model.subjects import subject_types
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.control_plane.placement import OmitsNode
+from ko_tui.backend.network.control_plane.subject import PlaneSubject
 from ko_tui.backend.network.control_plane.summary import PLANE_SOURCES
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.gateways.nat import GATEWAYS
-from ko_tui.backend.network.nodes.foreign_flows import NodeDrops
-from ko_tui.backend.network.nodes.kernel import IPTABLES, NodeKernel
-from ko_tui.backend.network.nodes.logs import NodeLogs
-from ko_tui.backend.network.nodes.registration import ChassisHost
-from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.backend.network.object_checks import AUDITS, OBJECT_SOURCES, TOPOLOGY
+from ko_tui.backend.network.gateways.routes import ROUTES
+from ko_tui.backend.network.nodes.kernel import IPTABLES
+from ko_tui.backend.network.nodes.subject import NodePart
 from ko_tui.backend.network.ports.records import NicRecords
 from ko_tui.backend.network.ports.row_differences import PortDifference
 from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
-from ko_tui.backend.network.subjects import ALL_SUBJECTS, CONTROL_PLANE
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_, tr
 
 _PARTS = {
     "Chassis": CHASSIS,
     "Node": NODE_CONDITIONS,
     OPEN_VSWITCH: TUNNELS,
-    INSIDE_PODS: INSIDE_PODS,
-    **{source: source for source in (*PLANE_SOURCES, "logs", IPTABLES, PINGER, DROP_COUNTERS)},
+    **dict.fromkeys(("Pod", BINDINGS, NORTHBOUND, "ACL", "Address_Set", "VirtualMachineInstance"), PORTS),
     **dict.fromkeys(("Service", "EndpointSlice", "Service_Monitor"), LOAD_BALANCERS),
-    **OBJECT_SOURCES,
+    **dict.fromkeys([*KUBE_OVN_KINDS, ROUTES], N_("Kube-OVN objects")),
+    **dict.fromkeys(
+        ("Event", "Namespace", "NetworkAttachmentDefinition", "StatefulSet"), N_("object states")
+    ),
+    **{source: source for source in (*PLANE_SOURCES, INSIDE_PODS, IPTABLES, DROP_COUNTERS)},
 }
-"""The name in ``Health.unread`` by the source of a fact. Any other is PORTS."""
+"""The name in ``Health.unread`` by the source of a failed read. Any other fact is named after its own source."""
 
 
 class StatusScope(Struct, frozen=True, kw_only=True):
@@ -98,17 +101,21 @@ def check_scope(model: Model, scope: StatusScope) -> CheckResult:
     nodes = scope.nodes
     subnet = scope.subnet
     if not nodes:
-        return check_all(model, *ALL_SUBJECTS)
+        return check_all(model, *subject_types())
     endpoints = endpoints_in_scope(model.cluster, nodes)
     nics = [nic for nic in endpoints if nic.node in nodes and subnet in ("", nic.switch) and needs_port(nic)]
-    subjects: list[Subject] = [*map(NodeSubject.named, nodes), *map(Nic.of, nics)]
+    types = subject_types()
+    subjects: list[Subject] = [
+        each.named(node) for each in types if issubclass(each, NodePart) for node in nodes
+    ]
+    subjects += map(Nic.of, nics)
     keys = {nic.key for nic in nics}
     subjects += (subject for subject in NicRecords.all(model) if subject.endpoint.key in keys)
     with suppress(UnreadError):  # the checks of the nodes report it
-        subjects += ChassisHost.all(model)
         subjects += (Port.named(port.name) for port in all_bindings(model).ports.values() if port.type)
-    subjects += (kind(node, node) for node in nodes for kind in (NodeLogs, NodeKernel, NodeDrops))
-    result = check_subjects(model, subjects, types=(*CONTROL_PLANE, *TOPOLOGY, *AUDITS))
+    result = check_subjects(
+        model, subjects, types=[each for each in types if not issubclass(each, NodePart | Port)]
+    )
     return replace(
         result, problems=[item for item in result.problems if not _is_out_of_scope(item, nodes, subnet)]
     )
@@ -127,7 +134,7 @@ def _is_out_of_scope(problem: Problem, nodes: Collection[str], subnet: str) -> b
         return nic.node not in nodes or (nic.kind != "node" and subnet not in ("", nic.switch))
     if isinstance(problem, Difference):
         return problem.owner.kind == "Subnet" and subnet not in ("", problem.label)
-    if not isinstance(subject, TOPOLOGY + AUDITS):
+    if isinstance(subject, PlaneSubject | NodePart | Port):
         return False
     node = subject.name if kind == "Node" else subject.node
     own = subject.name if kind == "Subnet" else problem.facts().get("subnet", subnet)
@@ -153,7 +160,7 @@ def unread_parts(result: CheckResult, chassis: Iterable[ChassisHealth]) -> dict[
         # The comparison reports the pods that may not be listed. The headline counts those that were read.
         is_reported = not error.is_error and error.source in ("Pod", INSIDE_PODS, GATEWAYS)
         if not is_reported and error.node not in silent and error.source != CENTRAL:  # see ``Unreached``
-            parts[_PARTS.get(error.source, PORTS)] = error.reason
+            parts[_PARTS.get(error.source, error.source if error.source in SOURCES else PORTS)] = error.reason
     return dict(sorted(parts.items()))
 
 

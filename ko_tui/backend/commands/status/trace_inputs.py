@@ -72,7 +72,7 @@ def affected_pods(cluster: Cluster, old: TraceInputs, new: TraceInputs) -> set[s
         return None
     ends = changed_endpoints(old.endpoints, new.endpoints)
     problems = set(map(_without_age, old.problems)).symmetric_difference(map(_without_age, new.problems))
-    subjects = [problem.subject for problem in problems if problem.verdict]
+    subjects = [problem.subject for problem in problems if problem.packet_effect]
     if not ends and not subjects and old.has_tables_of(new.southbound):
         return set()
     ports = [subject.port for subject in subjects if isinstance(subject, Port)]

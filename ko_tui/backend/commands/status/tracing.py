@@ -266,7 +266,7 @@ class _Targets:
         with nodes.applied():
             problems = check_subjects(nodes.model, map(Nic.of, pods)).problems
         return nodes.model.budget != before and any(
-            item.verdict and not item.is_in_flows for item in problems
+            item.packet_effect and not item.is_in_flows for item in problems
         )
 
     @cached_property

@@ -24,7 +24,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import find_source
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.packet_findings import info_note
-from ko_tui.backend.model.problem import ObjectKey
+from ko_tui.backend.model.problem import Cost, ObjectKey
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.dependency_checks import first_findings, related_problems
 from ko_tui.backend.paths.connection.model import Connection
@@ -50,7 +50,8 @@ def with_surroundings(cluster: Cluster, result: Connection, *, ovn_only: bool = 
     settings = tuple(path_settings(model, result))
     keys = [*_path_objects(model, result), *(setting.cause.key for setting in settings if setting.cause)]
     stated = [*result.diagnosis.findings, *result.diagnosis.causes]
-    problems = problem_notes(model, keys, stated, is_thorough=not ovn_only and _is_in_doubt(cluster, result))
+    is_in_doubt = not ovn_only and _is_in_doubt(cluster, result)
+    problems = problem_notes(model, keys, stated, Cost.EXTRA_READS if is_in_doubt else Cost.PATH)
     if (service := result.plan.service).kind == "service":
         keys.append((Service.kind, service.title))
     changes = change_notes(model, keys, reads_log=not (result.works and result.path.is_read))
@@ -74,7 +75,7 @@ def sender_notes(cluster: Cluster, request: TraceRequest, stated: Finding) -> li
     keys = list(_end_objects([source]))
     network = physical_network(model, source.switch, [source.node])
     return [
-        *problem_notes(model, keys, [stated], is_thorough=True),
+        *problem_notes(model, keys, [stated], Cost.EXTRA_READS),
         *([info_note("path.setting", network)] if network else []),
         *change_notes(model, keys, reads_log=True),
     ]
@@ -109,10 +110,10 @@ def _end_objects(ends: Iterable[Endpoint]) -> Iterator[ObjectKey]:
 
 
 def problem_notes(
-    model: Model, keys: Collection[ObjectKey], stated: Sequence[Finding], *, is_thorough: bool
+    model: Model, keys: Collection[ObjectKey], stated: Sequence[Finding], cost: Cost
 ) -> list[Finding]:
     """Return a note for each first cause among the problems of some objects, unless it is ``stated`` already."""
-    related = related_problems(model, keys, is_thorough=is_thorough)
+    related = related_problems(model, keys, cost)
     known = {finding.key for finding in stated}
     deciding = (problem for problem in related.problems if problem.key in known)
     causes = {problem.key: cause.key for problem in deciding if (cause := related.result.causes.get(problem))}

@@ -35,16 +35,15 @@ from ko_tui.backend.model.finding import RANK, Finding, Report, Severity, causes
 from ko_tui.backend.model.findings import add_unread, cluster_findings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.syntax import kind_of
-from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
 from ko_tui.backend.model.outcome import Outcome
-from ko_tui.backend.model.row_subjects import ObjectRows
+from ko_tui.backend.model.problem import Cost, ObjectKey
 from ko_tui.backend.model.slow_reads import list_in_parallel
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.dependency_checks import RelatedProblems, related_problems
 from ko_tui.backend.network.nodes.pinger import DNS_SERVICE
 from ko_tui.backend.network.object_view import ObjectView, read_view
 from ko_tui.backend.network.objects.deletions import StuckDeletion, deletion_obstacle
-from ko_tui.backend.network.objects.subject import CHECKED_KINDS, ObjectStatus, Outlier
+from ko_tui.backend.network.objects.subject import CHECKED_KINDS
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy
 from ko_tui.backend.network.policies.summary import describe_subject, summarize_rules
 from ko_tui.backend.network.services.endpoints import NoEndpoints
@@ -95,10 +94,10 @@ def find_object(cluster: Cluster, text: str) -> TypedObject | None:
     return next(iter(matches), None)
 
 
-def problems_of_object(model: Model, item: TypedObject) -> RelatedProblems:
-    """Return the problems that ``status`` finds in an object, and in all that it depends on."""
-    own = [each.of(item) for each in (ObjectStatus, ObjectSubject, ObjectAudit, Outlier, ObjectRows)]
-    return related_problems(model, [(item.kind, item.key)], own)
+def problems_of_object(model: Model, item: TypedObject, *others: ObjectKey) -> RelatedProblems:
+    """Return the problems that ``status`` finds in an object, in all that it depends on, and in some ``others``."""
+    key = item.kind, item.key
+    return related_problems(model, [key, *others], Cost.EXTRA_READS, own=[key])
 
 
 def check_object(model: Model, item: TypedObject, related: RelatedProblems, cancel: Cancel) -> Report:
@@ -172,7 +171,7 @@ def with_related(
     """Return the result for a pod, VM or Service with the problems of all that it depends on, and with its view."""
     lacks_dns = any(finding.facts.get("reason") == NoEndpoints.key for finding in result.findings)
     dns = [("Service", DNS_SERVICE)] if lacks_dns and isinstance(item, Pod) else []
-    related = related_problems(model, [(item.kind, item.key), *dns])
+    related = problems_of_object(model, item, *dns)
     added = additions(model, item, related, result.findings)
     if findings := [*added.causes, *added.own]:
         result = (

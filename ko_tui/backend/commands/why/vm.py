@@ -10,6 +10,9 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.pods import CLUSTER_DNS, NODE_DNS, Pod
 from ko_tui.backend.access.kinds.vms import VirtualMachine
+from ko_tui.backend.commands.pod_states.policy_check import BLOCKED, UNCHECKED_POLICY
+from ko_tui.backend.commands.status.consequences import POD_KEYS
+from ko_tui.backend.commands.why.connections import NO_WAY_OUT
 from ko_tui.backend.commands.why.vm_lifecycle import lifecycle_findings
 from ko_tui.backend.commands.why.vm_notes import NOT_CONFIRMED, guest_notes
 from ko_tui.backend.model.checks import check_subjects
@@ -50,6 +53,7 @@ from ko_tui.ovn.packet import Protocol
 from ko_tui.texts.i18n import N_, join, tr
 
 _RESOLVERS = {CLUSTER_DNS: N_("of the cluster"), NODE_DNS: N_("of the node")}
+_CONNECTION_KEYS = (*POD_KEYS.values(), NO_WAY_OUT, BLOCKED, UNCHECKED_POLICY)
 _IPV4_ONLY = "vm.ipv4_only"
 _DHCP_PORTS = {4: 67, 6: 547}
 
@@ -74,7 +78,7 @@ def with_guest(cluster: Cluster, nic: Endpoint, report: Report) -> Report:
             check.severity is Severity.INFO,
             check.key == NOT_CONFIRMED,
             is_up_to_guest(check),
-            check.key.startswith("connection."),
+            check.key in _CONNECTION_KEYS,
         )
     )
     title = report.title.replace(nic.key, _name(nic)) if nic.is_primary else report.title
@@ -91,7 +95,7 @@ def _headline(nic: Endpoint, checks: Sequence[Finding], own: Sequence[Finding]) 
             each.key == "pod.unverified",
         ),
     )
-    if worst.severity in PASSED or not (worst.key.startswith("vm.") or worst in own):
+    if worst.severity in PASSED or all(worst.key != each.key for each in own):
         return ""
     if worst.key == _IPV4_ONLY:
         return tr("{name} is set up for IPv4.", name=_name(nic))
@@ -144,7 +148,7 @@ def _is_other_pod_ip(nic: Endpoint, step: Finding) -> bool:
 
 def _for_guest(finding: Finding, others: Sequence[Finding]) -> Finding:
     if finding.key == "pod.unverified":  # a probe cannot start in a guest
-        if any(other.key.startswith("vm.") and other.title in finding.evidence for other in others):
+        if any(other.title in finding.evidence for other in others):
             finding = replace(finding, evidence=tr("see below"))
         return replace(finding, next_step=tr("Connect from inside the guest."))
     if not finding.facts.get("is_doubtful") or finding.key == _IPV4_ONLY:

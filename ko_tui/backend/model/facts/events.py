@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from math import inf
 
@@ -11,6 +11,7 @@ from ko_tui.backend.access.cluster.pods import CONTROLLER
 from ko_tui.backend.access.cluster.question import THIS_QUESTION
 from ko_tui.backend.access.kinds.events import Event
 from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import EVENTS
 from ko_tui.backend.model.fact import fact
@@ -54,6 +55,18 @@ def node_warnings(cluster: Cluster, max_age: float = THIS_QUESTION) -> list[Even
 def last_node_warnings(cluster: Cluster) -> list[Event]:
     """Return the warnings that the last status has listed to choose its nodes, or else new ones."""
     return node_warnings(cluster, inf)
+
+
+@fact("Event")
+def events_of(model: Model, kind: str, key: str) -> Sequence[Event]:
+    """Return the events about the object ``namespace/name`` or ``name``, the latest last."""
+    namespace, _, name = key.rpartition("/")
+    selector = f"involvedObject.name={name}"
+    listing = model.cluster.source.list(EVENTS, namespace=namespace or "default", field_selector=selector)
+    item = model.object(KINDS[kind], key)
+    events = (Event(event) for event in listing.items)
+    own = (event for event in events if event.object_kind == kind or (item and event.object_uid == item.uid))
+    return sorted(own, key=lambda event: event.last_seen)
 
 
 @fact("Event")

@@ -20,7 +20,7 @@ from ko_tui.backend.model.facts.certificates import RENEW, has_several_cas, over
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import Layer, Problem
 from ko_tui.backend.model.shared_facts import faults_in_pod
 from ko_tui.backend.network.control_plane.central import central_pods, known_members
 from ko_tui.backend.network.control_plane.leaders import LabelOnFollower, SeveralEndpoints
@@ -37,7 +37,7 @@ class CertificateExpires(Problem, frozen=True):
     key = "certificate.expires"
     title = N_("{what} expires on {date}")
     evidence = N_("{files} in {pod}")
-    effect = N_("After that, no component can open a connection to the OVN databases.")
+    impact = N_("After that, no component can open a connection to the OVN databases.")
     advice = N_("Renew it in the Secret kube-ovn-tls before that date.")
     what: str
     date: str
@@ -47,9 +47,10 @@ class CertificateExpires(Problem, frozen=True):
 
 class CertificateExpired(CertificateExpires, frozen=True):
     key = "certificate.expired"
+    layer = Layer.CERTIFICATES
     severity = Severity.CRITICAL
     title = N_("{what} expired on {date}")
-    effect = N_(
+    impact = N_(
         "New connections to the OVN databases fail. A node whose ovs-ovn pod restarts can lose all traffic."
     )
     advice = RENEW
@@ -68,7 +69,7 @@ class SeveralCas(Problem, frozen=True):
     key = "certificate.several_cas"
     severity = Severity.INFO
     title = N_("The expiry of OVN's CA was not checked: its file has several certificates")
-    effect = N_("The CA in use may expire without a warning.")
+    impact = N_("The CA in use may expire without a warning.")
     advice = N_(
         "Read their dates: kubectl exec -n {namespace} {pod} -- openssl storeutl -noout -text /var/run/tls/cacert"
     )

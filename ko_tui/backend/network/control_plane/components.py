@@ -7,7 +7,7 @@ from collections.abc import Hashable, Iterable, Iterator
 from ko_tui.backend.access.cluster.pods import CENTRAL
 from ko_tui.backend.model.facts.nodes import unready_nodes
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Capability, ObjectKey, Problem
+from ko_tui.backend.model.problem import Capability, Layer, ObjectKey, Problem
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.central import central_namespace, known_members
 from ko_tui.backend.network.control_plane.failed_pods import all_failed_pods
@@ -26,6 +26,7 @@ from ko_tui.texts.i18n import N_
 
 class Unavailable(ComponentProblem, frozen=True):
     key = "component.unavailable"
+    layer = Layer.COMPONENTS
     title = N_("{name}: {available} of {wanted} ready")
     evidence = N_("{updated} updated, {restarts} restarts")
     advice = N_("kubectl get pods -n {namespace} -o wide | grep {name}")
@@ -80,9 +81,10 @@ class Absent(Unavailable, frozen=True):
 
 class VersionSkew(Problem, frozen=True):
     key = "version.skew"
+    layer = Layer.SIDE_EFFECTS
     title = N_("Kube-OVN components run {versions} versions")
     evidence = "{components}"
-    effect = N_("ovn-controller may reject flows from another version until the upgrade is complete.")
+    impact = N_("ovn-controller may reject flows from another version until the upgrade is complete.")
     advice = N_("Finish the upgrade; see which pods were not replaced.")
     versions: int
     components: str

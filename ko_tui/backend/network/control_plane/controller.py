@@ -26,7 +26,7 @@ from ko_tui.backend.model.facts.pod_events import last_network_event, needs_addr
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Capability, DaemonProblem, ObjectKey, Problem
+from ko_tui.backend.model.problem import Capability, DaemonProblem, Layer, ObjectKey, Problem
 from ko_tui.backend.model.session_state import session_state
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.central import known_members
@@ -63,12 +63,13 @@ class WaitingPod(Struct, frozen=True):
 
 class StaleLease(DaemonProblem, frozen=True):
     key = "controller.blind"
+    layer = Layer.CONTROLLER
     stops = Capability.CONTROLLER
     requires = Capability.CONTROLLER | Capability.DATABASES
     severity = Severity.CRITICAL
     title = N_("{name} has not renewed its lease for {age:.0f} s")
     evidence = N_("held by {holder}")
-    effect = N_("New pods get no address, and changes to Services and policies have no effect.")
+    impact = N_("New pods get no address, and changes to Services and policies have no effect.")
     advice = N_(
         "Look for errors of the API server or of NB in its log: kubectl logs -n {namespace} -l app={name} "
         "--tail=200"
@@ -86,7 +87,7 @@ class ClockSkew(Problem, frozen=True):
     key = "clock.skew"
     title = N_("A node's clock is {behind} behind the API server's")
     evidence = N_("{holder} renews the lease {name} with that time")
-    effect = N_("Certificates and tokens may be rejected there, and log timestamps are wrong.")
+    impact = N_("Certificates and tokens may be rejected there, and log timestamps are wrong.")
     advice = N_(
         "Find its node with kubectl get pods -n {namespace} -o wide, then check the time service there "
         "(chronyc tracking, timedatectl)."
@@ -100,11 +101,12 @@ class PodWaits(DaemonProblem, frozen=True):
     """The ``pod`` has no address; it is ``NAMESPACE/NAME``. The one that has waited longest comes first."""
 
     key = "controller.pods_wait"
+    layer = Layer.CONTROLLER
     requires = StaleLease.requires
     title = N_("1 pod has had no address for {seconds}")
     many = N_("{count} pods without an address, one for {seconds}")
     evidence = "{pods}"
-    effect = N_("A pod does not start without one.")
+    impact = N_("A pod does not start without one.")
     advice = "{step}"
     pod: str
     node: str

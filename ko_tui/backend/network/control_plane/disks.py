@@ -10,7 +10,7 @@ from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.central import DISK_SPACE, query_daemons
 from ko_tui.backend.model.facts.northd import NORTHD_STATUS
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import Layer, Problem
 from ko_tui.backend.network.control_plane.subject import Central
 from ko_tui.errors import KoError
 from ko_tui.texts.i18n import N_
@@ -23,10 +23,11 @@ _SPACE = regex(r"(?m)^ *(\d{1,15}) +(\d{1,3})%$")
 
 class DiskNearlyFull(Problem, frozen=True):
     key = "storage.space"
+    layer = Layer.STORAGE
     title = N_("The disk of the OVN databases on {node} is {percent} percent full")
     many = N_("The disks of the OVN databases on {count} nodes are nearly full")
     evidence = N_("{free} MiB free in /etc/ovn of {pod}")
-    effect = N_("A database server that cannot write its file stops working.")
+    impact = N_("A database server that cannot write its file stops working.")
     advice = N_("Free up space on {node}. Keep the database files.")
     pod: str
     node: str

@@ -32,7 +32,7 @@ class EmptyNorthbound(Problem, frozen=True):
     severity = Severity.CRITICAL
     title = N_("The NB database has lost all switches and routers")
     evidence = "{backup}"
-    effect = N_("Pods have no network.")
+    impact = N_("Pods have no network.")
     advice = N_(
         "Restore a backup (ko-tui nb restore FILE), or restart kube-ovn-controller, which rebuilds the "
         "database from Kubernetes objects ({interrupts_controller}): kubectl rollout restart -n {namespace} "

@@ -16,7 +16,7 @@ from ko_tui.backend.model.facts.central import logical_flow_count, mac_binding_c
 from ko_tui.backend.model.facts.members import RaftMember
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.problem import Layer, Problem, Subject
 from ko_tui.backend.network.control_plane.central import known_members
 from ko_tui.backend.network.control_plane.raft_state import leads
 from ko_tui.backend.network.control_plane.subject import Central, Tables
@@ -35,9 +35,10 @@ COMPACTION_SECONDS = 600
 
 class ManyMacBindings(Problem, frozen=True):
     key = "growth.mac_binding"
+    layer = Layer.SIDE_EFFECTS
     title = N_("{number} learned MAC bindings")
     evidence = N_("more than {limit}")
-    effect = N_("Each creates flows on every node; ovn-controller slows down.")
+    impact = N_("Each creates flows on every node; ovn-controller slows down.")
     advice = N_("Set mac_binding_age_threshold on the routers that learn them.")
     number: int
     limit: int
@@ -45,10 +46,11 @@ class ManyMacBindings(Problem, frozen=True):
 
 class ManyFlows(Problem, frozen=True):
     key = "growth.logical_flow"
+    layer = Layer.SIDE_EFFECTS
     severity = Severity.INFO
     title = N_("{number} logical flows")
     evidence = N_("more than {limit}")
-    effect = N_("ovn-northd and ovn-controller are slow to process each change.")
+    impact = N_("ovn-northd and ovn-controller are slow to process each change.")
     advice = N_("To see the number for each datapath, open Flows (press 4 in the UI).")
     number: int
     limit: int
@@ -63,7 +65,7 @@ class ManyFlowsEstimated(ManyFlows, frozen=True):
 
 class Growth(Problem, frozen=True):
     evidence = N_("rose from {first:.0f} to {last:.0f}")
-    effect = N_("Each change goes to every node; ovn-northd and ovn-controller fall behind.")
+    impact = N_("Each change goes to every node; ovn-northd and ovn-controller fall behind.")
     advice = N_(
         "To find the datapath that is growing, open Flows (press 4 in the UI). Then check recent deployments."
     )
@@ -88,20 +90,23 @@ class Growth(Problem, frozen=True):
 
 class MacBindingsGrow(Growth, frozen=True):
     key = "growth.mac_bindings_fast"
+    layer = Layer.SIDE_EFFECTS
     title = N_("{more:.0f} more learned MAC bindings within {seconds}")
 
 
 class FlowsGrow(Growth, frozen=True):
     key = "growth.logical_flows_fast"
+    layer = Layer.SIDE_EFFECTS
     title = N_("Up to {more:.0f} more logical flows within {seconds}")
     advice = ManyFlowsEstimated.advice
 
 
 class Elections(Growth, frozen=True):
     key = "raft.elections"
+    layer = Layer.RAFT
     title = N_("{rises} unexpected elections of {database} within {seconds}")
     evidence = N_("term rose from {first:.0f} to {last:.0f}")
-    effect = N_("Clients are disconnected each time, and writes are delayed.")
+    impact = N_("Clients are disconnected each time, and writes are delayed.")
     advice = N_(
         "Check the disks and the load of the ovn-central nodes; a longer election timer may be needed."
     )

@@ -10,7 +10,7 @@ from ko_tui.backend.access.source import NotInSnapshotError
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.findings import summarize
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import Layer, Problem
 from ko_tui.backend.model.rows import whole_northbound
 from ko_tui.backend.model.session_state import session_state
 from ko_tui.backend.network.control_plane.subject import NorthboundRows
@@ -55,10 +55,11 @@ _TEXTS = {
 
 class InvalidAddress(Problem, frozen=True):
     key = "row.invalid"
+    layer = Layer.SIDE_EFFECTS
     title = N_("{name} has an invalid address")
     many = N_("{count} addresses in {table} are invalid")
     evidence = "{seen}"
-    effect = "{impact}"
+    impact = "{impact}"
     advice = N_("{form} See the row: ko-tui nbctl list {table} {uuid}")
     row: ObjectRef
     column: str

@@ -22,7 +22,7 @@ from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.clock import STARTUP_SECONDS, scheduled_seconds
 from ko_tui.backend.model.facts.daemon_placement import placement_obstacles
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import Layer, Problem
 from ko_tui.backend.network.control_plane.placement import OmitsNode, needs_pods
 from ko_tui.backend.network.control_plane.subject import Components
 from ko_tui.backend.network.services.proxy import ServiceProxy, installed_proxy
@@ -33,8 +33,9 @@ KUBE_PROXY = ServiceProxy.KUBE_PROXY.value
 
 class NoKubeProxy(OmitsNode, frozen=True):
     key = "node.no_proxy"
+    layer = Layer.NETWORK
     title = N_("kube-proxy does not run on {where}")
-    effect = N_("Changes to Services do not reach NodePorts and host-network pods there.")
+    impact = N_("Changes to Services do not reach NodePorts and host-network pods there.")
     advice = N_("Check its DaemonSet: kubectl describe -n kube-system daemonset kube-proxy")
 
 

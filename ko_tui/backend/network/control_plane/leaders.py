@@ -14,7 +14,7 @@ from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.members import RaftMember
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Capability, DaemonProblem, Problem
+from ko_tui.backend.model.problem import Capability, DaemonProblem, Layer, Problem
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.central import (
     central_namespace,
@@ -46,6 +46,7 @@ class LeaderEndpoint(Struct, frozen=True):
 
 class LabelOnDeadPod(Problem, frozen=True):
     key = "label.dead_pod"
+    layer = Layer.LEADER_LABELS
     requires = Capability.READY
     title = N_("The leader label of ovn-central is on a pod that is not ready")
     many = N_("Leader labels of ovn-central are on a pod that is not ready")
@@ -53,7 +54,7 @@ class LabelOnDeadPod(Problem, frozen=True):
     advice = N_(
         "It is removed when that pod runs again. If the pod is lost: kubectl label pod -n {namespace} {pod} {removed}"
     )
-    effect = "{impact}"
+    impact = "{impact}"
     namespace: str
     pod: str
     service: str
@@ -86,10 +87,11 @@ class LabelOnDeadPod(Problem, frozen=True):
 
 class LabelOnFollower(DaemonProblem, frozen=True):
     key = "label.stale"
+    layer = Layer.LEADER_LABELS
     delay = _LABEL_DELAY
     title = N_("The label {label} is not on the leader")
     evidence = N_("on {marked}, while {leading} is the leader")
-    effect = N_("Clients of the Service reach a follower.")
+    impact = N_("Clients of the Service reach a follower.")
     advice = N_("kube-ovn-leader-checker normally corrects it within seconds. If it persists, check its log.")
     service: str
     marked: tuple[str, ...]
@@ -105,11 +107,12 @@ class LabelOnFollower(DaemonProblem, frozen=True):
 
 class SeveralEndpoints(DaemonProblem, frozen=True):
     key = "endpoint.count"
+    layer = Layer.SIDE_EFFECTS
     requires = Capability.READY
     delay = _LABEL_DELAY
     title = N_("Service {services} has {addresses} endpoints")
     evidence = "{evidence}"
-    effect = N_("Clients cannot reach the leader.")
+    impact = N_("Clients cannot reach the leader.")
     advice = N_(
         "kubectl get pods -n {namespace} -l app=ovn-central {columns} shows which pod has the label; "
         "kube-ovn-leader-checker in those pods sets it."
@@ -139,7 +142,7 @@ class NoEndpoint(SeveralEndpoints, frozen=True):
     severity = Severity.CRITICAL
     title = N_("Service {services} has no endpoints")
     evidence = N_("no ready pod has the label {evidence}")
-    effect = N_("Clients of the leader's Service cannot connect.")
+    impact = N_("Clients of the leader's Service cannot connect.")
     many = N_("Services {services} have no endpoints")
 
 

@@ -7,7 +7,7 @@ from typing import Self
 
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Capability, DaemonProblem, ObjectKey, Problem
+from ko_tui.backend.model.problem import Capability, DaemonProblem, Layer, ObjectKey, Problem
 from ko_tui.backend.network.control_plane.central import central_namespace, have_leaders, northd_states
 from ko_tui.backend.network.control_plane.subject import Northd
 from ko_tui.backend.network.daemon_errors import with_log
@@ -16,12 +16,13 @@ from ko_tui.texts.i18n import N_, tr
 
 class NoneActive(DaemonProblem, frozen=True):
     key = "northd.none"
+    layer = Layer.NORTHD
     stops = Capability.NORTHD
     requires = Capability.RUNNING
     severity = Severity.CRITICAL
     title = N_("No ovn-northd is active")
     evidence = "{states}"
-    effect = N_("Changes to the northbound database do not reach the nodes.")
+    impact = N_("Changes to the northbound database do not reach the nodes.")
     advice = N_("See the ovn-northd logs in the ovn-central pods; it needs both databases.")
     states: str
 
@@ -38,14 +39,15 @@ class Paused(NoneActive, frozen=True):
 class StandbyPaused(Paused, frozen=True):
     severity = Severity.WARNING
     stops = Capability.NONE
-    effect = N_("The active one works, but the paused one cannot take over from it.")
+    impact = N_("The active one works, but the paused one cannot take over from it.")
 
 
 class SeveralActive(Problem, frozen=True):
     key = "northd.many"
+    layer = Layer.NORTHD
     title = N_("{active} ovn-northd instances are active at the same time")
     evidence = "{states}"
-    effect = N_("Both write the same rows.")
+    impact = N_("Both write the same rows.")
     advice = N_("They share a lock in the southbound database: check whether it has split.")
     states: str
     active: int
@@ -53,11 +55,12 @@ class SeveralActive(Problem, frozen=True):
 
 class StandbySilent(DaemonProblem, frozen=True):
     key = "northd.silent"
+    layer = Layer.NORTHD
     requires = Capability.RUNNING
     title = N_("{count} of {all} ovn-northd does not respond")
     many = N_("{count} of {all} ovn-northd do not respond")
     evidence = "{silent}"
-    effect = N_("The active one works, but fewer standbys are left.")
+    impact = N_("The active one works, but fewer standbys are left.")
     advice = N_("kubectl logs -n {namespace} {pod}")
     namespace: str
     pod: str

@@ -21,8 +21,8 @@ _EFFECTS = {
     CENTRAL: N_("Without a quorum of its databases, the network cannot be changed."),
     CONTROLLER: N_("New pods get no address, and changes to Services and policies have no effect."),
     CNI: N_("New pods there get no network."),
-    OVS: Silent.effect,
-    OVS_DPDK: Silent.effect,
+    OVS: Silent.impact,
+    OVS_DPDK: Silent.impact,
     GATEWAY: N_("This pod may forward no traffic for its gateway."),
     DNS: N_("Those pods answer no DNS queries."),
     "kube-ovn-webhook": N_(
@@ -51,7 +51,7 @@ NODE_DAEMONS = (CNI, OVS, OVS_DPDK)
 class ComponentProblem(Problem, frozen=True):
     """The component ``name`` lacks pods. It ``has_outage`` if it does not work at all."""
 
-    effect = "{impact}"
+    impact = "{impact}"
     name: str
     namespace: str
     available: int

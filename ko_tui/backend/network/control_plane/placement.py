@@ -18,7 +18,7 @@ from ko_tui.backend.model.facts.daemon_placement import placement_obstacles
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import join_first, summarize
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Capability, ObjectKey, Problem
+from ko_tui.backend.model.problem import Capability, Layer, ObjectKey, Problem
 from ko_tui.backend.network.control_plane.outage import CAPABILITIES
 from ko_tui.backend.network.control_plane.subject import Components
 from ko_tui.backend.network.control_plane.workloads import all_components, component_pods
@@ -31,10 +31,11 @@ class OmitsNode(Problem, frozen=True):
     """The DaemonSet ``name`` runs no pod on a ``node``, for a ``reason`` in its template."""
 
     key = "daemonset.omits"
+    layer = Layer.PLACEMENT
     requires = Capability.NODE
     title = N_("DaemonSet {name} runs no pod on {where}")
     evidence = "{seen}"
-    effect = N_("New pods there get no network.")
+    impact = N_("New pods there get no network.")
     advice = N_(
         "Change the labels or taints of node {node}, or the DaemonSet: kubectl edit -n {namespace} daemonset {name}"
     )
@@ -74,7 +75,7 @@ class OmitsAll(OmitsNode, frozen=True):
 
 class OptionalOmitsAll(OmitsAll, frozen=True):
     severity = Severity.INFO
-    effect = N_("Its features are unavailable.")
+    impact = N_("Its features are unavailable.")
 
 
 @Components.check

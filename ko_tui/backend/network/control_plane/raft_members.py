@@ -9,7 +9,7 @@ from ko_tui.backend.access.replicas.databases import DatabaseName
 from ko_tui.backend.model.facts.members import RaftMember
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Capability, Problem
+from ko_tui.backend.model.problem import Capability, Layer, Problem
 from ko_tui.backend.network.control_plane.central import central_namespace, raft_members
 from ko_tui.backend.network.control_plane.raft_state import (
     DISCONNECTED,
@@ -37,7 +37,7 @@ class SilentMember(MemberProblem, frozen=True):
     title = N_("{names} on {pod} does not respond")
     many = N_("{names} on {pod} do not respond")
     evidence = "{seen}"
-    effect = "{reserve}"
+    impact = "{reserve}"
     advice = "{step}"
     nick: str
     contact: str
@@ -74,7 +74,7 @@ class CutOff(MemberProblem, frozen=True):
     key = "raft.cut_off"
     title = N_("{pod} is cut off from the other ovn-central pods")
     evidence = "{names}: {status}"
-    effect = N_(
+    impact = N_(
         "It serves stale data and does not count towards quorum: one more failure may stop all changes."
     )
     advice = N_("Check the network between node {node} and the others, TCP {ports}.")
@@ -88,7 +88,7 @@ class LogLag(RaftProblem, frozen=True):
     key = "raft.log_lag"
     title = N_("A member of {name} is {lag} entries behind")
     evidence = N_("{pod} at {at}, the leader at {leader}")
-    effect = N_("It serves stale data.")
+    impact = N_("It serves stale data.")
     advice = N_("Check its disk and the network to the leader.")
     pod: str
     lag: int
@@ -100,7 +100,7 @@ class BadStatus(RaftProblem, frozen=True):
     key = "raft.status"
     title = N_("A member of {name} has a problem")
     evidence = "{pod}: {status}"
-    effect = N_("It is not participating in the cluster, or is about to leave it.")
+    impact = N_("It is not participating in the cluster, or is about to leave it.")
     advice = N_("See its log; a failed member often has a full disk.")
     pod: str
     status: str
@@ -112,10 +112,11 @@ class BadStatus(RaftProblem, frozen=True):
 
 class BadStorage(RaftProblem, frozen=True):
     key = "storage.inconsistent"
+    layer = Layer.STORAGE
     severity = Severity.CRITICAL
     title = N_("{name} on {pod} has a storage problem")
     evidence = "{storage}"
-    effect = N_("Its contents cannot be trusted, and it may refuse to start again.")
+    impact = N_("Its contents cannot be trusted, and it may refuse to start again.")
     advice = N_("Check the other members first: one of them may have an intact file.")
     pod: str
     storage: str

@@ -8,7 +8,7 @@ from typing import Self
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
 from ko_tui.backend.model.facts.members import RaftMember
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import Layer, Problem
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.central import known_members, raft_members
 from ko_tui.backend.network.control_plane.raft_state import joined, leads, reported_leader
@@ -43,7 +43,7 @@ class Joining(MemberProblem, frozen=True):
     key = "raft.joining"
     title = N_("{pod} has not joined the cluster of {names}")
     evidence = N_("it is trying {tried}; {others}")
-    effect = N_("It serves no data, and does not count towards quorum.")
+    impact = N_("It serves no data, and does not count towards quorum.")
     advice = "{step}"
     reason: str
     tried: str
@@ -65,7 +65,7 @@ class NotListed(RaftProblem, frozen=True):
     key = "raft.not_a_member"
     title = N_("A removed server of {name} is still running")
     evidence = N_("{pod} is {nick}, which {leader} does not list")
-    effect = N_("It serves stale data until it is stopped, and does not count towards quorum.")
+    impact = N_("It serves stale data until it is stopped, and does not count towards quorum.")
     advice = N_(
         "Move its database file and its .hdr file out of /etc/ovn in {pod}, and delete the pod "
         "({interrupts_central}). It then joins as a new member."
@@ -79,7 +79,7 @@ class Removed(RaftProblem, frozen=True):
     key = "raft.removed"
     title = N_("A server of {name} was removed, and its pod runs without a database")
     evidence = N_("{pod} on {node}")
-    effect = N_("It serves no clients and does not count towards quorum.")
+    impact = N_("It serves no clients and does not count towards quorum.")
     advice = N_(
         "Move its database file and its .hdr file out of /etc/ovn in {pod}, and delete the pod "
         "({interrupts_central}). It then joins as a new member."
@@ -90,9 +90,10 @@ class Removed(RaftProblem, frozen=True):
 
 class ExtraMember(Problem, frozen=True):
     key = "raft.node_ips"
+    layer = Layer.RAFT
     title = N_("A member of {names} is not in NODE_IPS: {hosts}")
     evidence = "{others}"
-    effect = N_("It counts towards quorum, but ovn-central does not start on an address outside NODE_IPS.")
+    impact = N_("It counts towards quorum, but ovn-central does not start on an address outside NODE_IPS.")
     advice = N_(
         "Add the address to NODE_IPS of ovn-central. If its node is gone, see the state of that server: ko-tui "
         "{database} status"
@@ -111,7 +112,7 @@ class ExtraMember(Problem, frozen=True):
 
 class MissingMember(ExtraMember, frozen=True):
     title = N_("An address in NODE_IPS has no member of {names}: {hosts}")
-    effect = N_("The databases have less redundancy than configured.")
+    impact = N_("The databases have less redundancy than configured.")
     advice = N_(
         "Check the replicas of ovn-central, and that the node has this address and the label "
         "kube-ovn/role=master. Otherwise correct NODE_IPS."

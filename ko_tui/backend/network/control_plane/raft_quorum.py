@@ -10,7 +10,7 @@ from ko_tui.backend.model.facts.members import RaftMember
 from ko_tui.backend.model.facts.nodes import unready_nodes
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Capability, Problem
+from ko_tui.backend.model.problem import Capability, Layer, Problem
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.central import central_namespace, central_pods, raft_members
 from ko_tui.backend.network.control_plane.raft_state import (
@@ -46,9 +46,10 @@ class Outage(RaftProblem, frozen=True):
 
 class NoServer(Outage, frozen=True):
     key = "database.silent"
+    layer = Layer.CENTRAL
     title = N_("No server of {names} responds")
     evidence = "{pods}"
-    effect = N_("The network cannot be changed. Existing flows on the nodes keep working.")
+    impact = N_("The network cannot be changed. Existing flows on the nodes keep working.")
     advice = N_("kubectl logs -n {namespace} {pod}{before} may show why.")
     pods: str
     namespace: str
@@ -72,10 +73,11 @@ class ServersEnded(NoServer, frozen=True):
 
 class NoLeader(Outage, frozen=True):
     key = "raft.no_leader"
+    layer = Layer.QUORUM
     title = N_("{names} has no leader")
     many = N_("{names} have no leader")
     evidence = N_("{answering} of {size} members respond, {needed} are needed: {by_pod}")
-    effect = N_(
+    impact = N_(
         "No changes can be written: new pods get no network, and policies and Services stay as they are."
     )
     advice = N_(
@@ -118,7 +120,7 @@ class TwoClusters(RaftProblem, frozen=True):
     severity = Severity.CRITICAL
     title = N_("{name} is split into {clusters} clusters")
     evidence = "{members}"
-    effect = N_("Members return different data, depending on which one a client connects to.")
+    impact = N_("Members return different data, depending on which one a client connects to.")
     advice = N_(
         "Copy /etc/ovn of every member. Then find out which cluster has the latest changes: ko-tui --snapshot FILE "
         "changes"
@@ -132,7 +134,7 @@ class SplitBrain(RaftProblem, frozen=True):
     severity = Severity.CRITICAL
     title = N_("{leaders} members of {name} report themselves as leader")
     evidence = "{members}"
-    effect = N_("Changes may be lost, and members may differ permanently.")
+    impact = N_("Changes may be lost, and members may differ permanently.")
     advice = N_("Back up each member's file first. Then check their logs and the network between them.")
     leaders: int
     members: str
@@ -142,7 +144,7 @@ class OldLeader(RaftProblem, frozen=True):
     key = "raft.old_leader"
     title = N_("A former leader of {name} has not stepped down")
     evidence = "{members}"
-    effect = N_("Clients of that member wait.")
+    impact = N_("Clients of that member wait.")
     advice = N_(
         "It should step down within one election timeout. If not, check the network between the members."
     )
@@ -153,7 +155,7 @@ class Disagreement(RaftProblem, frozen=True):
     key = "raft.disagreement"
     title = N_("The members of {name} follow different leaders")
     evidence = "{members}"
-    effect = N_("An election is in progress, or some members cannot reach the leader.")
+    impact = N_("An election is in progress, or some members cannot reach the leader.")
     advice = N_("Refresh in a few seconds. If it persists, check the network between the members.")
     members: str
 

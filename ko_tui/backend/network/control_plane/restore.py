@@ -15,7 +15,7 @@ from ko_tui.backend.model.facts.restore_journal import HELPER_APP, PUT_BACK, is_
 from ko_tui.backend.model.facts.restore_progress import next_steps, progress_text
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Capability, Problem
+from ko_tui.backend.model.problem import Capability, Layer, Problem
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.central import central_namespace
 from ko_tui.backend.network.control_plane.subject import Central
@@ -41,10 +41,11 @@ class RestoreHealth(Struct, frozen=True):
 
 class Restoring(Problem, frozen=True):
     key = "restore.under_way"
+    layer = Layer.RESTORE
     severity = Severity.INFO
     title = N_("A restore of the northbound database is in progress")
     evidence = N_("started {began}; {progress}")
-    effect = N_("Both databases are stopped during the restore, which may explain other findings.")
+    impact = N_("Both databases are stopped during the restore, which may explain other findings.")
     advice = "{next_step}"
     restore: RestoreHealth
 
@@ -60,17 +61,18 @@ class RestoringElsewhere(Restoring, frozen=True):
 class Interrupted(Restoring, frozen=True):
     key = "restore.stopped"
     title = N_("A restore of the northbound database stopped at {step!r}")
-    effect = N_("It was not finished; some of its objects may still exist.")
+    impact = N_("It was not finished; some of its objects may still exist.")
     severity = Severity.WARNING
 
 
 class InterruptedWithoutDatabases(Interrupted, frozen=True):
     severity = Severity.CRITICAL
-    effect = N_("Both databases are stopped: existing traffic continues, but the network cannot be changed.")
+    impact = N_("Both databases are stopped: existing traffic continues, but the network cannot be changed.")
 
 
 class CentralStopped(Problem, frozen=True):
     key = "central.stopped"
+    layer = Layer.CENTRAL
     stops = Capability.DATABASES | Capability.SOUTHBOUND
     severity = Severity.CRITICAL
     title = N_("ovn-central is scaled to 0")
@@ -79,7 +81,7 @@ class CentralStopped(Problem, frozen=True):
         "If no restore is running: kubectl scale -n {namespace} {resource} ovn-central --replicas=N, with "
         "N the number of addresses in its NODE_IPS."
     )
-    effect = InterruptedWithoutDatabases.effect
+    impact = InterruptedWithoutDatabases.impact
     namespace: str
     kind: str
     resource: str

@@ -10,7 +10,7 @@ from ko_tui.backend.model.facts.logged_errors import MAX_QUOTED, describe_pod
 from ko_tui.backend.model.facts.pod_failures import FailedPod, PodFailure
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Capability, ObjectKey, Problem
+from ko_tui.backend.model.problem import Capability, Layer, ObjectKey, Problem
 from ko_tui.backend.network.control_plane.failed_pods import GATEWAY, all_failed_pods
 from ko_tui.backend.network.control_plane.outage import (
     CAPABILITIES,
@@ -37,6 +37,7 @@ class PodFails(ComponentProblem, frozen=True):
     """``message`` is the key of the log message that is its cause, and ``needs`` the components that lead to that."""
 
     key = "component.failed"
+    layer = Layer.COMPONENT_PODS
     title = "{headline}"
     evidence = "{seen}"
     advice = "{step}"

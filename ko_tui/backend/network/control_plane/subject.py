@@ -2,14 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Sequence
+from collections.abc import Collection, Hashable, Iterable, Sequence
 from functools import partial
 from typing import Any, ClassVar, Self
 
 from ko_tui.backend.access.cluster.pods import CENTRAL
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import COMPONENT, Check, DaemonProblem, ObjectKey, Problem, Subject
+from ko_tui.backend.model.problem import (
+    COMPONENT,
+    Check,
+    Cost,
+    DaemonProblem,
+    Layer,
+    ObjectKey,
+    Problem,
+    Subject,
+)
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.network.control_plane.central import central_namespace, raft_members, require_responses
 
@@ -18,6 +27,8 @@ class PlaneSubject(Subject, frozen=True):
     """A part of the control plane. ``names`` are all subjects of its type."""
 
     names: ClassVar[Sequence[str]] = ()
+    cost = Cost.EXTRA_READS
+    object_kinds: ClassVar[Collection[str]] = (COMPONENT,)
 
     @classmethod
     def all(cls, model: Model) -> Iterable[Self]:
@@ -63,6 +74,7 @@ class Tables(PlaneSubject, frozen=True):
     """The sizes of the southbound tables."""
 
     names = ("southbound tables",)
+    cost = Cost.WHOLE_KIND
 
 
 class NorthboundRows(PlaneSubject, frozen=True):
@@ -98,6 +110,7 @@ class RaftProblem(DaemonProblem, frozen=True):
     """A problem of one database. Each is a finding of its own, unless a subclass has a wider group."""
 
     subject: RaftCluster
+    layer = Layer.RAFT
 
     @property
     def group(self) -> Hashable:

@@ -12,20 +12,6 @@ from ko_tui.backend.model.facts.central import logical_flow_count, mac_binding_c
 from ko_tui.backend.model.facts.members import RaftMember
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.network.control_plane import (  # noqa: F401 (registers the checks)
-    certificates,
-    components,
-    controller_log,
-    disks,
-    empty_database,
-    invalid_rows,
-    kube_proxy,
-    northd,
-    placement,
-    startup,
-    unreached,
-    untested,
-)
 from ko_tui.backend.network.control_plane.central import (
     NorthdHealth,
     central_namespace,

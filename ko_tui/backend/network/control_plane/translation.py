@@ -19,7 +19,7 @@ from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Capability, DaemonProblem, Problem
+from ko_tui.backend.model.problem import Capability, DaemonProblem, Layer, Problem
 from ko_tui.backend.model.rows import compared_northbound
 from ko_tui.backend.model.session_state import session_state
 from ko_tui.backend.model.shared_facts import survey_fact
@@ -57,12 +57,13 @@ class Translation(NamedTuple):
 
 class Untranslated(DaemonProblem, frozen=True):
     key = "northd.untranslated"
+    layer = Layer.NORTHD
     severity = Severity.CRITICAL
     title = N_("ovn-northd has not translated {name}")
     many = N_("ovn-northd has not translated {count} northbound rows")
     evidence = "{seen}"
     advice = N_("See the log of the active ovn-northd in its ovn-central pod: /var/log/ovn/ovn-northd.log")
-    effect = N_("The nodes do not get these changes: policies, Services and ports keep their old state.")
+    impact = N_("The nodes do not get these changes: policies, Services and ports keep their old state.")
     is_central = True
     requires = Capability.NORTHD
     delay = (

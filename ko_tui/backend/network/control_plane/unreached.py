@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from typing import Self
 
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import NotInSnapshotError, SnapshotError, advice_for_inconclusive
@@ -12,7 +13,7 @@ from ko_tui.backend.model.facts.central import query_daemons
 from ko_tui.backend.model.facts.nodes import NoResponse, bridge, controller_status, flow_count, unready_nodes
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Capability, ObjectKey, Problem
+from ko_tui.backend.model.problem import Capability, Cost, Layer, ObjectKey, Problem
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.control_plane.central import known_members, northd_states
@@ -31,9 +32,15 @@ _POD_IN_ERROR = regex(r" in \S+/\S+(?= (?:within|was) )")
 
 
 class Kubelets(CentralPart, frozen=True):
-    """The way from the API server into the pods that other checks have queried."""
+    """The way from the API server into the pods that other checks have queried: on one ``node``, or on all."""
 
     names = ("kubelets",)
+    cost = Cost.WHOLE_KIND
+    object_kinds = ("Node",)
+
+    @classmethod
+    def of_objects(cls, model: Model, keys: Collection[ObjectKey], cost: Cost) -> Iterable[Self]:
+        return [cls(name, node) for name in cls.names for _, node in keys]
 
     def slow_reads(self, model: Model) -> Iterable[SlowRead]:
         return ()
@@ -41,10 +48,11 @@ class Kubelets(CentralPart, frozen=True):
 
 class Unreached(Problem, frozen=True):
     key = "node.unreached"
+    layer = Layer.KUBELET
     title = N_("No response from the pods on node {node}")
     many = N_("No response from the pods on {count} nodes")
     evidence = "{seen}"
-    effect = N_("The state of OVN and Open vSwitch there is unknown; they may be healthy.")
+    impact = N_("The state of OVN and Open vSwitch there is unknown; they may be healthy.")
     advice = "{unreached}"
     node: str
     seen: str
@@ -66,14 +74,14 @@ class Unreached(Problem, frozen=True):
 
 class DatabasesUnreached(Unreached, frozen=True):
     severity = Severity.UNKNOWN
-    effect = N_("The state of the databases, OVN and Open vSwitch there is unknown; they may be healthy.")
+    impact = N_("The state of the databases, OVN and Open vSwitch there is unknown; they may be healthy.")
 
 
 @Kubelets.check
 @fact("components")  # it reads the whole budget
 def check_reached(model: Model, kubelets: Kubelets) -> Sequence[Problem]:
     """Check that commands have run on each ready node, unless a snapshot lacks it or is damaged."""
-    failed = dict(_node_errors(model))
+    failed = dict(_node_errors(model, kubelets.node))
     errors = {node: (error.what, advice_for_inconclusive(error)) for node, error in failed.items()}
     errors = _central_errors(model) | {node: error for node, error in errors.items() if error[1]}
     if not errors:
@@ -89,9 +97,9 @@ def check_reached(model: Model, kubelets: Kubelets) -> Sequence[Problem]:
     ]
 
 
-def _node_errors(model: Model) -> Iterator[tuple[str, KoError]]:
+def _node_errors(model: Model, only: str) -> Iterator[tuple[str, KoError]]:
     budget = model.budget or Budget()
-    for node in budget.nodes | budget.kept:
+    for node in [only] if only else budget.nodes | budget.kept:
         try:
             controller_status(model, node)
             if not isinstance(flow_count(model, node), NoResponse):

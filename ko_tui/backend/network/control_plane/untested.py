@@ -21,7 +21,7 @@ class UntestedSwitches(Problem, frozen=True):
     key = "install.untested"
     severity = Severity.INFO
     title = N_("ko-tui was not tested with {switches}")
-    effect = N_("Verdicts that depend on these settings may be wrong.")
+    impact = N_("Verdicts that depend on these settings may be wrong.")
     advice = N_("To confirm a trace with a real connection, add --probe.")
     switches: str
 

@@ -18,9 +18,11 @@ from ko_tui.backend.model.facts.port_bindings import PortBinding
 from ko_tui.backend.model.facts.ports import binding
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.problem import ROW, ObjectKey, Problem, Subject
 from ko_tui.backend.model.rows import read_rows
-from ko_tui.backend.model.unread import SkippedError
+from ko_tui.backend.model.unread import SkippedError, read_or
+from ko_tui.backend.network.subnets.rows.keys import router_of
+from ko_tui.backend.network.writers.topology_rows import ROUTER_PORT
 from ko_tui.ovn.addresses import in_networks, parse_network
 from ko_tui.ovn.output.dump_flows import parse_dump
 from ko_tui.ovn.ovs_flow import match_fields
@@ -36,10 +38,17 @@ class BfdSession(Subject, frozen=True):
     """The session from a router ``port`` to the next hop ``name``."""
 
     port: str
+    router: str  # "" if it is unknown
+
+    object_kinds = ("Vpc",)
+
+    @property
+    def object(self) -> ObjectKey:
+        return ("Vpc", self.router) if self.router else (ROW, self.port)
 
     @classmethod
     def all(cls, model: Model) -> Iterable[Self]:
-        return [cls(hop, "", port) for hop, port in _sessions(model)]
+        return [cls(hop, "", port, read_or("", _router_of, model, port)) for hop, port in _sessions(model)]
 
 
 class BfdProblem(Problem, frozen=True):
@@ -55,13 +64,13 @@ class BfdDown(BfdProblem, frozen=True):
     title = N_("BFD session to {name} is down")
     many = N_("{count} BFD sessions are down")
     evidence = N_("{port} to {name}")
-    effect = N_("OVN does not use the routes through these next hops.")
+    impact = N_("OVN does not use the routes through these next hops.")
     advice = N_("Check whether {name} is up. For a pod: kubectl get pods -A -o wide | grep {name}")
     source: str
 
 
 class BfdFromOtherNetwork(BfdDown, frozen=True):
-    effect = N_(
+    impact = N_(
         "OVN does not use the routes through these next hops. It sends BFD packets from {source}, the first network "
         "of {port} in lexical order, and {name} is in another one."
     )
@@ -77,7 +86,7 @@ class BfdUnused(BfdProblem, frozen=True):
     title = N_("No route uses the BFD session to {name}")
     many = N_("No route uses {count} BFD sessions")
     evidence = N_("{port} to {name}: admin_down")
-    effect = N_("The next hop is not monitored.")
+    impact = N_("The next hop is not monitored.")
     advice = N_("Reference the session in a route's bfd column. To list the sessions: ko-tui nbctl list BFD")
 
 
@@ -86,7 +95,7 @@ class BfdStale(BfdProblem, frozen=True):
     title = N_("BFD session to {name} is recorded as up, but is down")
     many = N_("{count} BFD sessions are recorded as up, but are down")
     evidence = N_("{port} on {node} has received no BFD packet for {seconds} s")
-    effect = N_(
+    impact = N_(
         "OVN still sends traffic to this next hop. The status can stay up when ovn-controller restarts."
     )
     advice = N_(
@@ -105,6 +114,10 @@ class BfdStale(BfdProblem, frozen=True):
 def _sessions(model: Model) -> Mapping[tuple[str, str], Row]:
     rows = read_rows(model, "sb", "BFD", _COLUMNS)
     return {(row["dst_ip"], row["logical_port"]): row for row in rows}
+
+
+def _router_of(model: Model, port: str) -> str:
+    return router_of(model, model.uuid_of(ROUTER_PORT, port))
 
 
 @BfdSession.check

@@ -6,7 +6,7 @@ But its image has the client ``gobgp``, which queries it on localhost (Kube-OVN 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from functools import partial
 from typing import NamedTuple, Self
 
@@ -18,7 +18,7 @@ from ko_tui.backend.model.ages import is_being_applied
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.nodes import TIMEOUT, node_fact
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Capability, ObjectKey, Problem, Subject
+from ko_tui.backend.model.problem import Capability, Cost, ObjectKey, Problem, Subject
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.errors import KoError
@@ -47,6 +47,19 @@ class BgpSpeaker(Subject, frozen=True):
 
     container: str
     is_ready: bool
+    namespace: str
+
+    object_kinds = (Pod.kind, "Node")
+
+    @property
+    def object(self) -> ObjectKey:
+        return Pod.kind, f"{self.namespace}/{self.name}"
+
+    @classmethod
+    def of_objects(cls, model: Model, keys: Collection[ObjectKey], cost: Cost) -> Iterable[Self]:
+        if not any(kind == "Node" or key.startswith(f"{model.namespace}/") for kind, key in keys):
+            return ()
+        return [each for each in cls.all(model) if each.object in keys or ("Node", each.node) in keys]
 
     @classmethod
     def all(cls, model: Model) -> Iterator[Self]:
@@ -55,7 +68,7 @@ class BgpSpeaker(Subject, frozen=True):
             ready = pod.condition("Ready")
             if not is_being_applied(model, ready.since if ready else pod.metadata.creation_timestamp):
                 is_ready = all(status.ready for status in pod.container_statuses if status.name == container)
-                yield cls(pod.name, pod.node, container, is_ready)
+                yield cls(pod.name, pod.node, container, is_ready, pod.namespace)
 
     def slow_reads(self, model: Model) -> Iterable[SlowRead]:
         return [SlowRead(partial(_neighbors, model, self.node, self))] if self.is_ready else ()
@@ -66,7 +79,7 @@ class NoBgpSession(Problem, frozen=True):
     title = N_("BGP speaker {name} on {node} lacks a session")
     many = N_("{count} BGP speakers lack a session")
     evidence = "{seen}"
-    effect = N_("Its routes are not announced, so external hosts may not reach these addresses.")
+    impact = N_("Its routes are not announced, so external hosts may not reach these addresses.")
     advice = N_(
         "Compare the addresses, AS numbers and password with the router's, and check TCP port 179: {command}"
     )
@@ -75,7 +88,7 @@ class NoBgpSession(Problem, frozen=True):
 
 
 class FewerBgpSessions(NoBgpSession, frozen=True):
-    effect = N_("Its routes are announced only to its other peers.")
+    impact = N_("Its routes are announced only to its other peers.")
 
 
 class SpeakerStopped(Problem, frozen=True):
@@ -84,12 +97,9 @@ class SpeakerStopped(Problem, frozen=True):
     title = N_("The BGP speaker of NAT gateway pod {name} is not running")
     many = N_("The BGP speakers of {count} NAT gateways are not running")
     evidence = N_("container {container} is not ready")
-    effect = N_("The EIPs of the gateway are not announced.")
+    impact = N_("The EIPs of the gateway are not announced.")
     advice = N_("kubectl logs -n {namespace} {name} -c {container} may show why.")
     container: str
-
-    def objects(self, model: Model) -> Iterable[ObjectKey]:
-        return [("Pod", f"{model.namespace}/{self.subject.name}")]
 
 
 @BgpSpeaker.check

@@ -27,11 +27,11 @@ class LearnedLocal(Problem, frozen=True):
     """The flows of both routes have the same match and priority."""
 
     key = "route.learned_local"
-    verdict: ClassVar[Effect] = Effect.MAY_STOP
+    packet_effect: ClassVar[Effect] = Effect.MAY_STOP
     title = N_("Another zone advertises {prefix}, the network of local subnet {subnet}")
     many = N_("Other zones advertise {count} networks of local subnets")
     evidence = N_("learned by router {name}, next hop {hop}")
-    effect = N_(
+    impact = N_(
         "Each node may use either route. Routed traffic that works now can fail when ovn-controller restarts."
     )
     advice = N_(
@@ -53,10 +53,10 @@ class LearnedLocal(Problem, frozen=True):
 class Diverted(LearnedLocal, frozen=True):
     key = "route.diverted"
     severity = Severity.CRITICAL
-    verdict = Effect.STOPS
+    packet_effect = Effect.STOPS
     title = N_("A route from another zone diverts {prefix}, a part of local subnet {subnet}")
     many = N_("{count} routes from other zones divert parts of local subnets")
-    effect = N_("Routed packets for these local addresses go to the other zone.")
+    impact = N_("Routed packets for these local addresses go to the other zone.")
     port: str  # of the router
 
     @property

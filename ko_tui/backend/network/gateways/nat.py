@@ -6,7 +6,7 @@ vpc_nat_gateway.go). A pod that gets a new network namespace, as after a reboot,
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from functools import partial
 from typing import NamedTuple, Self
 
@@ -18,10 +18,10 @@ from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.problem import Cost, ObjectKey, Problem, Subject
 from ko_tui.backend.model.shared_facts import faults_in_pod
 from ko_tui.backend.model.slow_reads import SlowRead
-from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.gateways.pods import (
     NAT_GATEWAY,
     gateway_name,
@@ -30,9 +30,9 @@ from ko_tui.backend.network.gateways.pods import (
     object_rules,
     pod_rules,
     read_addresses,
+    running_gateway_pods,
     started_at,
 )
-from ko_tui.backend.network.objects import readiness  # noqa: F401 (registers the check)
 from ko_tui.backend.network.objects.subject import ObjectStatus, kubectl_command
 from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Effect
@@ -47,6 +47,13 @@ class NatGatewayPod(Subject, frozen=True):
     """A ``pod`` of the VpcNatGateway ``name``."""
 
     pod: str
+
+    cost = Cost.EXTRA_READS
+    object_kinds = (NAT_GATEWAY,)
+
+    @classmethod
+    def of_objects(cls, model: Model, keys: Collection[ObjectKey], cost: Cost) -> Iterable[Self]:
+        return [cls.of(pod) for _, name in keys for pod in read_or((), running_gateway_pods, model, name)]
 
     @classmethod
     def of(cls, pod: KubeObject) -> Self:
@@ -77,12 +84,12 @@ class NatGatewayPod(Subject, frozen=True):
 class RulesNotApplied(Problem, frozen=True):
     key = "nat.not_applied"
     severity = Severity.CRITICAL
-    verdict = Effect.STOPS
+    packet_effect = Effect.STOPS
     delay = 1.0
     title = N_("The pod of NAT gateway {name} lacks EIPs or rules that are marked ready")
     many = N_("The pods of {count} NAT gateways lack EIPs or rules that are marked ready")
     evidence = "{seen}"
-    effect = N_("External connections through them fail.")
+    impact = N_("External connections through them fail.")
     advice = N_(
         "Recreate the pod, so that kube-ovn-controller applies them again ({interrupts_gateway}): {command}"
     )

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Self
 
 from ko_tui.backend.access.kinds.subnets import Subnet
@@ -22,7 +22,7 @@ from ko_tui.backend.model.facts.static_routes import (
 )
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import ROW, ObjectKey, Problem, Subject
+from ko_tui.backend.model.problem import ROW, Cost, ObjectKey, Problem, Subject
 from ko_tui.backend.model.releases import is_recorded
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.objects.subject import OBJECT_DELAY
@@ -44,9 +44,16 @@ _UNUSED_ROUTE_TEXTS = {
 class LogicalRouter(Subject, frozen=True):
     """The router of the Vpc with the same name."""
 
+    cost = Cost.EXTRA_READS
+    object_kinds = ("Vpc",)
+
     @classmethod
     def all(cls, model: Model) -> Iterable[Self]:
         return [cls(name, "") for name in _row_counts(model)]
+
+    @classmethod
+    def of_objects(cls, model: Model, keys: Collection[ObjectKey], cost: Cost) -> Iterable[Self]:
+        return [cls(name, "") for _, name in keys]
 
     @property
     def owner(self) -> ObjectRef:
@@ -58,7 +65,7 @@ class DeadRoute(Problem, frozen=True):
     title = N_("Router {name} does not use a route")
     many = N_("{count} routes are not used")
     evidence = "{seen}"
-    effect = N_("Packets take another route, or are dropped.")
+    impact = N_("Packets take another route, or are dropped.")
     advice = N_(
         "Correct its next hop, or connect the router to that network by a subnet, a peering or enableExternal: "
         "kubectl edit vpc {name}"
@@ -84,7 +91,7 @@ class DeadTransitRoute(DeadRoute, frozen=True):
 
 
 class NoExternalPort(DeadRoute, frozen=True):
-    verdict = Effect.STOPS
+    packet_effect = Effect.STOPS
     title = N_("Router {name} has no port to subnet {subnet}, which has its next hop {hop}")
     advice = N_(
         "The Vpc has enableExternal, so kube-ovn-controller creates the port to its external subnet. Check its log, "
@@ -98,11 +105,11 @@ class NoExternalPort(DeadRoute, frozen=True):
 
 class OwnHop(Problem, frozen=True):
     key = "route.own_hop"
-    verdict = Effect.STOPS
+    packet_effect = Effect.STOPS
     title = N_("A policy of router {name} has the router's own address as its next hop")
     many = N_("{count} router policies have their router's own address as the next hop")
     evidence = N_("policy {match} → {hop}")
-    effect = N_("The packets that match it are lost.")
+    impact = N_("The packets that match it are lost.")
     advice = N_(
         "Correct its next hop: in OVN if it was added by hand, otherwise with kubectl edit vpc {name}"
     )
@@ -144,7 +151,7 @@ class EmptyRouter(Problem, frozen=True):
     key = "router.policies"
     title = N_("Router {name} lacks policies or routes")
     evidence = N_("{policies} policies, {routes} routes")
-    effect = N_("Pods cannot reach nodes or external addresses.")
+    impact = N_("Pods cannot reach nodes or external addresses.")
     advice = N_(
         "kube-ovn-controller writes them. Read its log: kubectl logs -n {namespace} -l app=kube-ovn-controller "
         "--tail=200"
@@ -157,11 +164,11 @@ class NatWithoutGateway(Problem, frozen=True):
     """The router then has no flows for its NAT rules (ovn-nb(5), Logical_Router, nat)."""
 
     key = "router.no_gateway"
-    verdict = Effect.STOPS
+    packet_effect = Effect.STOPS
     delay = OBJECT_DELAY
     title = N_("Router {name} does not translate addresses: its port {port} has no gateway node")
     many = N_("The external ports of {count} routers have no gateway node")
-    effect = N_("External connections through it fail.")
+    impact = N_("External connections through it fail.")
     advice = N_(
         "List the gateway nodes (label ovn.kubernetes.io/external-gw=true): ko-tui nbctl "
         "lrp-get-gateway-chassis {port}"

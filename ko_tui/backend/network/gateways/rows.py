@@ -38,7 +38,7 @@ class NoGatewayAddress(Difference, frozen=True):
     key = "drift.gateway_address"
     title = N_("{kind} {name} has no pod with its address")
     many = N_("{count} gateways have no pod with their address")
-    effect = N_("Packets that are routed to this address are dropped.")
+    impact = N_("Packets that are routed to this address are dropped.")
     advice = "{fix}"
     delay = 60.0  # in which a gateway's pod is replaced
 
@@ -51,7 +51,7 @@ class GatewayGone(Difference, frozen=True):
         "Replace the chassis with that of a node. The gateway may then move there ({interrupts_gateway}): "
         "ko-tui --allow-write nbctl lrp-del-gateway-chassis {row} {actual} -- lrp-set-gateway-chassis {row} CHASSIS"
     )
-    effects: ClassVar[Mapping[str, str]] = {
+    impacts: ClassVar[Mapping[str, str]] = {
         "": N_("No traffic passes this port."),
         "transit": N_("The interconnection has no gateway here, so pods cannot reach the other clusters."),
     }
@@ -60,14 +60,14 @@ class GatewayGone(Difference, frozen=True):
 
 class SpareGatewayGone(GatewayGone, frozen=True):
     severity = Severity.INFO
-    effect = N_("Another node carries the traffic, but there is one less standby.")
+    impact = N_("Another node carries the traffic, but there is one less standby.")
 
 
 class RemoteGatewayGone(Difference, frozen=True):
     key = "drift.remote_gateway"
     title = N_("Vpc {name} has routes to an interconnection gateway that is gone")
     many = N_("{count} Vpcs have routes to an interconnection gateway that is gone")
-    effect = N_("Packets that take these routes to the other cluster are dropped.")
+    impact = N_("Packets that take these routes to the other cluster are dropped.")
     advice = N_(
         "Check that the other cluster still exists, and that ovn-ic is running in both. To list the routes: "
         "ko-tui nbctl lr-route-list {name}"

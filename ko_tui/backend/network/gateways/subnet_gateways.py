@@ -10,7 +10,7 @@ from ko_tui.backend.model.ages import is_being_applied
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import Capability, Problem
+from ko_tui.backend.model.problem import Capability, Cost, Problem
 from ko_tui.backend.network.objects.subject import ObjectProblem
 from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import N_, tr
@@ -19,20 +19,22 @@ from ko_tui.texts.i18n import N_, tr
 class SubnetGateway(ObjectSubject, frozen=True):
     """A Subnet, for the packets that leave the cluster from it."""
 
+    cost = Cost.PATH
+
 
 class NoGatewayNode(ObjectProblem, frozen=True):
     key = "subnet.gateway"
     requires = Capability.NODE
-    verdict = Effect.STOPS
+    packet_effect = Effect.STOPS
     title = N_("Subnet {name} has no ready gateway node")
     many = N_("{count} subnets have no ready gateway node")
     brief = N_("its subnet has no ready gateway node")
     evidence = "gatewayNode: {gateways}"
-    effect = N_("Its pods cannot leave the cluster.")
+    impact = N_("Its pods cannot leave the cluster.")
     advice = N_("Choose nodes that are ready: kubectl edit subnet {name}")
     gateways: str
 
-    def verdict_on(self, path: PacketPath) -> Effect:
+    def effect_on(self, path: PacketPath) -> Effect:
         return (
             Effect.MAY_STOP if path.receivers else Effect.STOPS
         )  # a node that is not ready may still forward

@@ -9,12 +9,12 @@ from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.ports import SWITCH_PORTS
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
+from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.rows import read_rows
 from ko_tui.backend.network.gateways.routes import ROUTES
 from ko_tui.backend.network.gateways.subnet_gateways import is_in_service
-from ko_tui.backend.network.objects.subject import ObjectProblem
+from ko_tui.backend.network.objects.subject import ObjectInCluster, ObjectProblem
 from ko_tui.ovn.addresses import canonical_text, in_networks, ip_field, parse_address
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.texts.i18n import N_
@@ -26,7 +26,7 @@ class UnroutedVip(ObjectProblem, frozen=True):
     title = N_("A VIP of subnet {name} cannot reach external addresses")
     many = N_("{count} VIPs cannot reach external addresses")
     evidence = N_("VIP {address} is not in any node's routing policy")
-    effect = N_("Packets that a pod sends from it to external addresses are dropped.")
+    impact = N_("Packets that a pod sends from it to external addresses are dropped.")
     advice = N_("If it needs external access, set gatewayType: centralized: kubectl edit subnet {name}")
     address: str
 
@@ -35,7 +35,7 @@ class UnroutedVip(ObjectProblem, frozen=True):
         return self.address
 
 
-@ObjectAudit.check_kinds(Subnet)
+@ObjectInCluster.check_kinds(Subnet)
 def check_vips(model: Model, subject: ObjectSubject, subnet: Subnet) -> Iterator[Problem]:
     """Check that a routing policy has each VIP of a distributed subnet of the default VPC."""
     is_distributed = subnet.spec.gateway_type == "distributed" and not subnet.spec.vlan

@@ -14,13 +14,13 @@ from ko_tui.backend.access.cluster.context_pool import ContextPool
 from ko_tui.backend.access.cluster.endpoints import workload_of
 from ko_tui.backend.access.cluster.pods import CNI, CONTROLLER, OVS_LABELS, tool_container
 from ko_tui.backend.access.kinds.base import TypedObject
-from ko_tui.backend.access.kinds.events import Event
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
-from ko_tui.backend.access.source import EVENTS, PODS
+from ko_tui.backend.access.source import PODS
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.facts.daemon_logs import MAX_PODS, LogLine, read_log
+from ko_tui.backend.model.facts.events import events_of
 from ko_tui.backend.model.facts.logged_errors import WRITE_CONFLICT, describe_pod
 from ko_tui.backend.model.facts.nodes import unready_nodes
 from ko_tui.backend.model.facts.pod_failures import failed_pod, with_details
@@ -77,7 +77,7 @@ def collect_messages(
     """Return the messages about an object and its related ones, errors and the latest first, and their sources."""
     cluster = model.cluster
     nodes = list(filter(None, dict.fromkeys(node for item in items for node in _nodes_of(item))))[:MAX_NODES]
-    reads = [(tr("events"), partial(_events, cluster, item)) for item in items]
+    reads = [(tr("events"), partial(_events, model, item)) for item in items]
     reads += [(tr("network pods"), partial(_failed_network_pods, model, node)) for node in nodes]
     messages = [message for item in items for message in _conditions(item)]
     sources = []
@@ -131,13 +131,10 @@ def _conditions(item: TypedObject) -> Iterator[ObjectMessage]:
             yield ObjectMessage(condition.since, tr("condition"), [" ".join(filter(None, parts))], is_error)
 
 
-def _events(cluster: Cluster, item: TypedObject) -> _Read:
-    selector = f"involvedObject.name={item.name}"
-    listing = cluster.source.list(EVENTS, namespace=item.namespace or "default", field_selector=selector)
+def _events(model: Model, item: TypedObject) -> _Read:
     latest: dict[str, ObjectMessage] = {}
-    for event in sorted(map(Event, listing.items), key=lambda event: event.last_seen):
-        is_own = event.object_uid == item.uid or event.object_kind == item.kind
-        if is_own and event.last_seen >= item.metadata.creation_timestamp:
+    for event in events_of(model, item.kind, item.key):
+        if event.last_seen >= item.metadata.creation_timestamp:
             text = ": ".join(filter(None, (event.reason, event.plugin_error or event.message)))
             count = event.count + (latest[text].count if text in latest else 0)
             source = event.component or tr("event")

@@ -23,12 +23,12 @@ class NotReady(ConditionProblem, frozen=True):
     key = "node.not_ready"
     stops = Capability.NODE | Capability.RUNNING | Capability.READY
     requires = Capability.NONE
-    verdict = Effect.MAY_STOP
+    packet_effect = Effect.MAY_STOP
     title = N_("Node {node} is not ready")
     many = N_("{count} nodes are not ready")
     brief = N_("its node is not ready")
     evidence = "{message}"
-    effect = N_("No pods are scheduled there, and those that run there may not respond.")
+    impact = N_("No pods are scheduled there, and those that run there may not respond.")
     advice = N_("kubectl describe node {node} shows when it began. Then check the machine and its kubelet.")
     message: str
 
@@ -49,7 +49,7 @@ class NodeLost(NotReady, frozen=True):
 class NoNetworkPlugin(NotReady, frozen=True):
     stops = Capability.CNI
     requires = Capability.CNI | Capability.SWITCH
-    effect = N_("New pods there get no network.")
+    impact = N_("New pods there get no network.")
     advice = N_(
         "Check the CNI configuration on {node}, usually in /etc/cni/net.d. The kube-ovn-cni pod there writes it "
         "at start-up. To find it: kubectl get pods -n "
@@ -63,14 +63,14 @@ class UnderPressure(ConditionProblem, frozen=True):
     title = N_("{pressure} on {node}")
     many = N_("{count} nodes are under pressure")
     evidence = N_("its kubelet reports {pressure}")
-    effect = N_("Pods are evicted there, including Kube-OVN's.")
+    impact = N_("Pods are evicted there, including Kube-OVN's.")
     advice = N_("kubectl describe node {node} shows when it began. Free up resources on that machine.")
     pressure: str
 
 
 class DiskPressure(UnderPressure, frozen=True):
     many = N_("{pressure} on {count} nodes")
-    effect = N_("Pods are evicted there, including Kube-OVN's. If the disk fills up, the databases stop.")
+    impact = N_("Pods are evicted there, including Kube-OVN's. If the disk fills up, the databases stop.")
 
 
 class NetworkUnavailable(ConditionProblem, frozen=True):
@@ -78,7 +78,7 @@ class NetworkUnavailable(ConditionProblem, frozen=True):
     title = N_("Node {name} reports NetworkUnavailable")
     many = N_("{count} nodes report NetworkUnavailable")
     evidence = "{message}"
-    effect = N_("New pods are not scheduled there. The node may not reach pods.")
+    impact = N_("New pods are not scheduled there. The node may not reach pods.")
     advice = N_("Check the node: ko-tui diagnose node {name}")
     message: str
 
@@ -93,7 +93,7 @@ class NoJoinPort(ConditionProblem, frozen=True):
     requires = Capability.NODE | Capability.CONTROLLER
     title = N_("Node {node} has no port in the join subnet")
     many = N_("{count} nodes have no port in the join subnet")
-    effect = N_("Pods cannot reach it or leave the cluster through it.")
+    impact = N_("Pods cannot reach it or leave the cluster through it.")
     advice = N_("kube-ovn-controller has not set it up; see its log.")
 
     @property

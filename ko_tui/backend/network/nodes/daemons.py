@@ -46,7 +46,7 @@ class NotSaved(Problem, frozen=True):
     severity = Severity.UNKNOWN
     title = N_("The snapshot has no output from node {node}")
     many = N_("The snapshot has no output from {count} nodes")
-    effect = N_("The state of OVN and Open vSwitch there is unknown; they may be healthy.")
+    impact = N_("The state of OVN and Open vSwitch there is unknown; they may be healthy.")
     advice = N_("Select the nodes with --nodes when you save a snapshot.")
 
     def affects(self, path: PacketPath) -> bool:
@@ -57,12 +57,12 @@ class Silent(DaemonProblem, frozen=True):
     key = "chassis.silent"
     stops = Capability.SWITCH
     requires = Capability.NODE | Capability.SWITCH
-    verdict = Effect.MAY_STOP
+    packet_effect = Effect.MAY_STOP
     title = N_("Node {node} does not respond")
     many = N_("{count} nodes do not respond")
     brief = N_("its node does not respond")
     evidence = "{why}"
-    effect = N_(
+    impact = N_(
         "Existing connections continue, except on a userspace datapath (DPDK). New ones may fail, and "
         "changes do not reach the node."
     )
@@ -82,12 +82,12 @@ class SwitchSilent(Silent, frozen=True):
 
 class SwitchStopped(SwitchSilent, frozen=True):
     title = N_("ovs-vswitchd on {node} is not running")
-    effect = N_("Existing connections continue, but new ones may fail.")
+    impact = N_("Existing connections continue, but new ones may fail.")
 
 
 class UserspaceSwitchStopped(SwitchStopped, frozen=True):
-    verdict = Effect.STOPS
-    effect = N_("Pods there have no network.")
+    packet_effect = Effect.STOPS
+    impact = N_("Pods there have no network.")
 
 
 class DatabaseUnreachable(SwitchSilent, frozen=True):
@@ -102,11 +102,11 @@ class NoFlows(DaemonProblem, frozen=True):
     stops = Capability.FLOWS
     requires = NEEDS_FLOWS
     severity = Severity.CRITICAL
-    verdict = Effect.STOPS
+    packet_effect = Effect.STOPS
     title = N_("br-int on {node} has no flows")
     many = N_("br-int on {count} nodes has no flows")
     brief = N_("its node has no flows")
-    effect = N_("All pod traffic there is dropped.")
+    impact = N_("All pod traffic there is dropped.")
     advice = N_("Read the log of ovn-controller on {node}: /var/log/ovn/ovn-controller.log")
 
 
@@ -114,12 +114,12 @@ class Disconnected(DaemonProblem, frozen=True):
     key = "chassis.disconnected"
     stops = Capability.FLOWS
     requires = Silent.requires | Capability.SOUTHBOUND
-    verdict = Effect.MAY_STOP
+    packet_effect = Effect.MAY_STOP
     title = N_("ovn-controller on {node} is not connected")
     many = N_("ovn-controller on {count} nodes is not connected")
     brief = N_("changes do not reach its node")
     evidence = "{status}"
-    effect = N_("The flows there may be stale, and new pods get no network.")
+    impact = N_("The flows there may be stale, and new pods get no network.")
     advice = N_("Read its log: kubectl logs -n {namespace} {pod}")
     status: str
     pod: str
@@ -141,11 +141,11 @@ class ControllerStopped(Disconnected, frozen=True):
 class Paused(Problem, frozen=True):
     key = "chassis.paused"
     stops = Capability.FLOWS
-    verdict = Effect.MAY_STOP
+    packet_effect = Effect.MAY_STOP
     title = N_("ovn-controller on {node} is paused")
     many = N_("ovn-controller on {count} nodes is paused")
     brief = Disconnected.brief
-    effect = Disconnected.effect
+    impact = Disconnected.impact
     advice = N_("Resume it: kubectl exec -n {namespace} {pod} -- ovn-appctl -t ovn-controller debug/resume")
     pod: str
 
@@ -154,12 +154,12 @@ class Stuck(DaemonProblem, frozen=True):
     key = "chassis.stuck"
     stops = Capability.FLOWS
     requires = NEEDS_FLOWS
-    verdict = Effect.MAY_STOP
+    packet_effect = Effect.MAY_STOP
     title = N_("ovn-controller on {node} is stuck")
     many = N_("ovn-controller on {count} nodes is stuck")
     brief = Disconnected.brief
     evidence = N_("connected, but no change applied for {minutes:.0f} min (nb_cfg lag {lag})")
-    effect = Disconnected.effect
+    impact = Disconnected.impact
     advice = N_(
         "Look for a version mismatch or long poll intervals in its log: kubectl logs -n {namespace} {pod}"
     )
@@ -174,7 +174,7 @@ class Behind(Problem, frozen=True):
     title = N_("Node {node} is {lag} configurations behind")
     many = N_("{count} nodes are several configurations behind")
     evidence = N_("nb_cfg lag {lag}")
-    effect = N_("Recent changes are not in effect there yet.")
+    impact = N_("Recent changes are not in effect there yet.")
     advice = N_("Check the load of ovn-controller and ovs-vswitchd on {node}.")
     lag: int
 
@@ -182,12 +182,12 @@ class Behind(Problem, frozen=True):
 class FlowsRejected(Problem, frozen=True):
     key = "chassis.flows_rejected"
     severity = Severity.CRITICAL
-    verdict = Effect.MAY_STOP
+    packet_effect = Effect.MAY_STOP
     title = N_("ovn-controller ({own}) cannot parse flows of ovn-northd ({central}) on {node}")
     many = N_("ovn-controller ({own}) cannot parse flows of ovn-northd ({central}) on {count} nodes")
     brief = N_("flows are missing on its node")
     evidence = "{error}"
-    effect = N_("These flows are missing there, so packets may be lost.")
+    impact = N_("These flows are missing there, so packets may be lost.")
     advice = N_(
         "Run the same release in ovs-ovn and ovn-central. List the images: kubectl get -n {namespace} "
         "daemonsets,deployments -o wide"

@@ -2,30 +2,35 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from typing import Self
 
+from ko_tui.backend.access.kinds.registry import KUBE_OVN_KINDS
+from ko_tui.backend.model.dependencies import dependencies
 from ko_tui.backend.model.facts.nat import Translation, gateway_node, gateway_translations, translations
 from ko_tui.backend.model.facts.nodes import bridge, bridge_nics, chassis_of, chassis_table, links, node_state
 from ko_tui.backend.model.facts.ports import all_bindings, networks_needed
 from ko_tui.backend.model.facts.routes import devices_by_address
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import Capability, ObjectKey, Problem
+from ko_tui.backend.model.problem import Capability, Cost, ObjectKey, Problem, Subject
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY, NodeSubject
 from ko_tui.ovn.addresses import parse_address
 from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import N_
 
+MAX_UNMAPPED = 5  # nodes that stand for all that lack the bridge to a ProviderNetwork
+
 
 class NoJoinAddress(Problem, frozen=True):
     key = "node.address"
-    verdict = Effect.STOPS
+    packet_effect = Effect.STOPS
     delay = CONTROLLER_DELAY
     title = N_("Node {node} lacks its join address on ovn0")
     many = N_("{count} nodes lack their address in the join subnet")
     evidence = N_("no device that is up has {addresses}")
-    effect = N_("Pods cannot reach the node or leave the cluster through it.")
+    impact = N_("Pods cannot reach the node or leave the cluster through it.")
     advice = N_(
         "kube-ovn-cni sets up ovn0 when it starts. Restart its pod ({interrupts_cni}): kubectl delete pods -n "
         "{namespace} -l app=kube-ovn-cni --field-selector spec.nodeName={node}"
@@ -48,11 +53,11 @@ class NoBridgeMapping(Problem, frozen=True):
     key = "chassis.mapping"
     stops = Capability.UPLINK
     requires = Capability.NODE | Capability.UPLINK
-    verdict = Effect.STOPS
+    packet_effect = Effect.STOPS
     title = N_("Node {node} is not connected to physical network {networks}")
     many = N_("{count} nodes are not connected to a physical network")
     evidence = N_("ovn-bridge-mappings lacks {networks}")
-    effect = N_("Underlay pods and gateways there have no external network.")
+    impact = N_("Underlay pods and gateways there have no external network.")
     advice = N_(
         "kube-ovn-cni sets it for each ProviderNetwork. Check excludeNodes and the conditions of {node}: "
         "kubectl describe provider-networks"
@@ -70,11 +75,11 @@ class NoBridgeMapping(Problem, frozen=True):
 
 class NicDown(Problem, frozen=True):
     key = "node.interface"
-    verdict = Effect.STOPS
+    packet_effect = Effect.STOPS
     title = N_("Interface {interface} of node {node} is down")
     many = N_("{count} node interfaces are down")
     evidence = "link_state=down"
-    effect = N_("The physical network or the tunnels that use it do not work on that node.")
+    impact = N_("The physical network or the tunnels that use it do not work on that node.")
     advice = N_("Check its state on {node}: ip link show {interface}")
     interface: str
     rules: Sequence[Translation] = ()
@@ -117,7 +122,29 @@ def check_bridge_mappings(model: Model, node: NodeSubject) -> Iterator[Problem]:
         yield from missing_mappings(model, node, networks_needed(model).get(chassis.uuid, ()))
 
 
-def nodes_without_mapping(model: Model, network: str) -> list[str]:
+class UnmappedNodes(Subject, frozen=True):
+    """The nodes that lack a bridge to the physical network ``name``. It has no checks: they are checked as nodes."""
+
+    object_kinds = tuple(KUBE_OVN_KINDS)
+
+    @classmethod
+    def all(cls, model: Model) -> Iterable[Self]:
+        """Return none, since ``status`` checks all nodes anyway."""
+        return ()
+
+    @classmethod
+    def of_objects(cls, model: Model, keys: Collection[ObjectKey], cost: Cost) -> Iterable[Self]:
+        return [cls(name, "") for kind, name in dependencies(model, keys) if kind == "ProviderNetwork"]
+
+    @property
+    def object(self) -> ObjectKey:
+        return "ProviderNetwork", self.name
+
+    def depends_on(self, model: Model) -> Iterable[Subject]:
+        return map(NodeSubject.named, read_or([], _nodes_without_mapping, model, self.name)[:MAX_UNMAPPED])
+
+
+def _nodes_without_mapping(model: Model, network: str) -> list[str]:
     """Return the nodes that need a physical network, and have no bridge to it. Raises UnreadError."""
     needed = networks_needed(model)
     return [

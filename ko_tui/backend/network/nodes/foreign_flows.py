@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from functools import partial
-from typing import Self
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
@@ -13,7 +12,6 @@ from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.facts.drop_counters import NO_COOKIE, drop_counters, is_foreign_drop, read_node
 from ko_tui.backend.model.facts.nodes import (
     CONNECTED,
-    all_node_names,
     bridge,
     controller_status,
     is_controller_paused,
@@ -21,19 +19,16 @@ from ko_tui.backend.model.facts.nodes import (
 )
 from ko_tui.backend.model.flows.logical import cookie_of, flow_rows
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.simulator import reload_southbound
 from ko_tui.backend.model.slow_reads import SlowRead
+from ko_tui.backend.network.nodes.subject import NodePart
 from ko_tui.ovn.output.dump_flows import OpenFlow
 from ko_tui.texts.i18n import N_
 
 
-class NodeDrops(Subject, frozen=True):
+class NodeDrops(NodePart, frozen=True):
     """The flows of a node's br-int that have dropped packets. A trace follows its own packet instead."""
-
-    @classmethod
-    def all(cls, model: Model) -> Iterable[Self]:
-        return [cls(name, name) for name in all_node_names(model)]
 
     def slow_reads(self, model: Model) -> Iterable[SlowRead]:
         if not model.may_query(self.node):
@@ -65,7 +60,7 @@ class DropWithoutRow(ForeignDrop, frozen=True):
     delay = 10.0  # a busy ovn-controller removes the flows of a deleted row late
     title = N_("An OpenFlow flow without an SB row has dropped packets on {node}")
     many = N_("OpenFlow flows without an SB row have dropped packets on {count} nodes")
-    effect = N_("Another program added it, or ovn-controller has not removed it.")
+    impact = N_("Another program added it, or ovn-controller has not removed it.")
     advice = N_("To list its table: ko-tui ofctl {node} dump-flows br-int table={table}")
 
     @property

@@ -12,9 +12,10 @@ from ko_tui.backend.model.facts.pods import is_out_of_reach
 from ko_tui.backend.model.facts.stack import NO_FORWARDING, Stack
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import UnreadError, read_if_available, read_or
+from ko_tui.backend.network.nodes.subject import NodePart
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.linux.netfilter import Table
@@ -28,7 +29,7 @@ _NFT_MASQUERADE_CHAIN = "nat-postrouting"
 _PROXY_CHAINS = {"KUBE-SERVICES": "KUBE-SVC-", "KUBE-NODEPORTS": "KUBE-EXT-"}  # and where their rules jump
 
 
-class NodeKernel(Subject, frozen=True):
+class NodeKernel(NodePart, frozen=True):
     """The routes, the forwarding setting and the table nat of a node."""
 
     @classmethod
@@ -63,7 +64,7 @@ class NoForwarding(Problem, frozen=True):
     title = N_("IP forwarding is off on node {node}")
     many = N_("IP forwarding is off on {count} nodes")
     evidence = "{settings}"
-    effect = N_("Pods cannot leave the cluster through that node, and its NodePorts fail.")
+    impact = N_("Pods cannot leave the cluster through that node, and its NodePorts fail.")
     advice = N_("Turn it on there: sysctl -w {correction}")
     settings: str
     correction: str
@@ -74,7 +75,7 @@ class NoNatRules(Problem, frozen=True):
     title = N_("Node {node} lacks the NAT rules of kube-ovn-cni")
     many = N_("{count} nodes lack the NAT rules of kube-ovn-cni")
     evidence = N_("chain {chain} is empty or unused")
-    effect = N_("natOutgoing does not work there.")
+    impact = N_("natOutgoing does not work there.")
     advice = N_(
         "kube-ovn-cni restores them every 3 s, with nftables every 5 min. Look for errors in its log on {node}."
     )
@@ -85,7 +86,7 @@ class NoProxyRules(NoNatRules, frozen=True):
     key = "node.no_proxy_rules"
     title = N_("Node {node} lacks NAT rules of kube-proxy")
     many = N_("{count} nodes lack NAT rules of kube-proxy")
-    effect = N_("NodePorts do not work there.")
+    impact = N_("NodePorts do not work there.")
     advice = N_(
         "Look for iptables errors in the log of kube-proxy on {node}, and for a firewall service that flushes "
         "its rules."
@@ -94,11 +95,11 @@ class NoProxyRules(NoNatRules, frozen=True):
 
 class UnderlayThroughOvn(Problem, frozen=True):
     key = "node.underlay_route"
-    verdict = Effect.MAY_STOP
+    packet_effect = Effect.MAY_STOP
     title = N_("Node {node} routes underlay subnet {subnet} through ovn0")
     many = N_("{count} nodes route an underlay subnet through ovn0")
     evidence = "{route}"
-    effect = N_("Its packets enter OVN instead of the physical network, so replies may be lost.")
+    impact = N_("Its packets enter OVN instead of the physical network, so replies may be lost.")
     advice = N_(
         "Unless that is intended, route it through the physical network. On {node}: ip route show {network}"
     )

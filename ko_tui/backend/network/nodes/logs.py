@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Self
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import CNI, OVS_LABELS, ComponentNotFoundError, ready_pod
@@ -18,11 +17,11 @@ from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.facts.cni_log import cni_messages
 from ko_tui.backend.model.facts.daemon_logs import LogLine, read_daemon_logs, read_log_file
-from ko_tui.backend.model.facts.nodes import all_node_names, bridge, controller_status
+from ko_tui.backend.model.facts.nodes import bridge, controller_status
 from ko_tui.backend.model.facts.northd import northd_options
 from ko_tui.backend.model.facts.rejected_flows import releases
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.shared_facts import log_fact
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import read_or
@@ -35,6 +34,7 @@ from ko_tui.backend.network.messages.errors import (
     logged_problems,
 )
 from ko_tui.backend.network.nodes.daemons import NEED_FLOWS
+from ko_tui.backend.network.nodes.subject import NodePart
 from ko_tui.errors import PolicyRefusal
 from ko_tui.ovn.explain.logs.context import without_recovered
 from ko_tui.ovn.explain.logs.messages import (
@@ -65,12 +65,8 @@ _READ_DIRECTLY = (
 _POD_KEY = regex(r"[a-z\d-]+/[a-z\d.-]+")
 
 
-class NodeLogs(Subject, frozen=True):
+class NodeLogs(NodePart, frozen=True):
     """The logs of ovs-vswitchd, ovn-controller and kube-ovn-cni on a node."""
-
-    @classmethod
-    def all(cls, model: Model) -> Iterable[Self]:
-        return [cls(name, name) for name in all_node_names(model)]
 
     def slow_reads(self, model: Model) -> Iterable[SlowRead]:
         return [SlowRead(partial(_logged, model, self.node), self.node)] if model.may_query(self.node) else ()

@@ -30,9 +30,9 @@ class PingerProblem(ObservedLoss, frozen=True):
     """The pinger ``pod`` gets no reply from ``address``. ``involved`` names the subjects on that path."""
 
     requires = Capability.NODE
-    verdict = Effect.MAY_STOP
+    packet_effect = Effect.MAY_STOP
     evidence = N_("last test {age} s ago")
-    effect = N_("Other connections on this path probably fail too.")
+    impact = N_("Other connections on this path probably fail too.")
     advice = N_("Find where they are lost: ko-tui trace {pod} {address} icmp")
     pod: str
     address: str
@@ -58,7 +58,7 @@ class PingerProblem(ObservedLoss, frozen=True):
         is_elsewhere = len(cause.nodes) > 1 and any(
             ("Node", node) not in self.waits_for for node in cause.nodes
         )
-        return cause.verdict is not None and cause.severity is not Severity.INFO and not is_elsewhere
+        return cause.packet_effect is not None and cause.severity is not Severity.INFO and not is_elsewhere
 
 
 class Isolated(PingerProblem, frozen=True):
@@ -113,7 +113,7 @@ class ApiUnreached(PingerProblem, frozen=True):
     key = "pinger.api"
     title = N_("The pinger on {node} cannot reach the API server")
     many = N_("The pingers on {count} nodes cannot reach the API server")
-    effect = N_("Other pods there probably have the same error.")
+    impact = N_("Other pods there probably have the same error.")
     advice = _READ_LOG
 
     @property
@@ -138,7 +138,7 @@ class Filtered(Problem, frozen=True):
     key = "pinger.filtered"
     severity = Severity.INFO
     title = N_("Tests of kube-ovn-pinger fail, and NetworkPolicy {policy} selects it")
-    effect = N_("Its results may not apply to other pods, so they are not used.")
+    impact = N_("Its results may not apply to other pods, so they are not used.")
     policy: str
 
 

@@ -10,7 +10,7 @@ from ko_tui.backend.model.facts.nodes import all_node_names, chassis_table
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import Capability, DaemonProblem, Problem, Subject
+from ko_tui.backend.model.problem import Capability, DaemonProblem, ObjectKey, Problem, Subject
 from ko_tui.backend.network.daemon_errors import with_log
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY, NodeSubject
 from ko_tui.ovn.effects import Effect
@@ -23,13 +23,13 @@ class NoChassis(DaemonProblem, frozen=True):
     key = "chassis.missing"
     stops = Capability.FLOWS
     requires = Capability.NODE | Capability.SWITCH | Capability.CNI
-    verdict = Effect.STOPS
+    packet_effect = Effect.STOPS
     is_in_flows = True
     delay = CONTROLLER_DELAY
     title = N_("Node {node} has no chassis")
     many = N_("{count} nodes without a chassis")
     brief = N_("its node has no chassis")
-    effect = N_("Pods there reach only each other.")
+    impact = N_("Pods there reach only each other.")
     advice = N_(
         "ovn-controller was stopped, or has not registered. See its log on {node}, and external_ids:ovn-remote."
     )
@@ -37,7 +37,7 @@ class NoChassis(DaemonProblem, frozen=True):
     def affects(self, path: PacketPath) -> bool:
         return bool(path.unbound_port or path.exit) or path.end_nodes[0] == path.end_nodes[1]
 
-    def verdict_on(self, path: PacketPath) -> Effect | None:
+    def effect_on(self, path: PacketPath) -> Effect | None:
         source, destination = path.end_nodes
         if source == destination and not path.exit:
             return None
@@ -54,7 +54,7 @@ class StrayChassis(Problem, frozen=True):
     title = N_("{count} chassis without a matching node")
     many = title
     evidence = "{name}"
-    effect = N_("Other nodes keep tunnels to them, and ports may be bound to nodes that no longer exist.")
+    impact = N_("Other nodes keep tunnels to them, and ports may be bound to nodes that no longer exist.")
     advice = N_("Check whether their hosts still run ovn-controller. To list them: ko-tui sbctl show")
 
 
@@ -67,6 +67,12 @@ class ChassisHost(Subject, frozen=True):
     """The host name of one or more chassis."""
 
     chassis: int
+
+    object_kinds = ("Node",)
+
+    @property
+    def object(self) -> ObjectKey:
+        return "Node", self.name
 
     @classmethod
     def all(cls, model: Model) -> Iterable[Self]:

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from functools import partial
-from typing import Self
+from typing import ClassVar, Self
 
 from ko_tui.backend.model.facts.nodes import (
     all_node_names,
@@ -14,15 +14,18 @@ from ko_tui.backend.model.facts.nodes import (
 )
 from ko_tui.backend.model.facts.pingers import pinger_results
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Subject
+from ko_tui.backend.model.problem import Cost, ObjectKey, Subject
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.ovn.object_ref import ObjectRef
 
 CONTROLLER_DELAY = 1.0  # seconds in which ovn-controller follows a change of its node or of the database
 
 
-class NodeSubject(Subject, frozen=True):
-    """A Kubernetes node, with its chassis and its Open vSwitch."""
+class NodePart(Subject, frozen=True):
+    """A subject that each Kubernetes node has once, under the name of the node."""
+
+    cost = Cost.EXTRA_READS
+    object_kinds: ClassVar[Collection[str]] = ("Node",)
 
     @classmethod
     def named(cls, name: str) -> Self:
@@ -31,6 +34,20 @@ class NodeSubject(Subject, frozen=True):
     @classmethod
     def all(cls, model: Model) -> Iterable[Self]:
         return map(cls.named, all_node_names(model))
+
+    @classmethod
+    def of_objects(cls, model: Model, keys: Collection[ObjectKey], cost: Cost) -> Iterable[Self]:
+        return [cls.named(name) for kind, name in keys if kind == "Node"]
+
+    @property
+    def object(self) -> ObjectKey:
+        return "Node", self.node
+
+
+class NodeSubject(NodePart, frozen=True):
+    """A Kubernetes node, with its chassis and its Open vSwitch."""
+
+    cost = Cost.PATH
 
     @property
     def owner(self) -> ObjectRef:

@@ -38,8 +38,8 @@ class TunnelProblem(Problem, frozen=True):
     """A problem of all tunnels of a node."""
 
     severity = Severity.CRITICAL
-    verdict = Effect.STOPS
-    effect = N_("Pods there cannot reach pods on other nodes.")
+    packet_effect = Effect.STOPS
+    impact = N_("Pods there cannot reach pods on other nodes.")
 
     def affects(self, path: PacketPath) -> bool:
         return self.subject.node in path.tunnel_nodes
@@ -48,7 +48,7 @@ class TunnelProblem(Problem, frozen=True):
 class PeerProblem(TunnelProblem, frozen=True):
     """A problem of the tunnel to one ``other`` node."""
 
-    effect = N_("Pods on these nodes cannot reach each other.")
+    impact = N_("Pods on these nodes cannot reach each other.")
     other: str
     address: str
 
@@ -80,7 +80,7 @@ class WrongTunnelAddress(TunnelProblem, frozen=True):
     seen: str
     has_other: bool  # the node has another tunnel address that works
 
-    def verdict_on(self, path: PacketPath) -> Effect:
+    def effect_on(self, path: PacketPath) -> Effect:
         return Effect.MAY_STOP if self.has_other else Effect.STOPS
 
     def explains(self, other: Problem) -> bool:
@@ -125,7 +125,7 @@ class OtherTunnelType(TunnelProblem, frozen=True):
     title = N_("Node {node} has the tunnel type {own}, and other nodes have {usual}")
     many = N_("{count} nodes have a tunnel type other than {usual}")
     brief = N_("its node has a different tunnel type")
-    effect = N_("OVN creates no tunnel between them.")
+    impact = N_("OVN creates no tunnel between them.")
     advice = N_(
         "Set the same type on all nodes: ko-tui --allow-write vsctl {node} set Open_vSwitch . "
         "external_ids:ovn-encap-type={usual}"
@@ -144,7 +144,7 @@ class OtherZone(TunnelProblem, frozen=True):
     many = N_("{count} nodes share no transport zone with other nodes")
     brief = N_("its node is in another transport zone")
     evidence = N_('ovn-transport-zones is "{own}" there, and "{others}" on {other}')
-    effect = OtherTunnelType.effect
+    impact = OtherTunnelType.impact
     advice = N_(
         "Give them a common zone, or remove the zones: ko-tui --allow-write vsctl {zoned} remove Open_vSwitch . "
         "external_ids ovn-transport-zones"
@@ -196,7 +196,7 @@ class SmallMtu(Problem, frozen=True):
     title = N_("The MTU of {nic} on node {node} is too small for tunnels")
     many = N_("The MTU of {count} nodes is too small for tunnels")
     evidence = N_("{inner} over {nic} with {outer}")
-    effect = N_("Large packets between nodes are lost.")
+    impact = N_("Large packets between nodes are lost.")
     advice = N_("Raise the MTU of {nic}, or lower Kube-OVN's --mtu to {highest}.")
     nic: str
     inner: int

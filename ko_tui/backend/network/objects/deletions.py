@@ -16,11 +16,11 @@ from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.links import referrers
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.object_subject import ObjectSubject
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import ObjectKey, Problem
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.daemon_errors import controller_error
 from ko_tui.backend.network.objects.readiness import CORRECT_ERROR, SEE_CONTROLLER_LOG
-from ko_tui.backend.network.objects.subject import ObjectProblem, Outlier, describe_holder
+from ko_tui.backend.network.objects.subject import ObjectProblem, ObjectSettings, describe_holder
 from ko_tui.backend.network.subnets.counters import Miscounted
 from ko_tui.texts.i18n import N_, tr
 
@@ -47,7 +47,7 @@ class StuckDeletion(ObjectProblem, frozen=True):
     title = N_("{kind} {name} has been terminating for {duration}")
     many = N_("{count} objects are stuck terminating")
     evidence = "{seen}"
-    effect = N_("Its name and its addresses cannot be used again.")
+    impact = N_("Its name and its addresses cannot be used again.")
     advice = "{fix}"
     duration: str
     case: str
@@ -59,14 +59,13 @@ class StuckDeletion(ObjectProblem, frozen=True):
         return self.key, self.case
 
 
-@Outlier.search
-def _terminating(model: Model) -> Iterator[Outlier]:
+def _terminating(model: Model) -> Iterator[ObjectKey]:
     for index in _TERMINATING:
         with suppress(UnreadError):  # other checks report each kind
-            yield from (Outlier(key, "", index.source) for key in model.lookup(index, None))
+            yield from ((index.source, key) for key in model.lookup(index, None))
 
 
-@Outlier.check_kinds(*KUBE_OVN_KINDS.values())
+@ObjectSettings.check_kinds(*KUBE_OVN_KINDS.values(), among=_terminating)
 def check_deletion(model: Model, subject: ObjectSubject, item: TypedObject) -> Iterator[Problem]:
     """Check that an object has not been terminating for DELETION_SECONDS."""
     since = item.metadata.deletion_timestamp

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Iterator, Mapping
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 from typing import Self
@@ -13,10 +13,11 @@ from ko_tui.backend.access.kinds.registry import KINDS, KUBE_OVN_KINDS
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import EVENTS
 from ko_tui.backend.model.ages import is_within
+from ko_tui.backend.model.dependencies import object_of
 from ko_tui.backend.model.fact import fact
-from ko_tui.backend.model.facts.events import REPEAT_SECONDS, last_node_warnings, object_warnings
+from ko_tui.backend.model.facts.events import REPEAT_SECONDS, events_of, last_node_warnings, object_warnings
 from ko_tui.backend.model.model import Index, Model
-from ko_tui.backend.model.problem import ObjectKey, Problem, Subject
+from ko_tui.backend.model.problem import Cost, ObjectKey, Problem, Subject
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.objects.readiness import is_unready
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS, kubectl_command
@@ -42,6 +43,14 @@ class WarnedObject(Subject, frozen=True):
     def all(cls, model: Model) -> Iterable[Self]:
         return [cls(key, key if kind == "Node" else "", kind) for kind, key in _repeating(model)]
 
+    @classmethod
+    def of_objects(cls, model: Model, keys: Collection[ObjectKey], cost: Cost) -> Iterable[Self]:
+        """List the warnings of the whole cluster only if the events of one of the objects have any."""
+        items = filter(None, (object_of(model, key) for key in keys))
+        events = (event for item in items for event in read_or((), events_of, model, item.kind, item.key))
+        is_warned = any(event.raw.type == "Warning" and _is_about_network(event) for event in events)
+        return super().of_objects(model, keys, cost) if is_warned else ()
+
 
 class RepeatedWarning(Problem, frozen=True):
     key = "object.event"
@@ -64,7 +73,7 @@ class WebhookDenial(Problem, frozen=True):
     title = N_("kube-ovn-webhook denied a request from {kind} {name}")
     many = N_("kube-ovn-webhook denied requests from {count} objects")
     evidence = "{seen}"
-    effect = N_("The object in that request, such as a pod, is not created.")
+    impact = N_("The object in that request, such as a pod, is not created.")
     advice = N_("Correct the annotation or field that the message names.")
     kind: str
     seen: str

@@ -13,9 +13,9 @@ from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.controller_flags import FEATURES, SET_FLAG, UNKNOWN_FLAGS, Feature
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.object_subject import ObjectSubject
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import ObjectKey, Problem
 from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.network.objects.subject import ObjectProblem, Outlier
+from ko_tui.backend.network.objects.subject import ObjectProblem, ObjectSettings
 from ko_tui.texts.i18n import N_
 
 # Another network plugin often enforces NetworkPolicies: see ``policies/unchecked.py``.
@@ -52,13 +52,12 @@ def _used_features(item: TypedObject) -> Iterator[tuple[Feature, str]]:
 _USERS: dict[str, Index[str]] = {feature.kind: Index(feature.kind, _used_features) for feature in _REPORTED}
 
 
-@Outlier.search
-def _with_disabled_features(model: Model) -> Iterator[Outlier]:
+def _with_disabled_features(model: Model) -> Iterator[ObjectKey]:
     for feature in (feature for feature in _REPORTED if feature.is_off(model.flags)):
         try:
-            yield from (Outlier(key, "", feature.kind) for key in model.lookup(_USERS[feature.kind], feature))
+            yield from ((feature.kind, key) for key in model.lookup(_USERS[feature.kind], feature))
         except UnreadError as error:
-            yield Outlier("", "", error.source)
+            yield error.source, ""
 
 
 @fact("Deployment")
@@ -68,7 +67,7 @@ def _require_controller(model: Model) -> None:
         model.cluster.source.get(DEPLOYMENTS, model.cluster.namespace, CONTROLLER)
 
 
-@Outlier.check_kinds(*(KINDS[kind] for kind in _USERS))
+@ObjectSettings.check_kinds(*(KINDS[kind] for kind in _USERS), among=_with_disabled_features)
 def check_features(model: Model, subject: ObjectSubject, item: TypedObject) -> Iterator[Problem]:
     """Check that the flags are on that an object and its annotations need."""
     for feature, _ in _used_features(item):

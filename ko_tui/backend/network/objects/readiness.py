@@ -45,7 +45,7 @@ class Unready(ObjectProblem, frozen=True):
     title = N_("{kind} {name} is not ready")
     many = N_("{count} objects of kind {kind} are not ready")
     evidence = "{reason}"
-    effect = "{loss}"
+    impact = "{loss}"
     advice = "{fix}"
     reason: str
     fix: str
@@ -89,8 +89,8 @@ class NetworkUnready(Unready, frozen=True):
 
 class NatUnready(Unready, frozen=True):
     key = "nat.not_ready"
-    verdict = Effect.STOPS
-    effect = N_("External connections through it fail.")
+    packet_effect = Effect.STOPS
+    impact = N_("External connections through it fail.")
     serves: str = ""  # what a rule translates: an address, a network, or the name of a Subnet or IP object
 
     def affects(self, path: PacketPath) -> bool:

@@ -15,7 +15,12 @@ from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import ObjectKey, Problem
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.objects.readiness import is_unready
-from ko_tui.backend.network.objects.subject import OBJECT_DELAY, ObjectProblem, Outlier, needs_network
+from ko_tui.backend.network.objects.subject import (
+    OBJECT_DELAY,
+    ObjectProblem,
+    ObjectReferences,
+    needs_network,
+)
 from ko_tui.texts.i18n import N_, tr
 
 _ADVICE = {
@@ -38,7 +43,7 @@ class BrokenReference(ObjectProblem, frozen=True):
     title = N_("{kind} {name} refers to {target} {refers_to}, which does not exist")
     many = N_("{count} objects of kind {kind} refer to a missing {target}")
     evidence = N_("{field} refers to {refers_to}")
-    effect = "{loss}"
+    impact = "{loss}"
     advice = "{fix}"
     field: str
     target: str
@@ -66,23 +71,17 @@ class BrokenPodReference(BrokenReference, frozen=True):
     brief = N_("{target} {refers_to} does not exist")
 
 
-@Outlier.search
-def _with_missing_targets(model: Model) -> Iterator[Outlier]:
+def _with_missing_targets(model: Model) -> Iterator[ObjectKey]:
     for kind in (kind for kind in KINDS.values() if kind.references):
         try:
             for target in all_targets(model, kind):
                 if is_missing(model, *target):
-                    yield from (Outlier.named(kind, key) for key in referrers(model, kind, *target))
+                    yield from ((kind.kind, key) for key in referrers(model, kind, *target))
         except UnreadError as error:
-            yield Outlier("", "", error.source)
+            yield error.source, ""
 
 
-class Referrer(ObjectSubject, frozen=True):
-    """An object, for the check of its references alone. As an Outlier, it would need all IP objects."""
-
-
-@Referrer.check_kinds(*KINDS.values())
-@Outlier.check_kinds(*KINDS.values())
+@ObjectReferences.check_kinds(*KINDS.values(), among=_with_missing_targets)
 def check_references(model: Model, subject: ObjectSubject, item: TypedObject) -> Iterator[Problem]:
     """Check that the objects exist that an object refers to. For one that is not ready, that problem names them."""
     if not is_established(model, item) or is_unready(model, item):

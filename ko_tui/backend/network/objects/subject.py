@@ -1,11 +1,11 @@
-"""The subjects and the problems that all kinds share."""
+"""The subject types that an object of any kind has, each named after what its checks read."""
 
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
-from typing import ClassVar
+from typing import ClassVar, Self
 
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.ips import IP
@@ -14,19 +14,18 @@ from ko_tui.backend.access.kinds.registry import KINDS, KUBE_OVN_KINDS
 from ko_tui.backend.model.links import links_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
-from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.problem import Cost, ObjectKey, Problem, Subject
 from ko_tui.backend.model.unread import UnreadError
 
 OBJECT_DELAY = 2.0  # seconds in which kube-ovn-controller updates the objects that depend on a changed one
 CHECKED_KINDS = {name: kind for name, kind in KUBE_OVN_KINDS.items() if kind is not IP}
-"""The kinds of which every object is a subject. For pods and IP objects, see :class:`Outlier`."""
-
-Search = Callable[[Model], Iterable["Outlier"]]
-_SEARCHES: list[Search] = []
+"""The kinds of which every object is checked. Pods and IP objects are too many for that."""
 
 
 class ObjectStatus(ObjectSubject, frozen=True):
-    """An object, for the checks of what it reports about itself. It depends on the objects that it refers to."""
+    """An object, for the checks that read its status. It depends on the objects that it refers to."""
+
+    cost = Cost.PATH
 
     def depends_on(self, model: Model) -> Iterator[Subject]:
         with suppress(UnreadError):  # its checks report that
@@ -36,23 +35,30 @@ class ObjectStatus(ObjectSubject, frozen=True):
                         yield ObjectStatus(link.name, "", link.kind)
 
 
-class Outlier(ObjectSubject, frozen=True):
-    """An object that an index has singled out. Pods and IP objects are too many to check each of them."""
+class ObjectReferences(ObjectSubject, frozen=True):
+    """An object, for the checks that read the objects that it refers to."""
 
-    @staticmethod
-    def search(function: Search) -> Search:
-        """Register a function that returns at least the objects in which its check would find a problem."""
-        _SEARCHES.append(function)
-        return function
+    cost = Cost.PATH
+
+
+class ObjectSettings(ObjectSubject, frozen=True):
+    """An object, for the checks that compare its spec and metadata with the flags or with a few other objects."""
+
+    cost = Cost.EXTRA_READS
+
+
+class ObjectAddresses(ObjectSubject, frozen=True):
+    """An object, for the checks that compare its addresses with those of all pods, nodes and IP objects."""
 
     @classmethod
-    def all(cls, model: Model) -> Iterator[Outlier]:
-        """Yield the results of all searches. An unlisted kind is one subject without a name."""
-        for search in _SEARCHES:
-            try:
-                yield from sorted(search(model), key=lambda outlier: (outlier.kind, outlier.name))
-            except UnreadError as error:
-                yield cls("", "", error.source)
+    def of_objects(cls, model: Model, keys: Collection[ObjectKey], cost: Cost) -> Iterable[Self]:
+        """For a Subnet, also return all objects with a suspect address: it may be in that Subnet."""
+        has_subnet = any(kind == "Subnet" for kind, _ in keys)
+        return [*super().of_objects(model, keys, cost), *(cls.all(model) if has_subnet else ())]
+
+
+class ObjectInCluster(ObjectSubject, frozen=True):
+    """An object, for the other checks that read all objects of a kind, such as for subnets that overlap."""
 
 
 class ObjectProblem(Problem, frozen=True):

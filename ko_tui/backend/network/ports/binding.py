@@ -57,14 +57,14 @@ class Unplugged(Unbound, frozen=True):
     many = N_("{count} pods have no network: no working interface on their nodes")
     brief = N_("no interface on the node")
     evidence = "{error}"
-    effect = ""
+    impact = ""
     advice = Unexplained.advice
     error: str
 
 
 class NeverPlugged(Unplugged, frozen=True):
     requires = NEEDS_FLOWS | Capability.CNI
-    effect = N_("kube-ovn-cni has not connected the pod.")
+    impact = N_("kube-ovn-cni has not connected the pod.")
     advice = N_("The kubelet retries every few seconds. Read the error in the log of kube-ovn-cni on {node}.")
 
 
@@ -76,7 +76,7 @@ class Unlabelled(Unbound, frozen=True):
     many = N_("{count} pods have no network: their Interfaces have no iface-id")
     brief = N_("its Interface has no iface-id")
     evidence = ""
-    effect = ""
+    impact = ""
     advice = N_(
         "Set it: ko-tui --allow-write vsctl {node} set Interface {interface} external_ids:iface-id={port}"
     )
@@ -88,7 +88,7 @@ class PluggedByOther(Unbound, frozen=True):
     many = N_("{count} pods got their addresses from another CNI plugin")
     brief = N_("its address is from another CNI plugin")
     evidence = N_("it runs with {foreign_address}, which is in no Subnet, and has no interface on br-int")
-    effect = N_("The address that Kube-OVN assigned is unreachable.")
+    impact = N_("The address that Kube-OVN assigned is unreachable.")
     advice = N_(
         "Check /etc/cni/net.d on {node}: the container runtime uses the first file by name. Once that is "
         "Kube-OVN's, recreate the pod ({interrupts_pod})."
@@ -99,7 +99,7 @@ class PluggedByOther(Unbound, frozen=True):
 class NodeUnbound(Unbound, frozen=True):
     many = N_("The ports of {count} nodes are not bound")
     evidence = ""
-    effect = N_("Pods cannot reach the node or leave the cluster through it.")
+    impact = N_("Pods cannot reach the node or leave the cluster through it.")
     advice = N_(
         "Check that the node has its interface. If not, see the kube-ovn-cni log there. ko-tui vsctl "
         "{node} find Interface external_ids:iface-id={port}"
@@ -130,7 +130,7 @@ class NotStarted(Unbound, frozen=True):
     many = N_("{count} pods are not connected yet: the kubelet has not started them")
     brief = N_("not started by the kubelet: {reason}")
     evidence = "{reason}"
-    effect = N_("This is not a network fault.")
+    impact = N_("This is not a network fault.")
     advice = Unexplained.advice
     reason: str
 
@@ -138,13 +138,13 @@ class NotStarted(Unbound, frozen=True):
 class AwaitsNode(NotStarted, frozen=True):
     """Its events mislead: without a network plugin, the kubelet also fails to mount its volumes."""
 
-    effect = ""
+    impact = ""
 
 
 class StartFailed(NotStarted, frozen=True):
     title = N_("The kubelet has not started the pod: {reason}")
     evidence = "{message}"
-    effect = N_("This is not a network fault. The pod is connected only after this step.")
+    impact = N_("This is not a network fault. The pod is connected only after this step.")
     advice = N_("See its events: kubectl describe pod -n {namespace} {name}")
     message: str
     namespace: str
@@ -157,7 +157,7 @@ class GatewayUnbound(Unbound, frozen=True):
     many = N_("{count} gateway ports are not bound to any node")
     brief = ""
     evidence = ""
-    effect = N_("Traffic through the gateway is dropped.")
+    impact = N_("Traffic through the gateway is dropped.")
     advice = N_("Check the gateway nodes of the port: ko-tui nbctl lrp-get-gateway-chassis {router_port}")
     router_port: str
     rules: Sequence[Translation] = ()
@@ -167,13 +167,13 @@ class Misplaced(PortProblem, frozen=True):
     """Its own node may take the port back at any time."""
 
     key = "port.misplaced"
-    verdict = Effect.MAY_STOP
+    packet_effect = Effect.MAY_STOP
     delay = CONTROLLER_DELAY
     title = N_("{name} runs on {node}, but {other} has claimed its port")
     many = N_("Other nodes have claimed the ports of {count} pods")
     brief = N_("another node has claimed its port")
     evidence = N_("runs on {node}, claimed by {other}")
-    effect = N_("Connections fail whenever that node has the port.")
+    impact = N_("Connections fail whenever that node has the port.")
     advice = N_(
         "Remove the stale interface ({interrupts_traffic}). To find it: ko-tui vsctl {other} find Interface"
         " external_ids:iface-id={port}"
@@ -186,9 +186,9 @@ class Misplaced(PortProblem, frozen=True):
 
 
 class OnlyElsewhere(Misplaced, frozen=True):
-    verdict = Effect.STOPS
+    packet_effect = Effect.STOPS
     title = N_("{name} runs on {node}, but only {other} has an interface for its port")
-    effect = PortProblem.effect
+    impact = PortProblem.impact
     advice = N_(
         "Remove the stale interface, and recreate the pod ({interrupts_pod}). To find it: ko-tui vsctl "
         "{other} find Interface external_ids:iface-id={port}"

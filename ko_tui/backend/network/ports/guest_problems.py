@@ -29,7 +29,7 @@ class GuestProblem(PortProblem, frozen=True, kw_only=True):
     expected: str = ""
     is_doubtful: bool = False
 
-    verdict: ClassVar[Effect | None] = Effect.MAY_STOP
+    packet_effect: ClassVar[Effect | None] = Effect.MAY_STOP
 
     @property
     def severity(self) -> Severity:
@@ -49,7 +49,7 @@ class GuestProblem(PortProblem, frozen=True, kw_only=True):
             "vm": self.label,
             "subnet": port.switch,
             "provider": port.provider,
-            UP_TO_GUEST: self.verdict is not Effect.STOPS,
+            UP_TO_GUEST: self.packet_effect is not Effect.STOPS,
         }
 
     def affects(self, path: PacketPath) -> bool:
@@ -61,34 +61,34 @@ class GuestProblem(PortProblem, frozen=True, kw_only=True):
 class NotRunning(GuestProblem, frozen=True):
     key = "vm.not_running"
     severity = Severity.INFO
-    verdict = Effect.STOPS
+    packet_effect = Effect.STOPS
     title = N_("The guest of VM {vm} is not running ({actual})")
     many = N_("The guests of {count} VMs are not running")
     brief = N_("the guest is not running ({actual})")
     evidence = "{message}"
-    effect = N_("This is not a network fault.")
+    impact = N_("This is not a network fault.")
     message: str = ""
 
 
 class LinkDown(GuestProblem, frozen=True):
     key = "vm.link_down"
-    verdict = Effect.STOPS
+    packet_effect = Effect.STOPS
     title = N_("The link of NIC {interface} of VM {vm} is down")
     many = N_("{count} VMs have a NIC whose link is down")
     brief = N_("the guest's link is down")
     evidence = N_("its interface has state: down")
-    effect = N_("The guest has no network on this NIC.")
+    impact = N_("The guest has no network on this NIC.")
     advice = N_("Set the state of the interface to up in the VM's template.")
 
 
 class OtherMac(GuestProblem, frozen=True):
     key = "vm.other_mac"
-    verdict = Effect.STOPS
+    packet_effect = Effect.STOPS
     title = N_("NIC {interface} of VM {vm} has a different MAC address from its port")
     many = N_("{count} VMs have a different MAC address from their port")
     brief = N_("the guest's MAC address is not its port's")
     evidence = N_("guest: {actual}; port {port}: {expected}")
-    effect = N_("OVN delivers only the frames for the port's MAC address.")
+    impact = N_("OVN delivers only the frames for the port's MAC address.")
     advice = N_(
         "In the VM's template, give the interface's macAddress and the annotation "
         "{provider}.kubernetes.io/mac_address the same value. This applies at the VM's next start."
@@ -101,7 +101,7 @@ class UnmatchedMac(GuestProblem, frozen=True):
     many = N_("The network data of {count} VMs is for a MAC address that they do not have")
     brief = N_("cloud-init expects a different MAC address")
     evidence = N_("cloud-init: {actual}; NIC {interface}: {expected}")
-    effect = N_("cloud-init does not configure this NIC.")
+    impact = N_("cloud-init does not configure this NIC.")
     advice = N_(
         "Correct networkData, or set the annotation {provider}.kubernetes.io/mac_address in the VM's template."
     )
@@ -113,7 +113,7 @@ class OtherAddress(GuestProblem, frozen=True):
     many = N_("{count} VMs have a different address from the one assigned to them")
     brief = N_("the guest does not have its assigned address")
     evidence = N_("{origin}: {actual}; assigned: {expected}")
-    effect = N_("Services, policies, NAT rules and the routes out of the cluster use the assigned address.")
+    impact = N_("Services, policies, NAT rules and the routes out of the cluster use the assigned address.")
     advice = N_(
         "Use {expected} in the guest, or request its address with the annotation {provider}.kubernetes.io/ip_address "
         "in the VM's template."
@@ -121,11 +121,11 @@ class OtherAddress(GuestProblem, frozen=True):
 
 
 class RefusedAddress(OtherAddress, frozen=True):
-    effect = N_("Port security drops the packets from any other address.")
+    impact = N_("Port security drops the packets from any other address.")
 
 
 class UntranslatedAddress(OtherAddress, frozen=True):
-    effect = N_("The masquerade binding translates only the assigned address.")
+    impact = N_("The masquerade binding translates only the assigned address.")
     advice = N_("Use DHCP in the guest, or the bridge binding.")
 
 
@@ -148,7 +148,7 @@ class NoAddress(GuestProblem, frozen=True):
     many = N_("{count} VMs are offered no IPv{family} address")
     brief = N_("DHCP offers the guest no address")
     evidence = N_("the {binding} binding leaves that to OVN, and subnet {subnet} does not set enableDHCP")
-    effect = N_("The guest lacks {expected}, unless that is configured statically.")
+    impact = N_("The guest lacks {expected}, unless that is configured statically.")
     advice = N_("Set spec.enableDHCP in subnet {subnet}.")
 
 
@@ -193,7 +193,7 @@ class NoLease(GuestProblem, frozen=True):
     many = N_("The guest agents of {count} VMs report a NIC without an address")
     brief = N_("the guest has not configured its address")
     evidence = N_("it should get one from {origin}")
-    effect = ""
+    impact = ""
     advice = N_(
         "Check that the guest configures the NIC with the MAC address {mac}. Settings that match an earlier MAC "
         "address, as in netplan, no longer apply."
@@ -208,7 +208,7 @@ class NoLeaseOnSecondary(NoLease, frozen=True):
 
 
 class RouteProblem(GuestProblem, frozen=True):
-    effect = N_("Without a static route, the guest reaches only its own subnet over IPv{family}.")
+    impact = N_("Without a static route, the guest reaches only its own subnet over IPv{family}.")
 
     def affects(self, path: PacketPath) -> bool:
         peer = path.destination if path.sender == self.subject.port else path.last_source
@@ -251,12 +251,12 @@ class WrongRouter(RouteProblem, frozen=True):
 
 class NoDns(GuestProblem, frozen=True):
     key = "vm.no_dns"
-    verdict = None
+    packet_effect = None
     title = N_("OVN's DHCP offers the guest of VM {vm} no dns_server")
     many = N_("{count} VMs are offered no DNS server")
     brief = N_("OVN's DHCP offers the guest no dns_server")
     evidence = N_("with the {binding} binding, the guest does not get the DNS server of its pod")
-    effect = N_("Names do not resolve, unless the guest has a server of its own.")
+    impact = N_("Names do not resolve, unless the guest has a server of its own.")
     advice = N_("Add dns_server=ADDRESS to {setting}, and renew the guest's lease.")
 
     def affects(self, path: PacketPath) -> bool:
@@ -265,10 +265,10 @@ class NoDns(GuestProblem, frozen=True):
 
 class LargeMtu(GuestProblem, frozen=True):
     key = "vm.large_mtu"
-    verdict = None
+    packet_effect = None
     title = N_("NIC {interface} of VM {vm} gets a larger MTU than its subnet has")
     many = N_("{count} VMs get a larger MTU than their subnet has")
     brief = N_("the guest's MTU is too large")
     evidence = N_("{origin}: {actual}; subnet {subnet}: {expected}")
-    effect = N_("If the guest applies it, large packets are lost.")
+    impact = N_("If the guest applies it, large packets are lost.")
     advice = N_("Set mtu to {expected} in {setting}.")

@@ -43,15 +43,15 @@ class AddressRemoved(InsidePod, frozen=True):
     title = N_("No interface inside {name} has its address {address}")
     many = N_("Addresses inside {count} pods were removed or changed")
     brief = N_("its address was removed inside the pod")
-    effect = N_("OVN delivers packets for that address, and the pod ignores them.")
+    impact = N_("OVN delivers packets for that address, and the pod ignores them.")
     address: str
 
     def affects(self, path: PacketPath) -> bool:
         return super().affects(path) and (self.address in path.addresses or self._is_forwarded(path))
 
-    def verdict_on(self, path: PacketPath) -> Effect | None:
+    def effect_on(self, path: PacketPath) -> Effect | None:
         """Return unknown for a forwarded packet: the route went with the address, but there may be another."""
-        return self.verdict if self.address in path.addresses else Effect.MAY_STOP
+        return self.packet_effect if self.address in path.addresses else Effect.MAY_STOP
 
     def _is_forwarded(self, path: PacketPath) -> bool:
         is_for_others = set(self.subject.endpoint.ips).isdisjoint(path.addresses)
@@ -63,7 +63,7 @@ class MacChanged(InsidePod, frozen=True):
     title = N_("Interface {interface} inside {name} has the MAC address {mac}, not {expected}")
     many = N_("The MAC addresses inside {count} pods were changed")
     brief = N_("its MAC address was changed inside the pod")
-    effect = N_("OVN addresses the pod's packets to {expected}, and the pod ignores them.")
+    impact = N_("OVN addresses the pod's packets to {expected}, and the pod ignores them.")
     interface: str
     mac: str
     expected: str
@@ -74,7 +74,7 @@ class NoDefaultRoute(InsidePod, frozen=True):
     title = N_("{name} has no default route for {families}")
     many = N_("{count} pods have no default route")
     brief = N_("no default route inside the pod")
-    effect = N_("Services and other subnets are not reachable without a route of their own.")
+    impact = N_("Services and other subnets are not reachable without a route of their own.")
     families: tuple[str, ...]
 
     def affects(self, path: PacketPath) -> bool:

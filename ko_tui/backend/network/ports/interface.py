@@ -49,7 +49,7 @@ class InterfaceLost(PortProblem, frozen=True):
 
 class NodeInterfaceLost(InterfaceLost, frozen=True):
     many = N_("{count} nodes have no working interface for their ports")
-    effect = NodeUnbound.effect
+    impact = NodeUnbound.impact
     advice = NodeUnbound.advice
 
 
@@ -58,13 +58,13 @@ class NotUp(PortProblem, frozen=True):
 
     key = "port.not_up"
     requires = NEEDS_FLOWS
-    verdict = Effect.MAY_STOP
+    packet_effect = Effect.MAY_STOP
     delay = CONTROLLER_DELAY
     title = N_("ovn-controller on {node} has not installed the flows of port {port}")
     many = N_("ovn-controller has not installed the flows of {count} ports")
     brief = N_("its flows are not installed")
     evidence = "up=false"
-    effect = N_("Packets of the port may be dropped.")
+    impact = N_("Packets of the port may be dropped.")
     advice = N_("Read the log of ovn-controller on {node}: /var/log/ovn/ovn-controller.log")
 
 

@@ -5,7 +5,7 @@ Source: Kube-OVN, pkg/controller: pod.go and vip.go. The functions raise UnreadE
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Self
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
@@ -17,7 +17,7 @@ from ko_tui.backend.model.facts.ports import binding
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.object_subject import ObjectSubject
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import Cost, ObjectKey, Problem
 from ko_tui.backend.model.unread import read_if_available
 from ko_tui.backend.model.vms.guest import allocated_ports, read_guest, vm_definition
 from ko_tui.backend.model.vms.launcher_offers import attachment_key, cni_config
@@ -45,9 +45,16 @@ _NAT_RULES = {
 class Launcher(ObjectSubject, frozen=True):
     """The pod of a VM, for the checks that do not decide about a packet."""
 
+    cost = Cost.EXTRA_READS
+    object_kinds = (Pod.kind,)
+
     @classmethod
     def all(cls, model: Model) -> Iterator[Self]:
         return (cls.named(Pod, key) for key in sorted(model.lookup(_LAUNCHERS, None)))
+
+    @classmethod
+    def of_objects(cls, model: Model, keys: Collection[ObjectKey], cost: Cost) -> Iterable[Self]:
+        return [cls.of(pod) for _, key in keys if (pod := model.object(Pod, key)) and pod.vm]
 
 
 class VmProblem(ObjectProblem, frozen=True):
@@ -96,18 +103,18 @@ class NotApplied(VmProblem, frozen=True):
     many = N_("{count} VMs do not have what their annotations request")
     brief = N_("an annotation of the VM is not applied")
     evidence = N_("requested: {requested}; assigned: {actual}")
-    effect = N_("Kube-OVN reads the annotation only when the VM starts, and may keep its earlier addresses.")
+    impact = N_("Kube-OVN reads the annotation only when the VM starts, and may keep its earlier addresses.")
     annotation: str
     requested: str
     actual: str
 
 
 class OutsideTemplate(NotApplied, frozen=True):
-    effect = N_("The annotation applies only in spec.template.metadata.")
+    impact = N_("The annotation applies only in spec.template.metadata.")
 
 
 class AwaitsRestart(NotApplied, frozen=True):
-    effect = N_("This applies at the VM's next start.")
+    impact = N_("This applies at the VM's next start.")
 
 
 class StaleNatRule(VmProblem, frozen=True):
@@ -131,7 +138,7 @@ class UnusableVip(VmProblem, frozen=True):
     many = N_("{count} VMs are not in the virtual-parents of their Vips")
     brief = N_("the guest cannot claim Vip {vip}")
     evidence = "{parents}"
-    effect = N_("The guest cannot claim that address.")
+    impact = N_("The guest cannot claim that address.")
     advice = N_("Check that the selector of the Vip matches pod {name}.")
     vip: str
     parents: tuple[str, ...]

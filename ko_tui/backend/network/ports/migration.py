@@ -50,13 +50,13 @@ class TargetNotRequested(PortProblem, frozen=True):
 
     key = "port.target_not_requested"
     is_central = True
-    verdict = None
+    packet_effect = None
     delay = CONTROLLER_DELAY
     title = N_("VM {vm} cannot migrate to {node}: its port is pinned to {requested}")
     many = N_("The ports of {count} migrating VMs are not assigned to their target nodes")
     brief = N_("its port is pinned to the source of the migration")
     evidence = N_("requested-chassis of port {port} is {requested}; kube-ovn-controller has not added {node}")
-    effect = N_("The target node cannot bind the port, so pod {name} does not start.")
+    impact = N_("The target node cannot bind the port, so pod {name} does not start.")
     advice = N_("Cancel the migration and start a new one. To list the migrations: kubectl get vmim -A")
     vm: str
     requested: str
@@ -79,7 +79,7 @@ class MigrationProblem(PortProblem, frozen=True):
     """Both pods of the VM have it, and count once."""
 
     is_central = True
-    verdict: ClassVar[Effect | None] = None
+    packet_effect: ClassVar[Effect | None] = None
     delay = CONTROLLER_DELAY
     advice = N_(
         "Check the migration: kubectl get vmim -A. If it has ended, see the log of kube-ovn-controller, which has to "
@@ -100,7 +100,7 @@ class Migrating(MigrationProblem, frozen=True):
     title = N_("VM {vm} is migrating")
     many = N_("{count} VMs are migrating")
     evidence = "{hosts}"
-    effect = ""
+    impact = ""
     advice = ""
 
     def affects(self, path: PacketPath) -> bool:
@@ -113,7 +113,7 @@ class Unfinished(MigrationProblem, frozen=True):
     many = N_("The migrations of {count} VMs have not finished")
     brief = N_("its migration has not finished")
     evidence = N_("{hosts}; the old node has released the port")
-    effect = N_("Pods still reach the VM.")
+    impact = N_("Pods still reach the VM.")
 
 
 class Overdue(Unfinished, frozen=True):
@@ -125,13 +125,13 @@ class DeadFloatingIp(MigrationProblem, frozen=True):
 
     key = "port.migrating_fip"
     severity = Severity.WARNING  # it ends by itself
-    verdict = Effect.STOPS
+    packet_effect = Effect.STOPS
     is_in_flows = True
     title = N_("Floating IP {address} of VM {vm} does not work until its migration finishes")
     many = N_("The floating IPs of {count} VMs do not work until their migrations finish")
     brief = N_("its migration interrupts its floating IP")
     evidence = N_("requested-chassis is {hosts}; only the first node translates the address")
-    effect = N_("Pods still reach the VM at its own address.")
+    impact = N_("Pods still reach the VM at its own address.")
     address: str
     internal: str
 
@@ -144,7 +144,7 @@ class DeadFloatingIp(MigrationProblem, frozen=True):
 class DoubtfulFloatingIp(DeadFloatingIp, frozen=True):
     """The port stays activated after a rollback, so only KubeVirt shows where the VM runs."""
 
-    verdict = Effect.MAY_STOP
+    packet_effect = Effect.MAY_STOP
     title = N_("Floating IP {address} of VM {vm} may not work until its migration finishes")
     many = N_("The floating IPs of {count} VMs may not work until their migrations finish")
     brief = N_("its migration may interrupt its floating IP")
@@ -156,7 +156,7 @@ class OnTwoNodes(MigrationProblem, frozen=True):
     many = N_("The ports of {count} VMs are assigned to two nodes")
     brief = N_("its port is assigned to two nodes")
     evidence = N_("{hosts}; no migration is in progress")
-    effect = N_("Connections to the VM may fail.")
+    impact = N_("Connections to the VM may fail.")
     advice = N_(
         "Bind it to the node where the VM runs: ko-tui --allow-write nbctl set Logical_Switch_Port {port} "
         "options:requested-chassis={host}"
@@ -173,7 +173,7 @@ class Unpinned(MigrationProblem, frozen=True):
     many = N_("{count} VMs have pods on two nodes, but no requested-chassis")
     brief = N_("two nodes can claim its port")
     evidence = "{hosts}"
-    effect = N_("Either node can claim it, which interrupts the traffic of the guest.")
+    impact = N_("Either node can claim it, which interrupts the traffic of the guest.")
     advice = N_("Check the log of kube-ovn-controller.")
 
 
@@ -187,7 +187,7 @@ class PodsDiffer(MigrationProblem, frozen=True):
     many = N_("{count} VMs have two pods with different addresses")
     brief = N_("its other pod has different addresses")
     evidence = "{seen}"
-    effect = N_("A guest keeps its addresses when it migrates, so they do not match its new pod.")
+    impact = N_("A guest keeps its addresses when it migrates, so they do not match its new pod.")
     advice = ""
     seen: str
 
@@ -199,7 +199,7 @@ class StillPinned(MigrationProblem, frozen=True):
     title = N_("Port {port} is still pinned to {hosts}")
     many = N_("The ports of {count} stopped VMs are still pinned to a node")
     evidence = "requested-chassis"
-    effect = N_("No other node can bind it.")
+    impact = N_("No other node can bind it.")
     advice = Unpinned.advice
 
 

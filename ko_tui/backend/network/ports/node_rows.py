@@ -37,8 +37,8 @@ class JoinPort(PortDifference, frozen=True):
     severity = Severity.CRITICAL
     title = N_("The join port of node {name} is missing or wrong")
     many = N_("The join ports of {count} nodes are missing or wrong")
-    effect = N_("Pods cannot reach the node, or leave the cluster through it.")
-    effect_of_many = N_("Pods cannot reach these nodes, or leave the cluster through them.")
+    impact = N_("Pods cannot reach the node, or leave the cluster through it.")
+    impact_of_many = N_("Pods cannot reach these nodes, or leave the cluster through them.")
 
 
 class AlteredJoinPort(JoinPort, frozen=True):
@@ -56,8 +56,8 @@ class NoNodeGroup(PortDifference, frozen=True):
     key = "drift.node_group"
     title = N_("Node {name} has no port group in OVN")
     many = N_("{count} nodes have no port group in OVN")
-    effect = N_("New pods on it get no network, and a NetworkPolicy can block the kubelet's probes.")
-    effect_of_many = N_(
+    impact = N_("New pods on it get no network, and a NetworkPolicy can block the kubelet's probes.")
+    impact_of_many = N_(
         "New pods on them get no network, and a NetworkPolicy can block the kubelet's probes."
     )
 

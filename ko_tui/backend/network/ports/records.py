@@ -2,23 +2,30 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple, Self
 
 from msgspec.structs import replace
 
-from ko_tui.backend.access.cluster.endpoints import ENDED_PHASES, Endpoint, logical_port
+from ko_tui.backend.access.cluster.endpoints import (
+    ENDED_PHASES,
+    Endpoint,
+    logical_port,
+    nics_of_pod,
+    node_endpoint,
+)
 from ko_tui.backend.access.kinds.ips import IP, IPSpec
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
+from ko_tui.backend.model.dependencies import object_of
 from ko_tui.backend.model.facts.nodes import bridge
 from ko_tui.backend.model.facts.port_bindings import PortBinding
 from ko_tui.backend.model.facts.ports import all_endpoints, binding, known_bindings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import Check, Problem, Subject
+from ko_tui.backend.model.problem import Check, Cost, ObjectKey, Problem, Subject
 from ko_tui.backend.model.unread import read_if_available, read_or
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
 from ko_tui.backend.network.ports.subject import Nic, PortProblem, needs_port
@@ -48,13 +55,13 @@ class RecordsDiffer(PortProblem, frozen=True):
     """Each of the ``records`` is a source with its values for the ``columns`` that differ."""
 
     key = "pod.records"
-    verdict = None
+    packet_effect = None
     is_central = True
     delay = CONTROLLER_DELAY
     title = N_("The address records of {name} disagree")
     many = N_("The address records of {count} pods or nodes disagree")
     evidence = "{seen}"
-    effect = ""
+    impact = ""
     columns: tuple[str, ...]
     records: tuple[tuple[str, ...], ...]
 
@@ -69,10 +76,21 @@ class RecordsDiffer(PortProblem, frozen=True):
 class NicRecords(Nic, frozen=True):
     """A NIC, for the comparison of its records. That decides no trace."""
 
+    cost = Cost.EXTRA_READS
+
     @classmethod
     def all(cls, model: Model) -> Iterable[Self]:
         """Return only those whose records may disagree. No command runs on a node for that."""
         return [cls.of(nic) for nic in _suspects(model)]
+
+    @classmethod
+    def of_objects(cls, model: Model, keys: Collection[ObjectKey], cost: Cost) -> Iterator[Self]:
+        """Yield the NIC of each node. Those of pods cost a request each, so they need the highest cost."""
+        for item in (object_of(model, key) for key in keys):
+            if isinstance(item, Node):
+                yield from map(cls.of, filter(needs_port, [node_endpoint(item.raw)]))
+            elif isinstance(item, Pod) and cost is Cost.WHOLE_KIND:
+                yield from map(cls.of, filter(needs_port, nics_of_pod(item)))
 
     def checks(self) -> Sequence[Check[Self]]:
         return (check_records,)

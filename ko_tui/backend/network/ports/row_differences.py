@@ -47,8 +47,8 @@ class NoPort(PortDifference, frozen=True):
     key = "drift.port_missing"
     title = N_("{kind} {name} has no logical port in OVN")
     many = N_("{count} pods have no logical port in OVN")
-    effect = N_("It has no network.")
-    effect_of_many = N_("They have no network.")
+    impact = N_("It has no network.")
+    impact_of_many = N_("They have no network.")
     advice = N_("kube-ovn-controller recreates a missing port within 20 s. If it does not, read its log.")
 
 
@@ -56,8 +56,8 @@ class WrongAddresses(PortDifference, frozen=True):
     key = "drift.port_addresses"
     title = N_("The port of {kind} {name} has the wrong MAC or IP address")
     many = N_("The ports of {count} pods have the wrong MAC or IP address")
-    effect = N_("Packets for the pod are not delivered.")
-    effect_of_many = N_("Packets for these pods are not delivered.")
+    impact = N_("Packets for the pod are not delivered.")
+    impact_of_many = N_("Packets for these pods are not delivered.")
     advice = N_("Make kube-ovn-controller rewrite the port: {rewrite}")
 
     def affects(self, path: PacketPath) -> bool:
@@ -68,7 +68,7 @@ class EditedAnnotation(PortDifference, frozen=True):
     key = "drift.port_annotation"
     title = N_("{kind} {name} does not have the address in its annotation")
     many = N_("{count} pods do not have the address in their annotation")
-    effect = N_("The pod keeps its address, but policies and routes may use the one in the annotation.")
+    impact = N_("The pod keeps its address, but policies and routes may use the one in the annotation.")
     advice = N_("Undo the edit of the annotation ip_address.")
     is_central = False
 
@@ -77,7 +77,7 @@ class WrongPortSecurity(PortDifference, frozen=True):
     key = "drift.port_security"
     title = N_("Port security of {kind} {name} has the wrong addresses")
     many = N_("Port security of {count} pods has the wrong addresses")
-    effect = N_("OVN drops the packets with an address that is not listed.")
+    impact = N_("OVN drops the packets with an address that is not listed.")
     advice = N_("Make kube-ovn-controller rewrite the port: {rewrite}")
 
 
@@ -85,7 +85,7 @@ class NoPortSecurity(PortDifference, frozen=True):
     key = "drift.port_unsecured"
     title = N_("Port security is not in effect for {kind} {name}")
     many = N_("Port security is not in effect for {count} pods")
-    effect = N_("OVN does not limit the port to the addresses of its pod.")
+    impact = N_("OVN does not limit the port to the addresses of its pod.")
     advice = N_("Make kube-ovn-controller rewrite the port: {rewrite}")
 
 
@@ -93,8 +93,8 @@ class WrongSwitch(PortDifference, frozen=True):
     key = "drift.port_switch"
     title = N_("The port of {kind} {name} is on the wrong switch")
     many = N_("The ports of {count} pods are on the wrong switch")
-    effect = N_("It has no network.")
-    effect_of_many = N_("They have no network.")
+    impact = N_("It has no network.")
+    impact_of_many = N_("They have no network.")
     advice = N_("Delete the port; kube-ovn-controller recreates it within 20 s ({interrupts_port}): {delete}")
 
 
@@ -102,7 +102,7 @@ class WrongPortType(PortDifference, frozen=True):
     key = "drift.port_type"
     title = N_("The port of {kind} {name} is not a regular port")
     many = N_("The ports of {count} pods are not regular ports")
-    effect = N_("Its node does not bind it to the interface.")
+    impact = N_("Its node does not bind it to the interface.")
     advice = N_("Delete the port; kube-ovn-controller recreates it within 20 s ({interrupts_port}): {delete}")
 
 
@@ -110,7 +110,7 @@ class NoDhcpOptions(PortDifference, frozen=True):
     key = "drift.port_dhcp"
     title = N_("The port of {kind} {name} has no DHCP options")
     many = N_("The ports of {count} pods have no DHCP options")
-    effect = N_("OVN does not respond to the DHCP requests of its VM.")
+    impact = N_("OVN does not respond to the DHCP requests of its VM.")
     advice = N_("Make kube-ovn-controller rewrite the port: {rewrite}")
 
 
@@ -118,8 +118,8 @@ class NotInGatewayGroup(PortDifference, frozen=True):
     key = "drift.gateway_member"
     title = N_("{kind} {name} is not in the gateway group of its node")
     many = N_("{count} pods are not in the gateway group of their node")
-    effect = N_("It cannot reach addresses outside the cluster.")
-    effect_of_many = N_("They cannot reach addresses outside the cluster.")
+    impact = N_("It cannot reach addresses outside the cluster.")
+    impact_of_many = N_("They cannot reach addresses outside the cluster.")
     advice = N_("Make kube-ovn-controller route it again: {reroute}")
 
 
@@ -127,8 +127,8 @@ class InOtherGatewayGroup(PortDifference, frozen=True):
     key = "drift.gateway_stale"
     title = N_("{kind} {name} is in the gateway group of another node")
     many = N_("{count} pods are in the gateway group of another node")
-    effect = N_("Its external traffic may leave through that node.")
-    effect_of_many = N_("Their external traffic may leave through that node.")
+    impact = N_("Its external traffic may leave through that node.")
+    impact_of_many = N_("Their external traffic may leave through that node.")
     advice = N_("Make kube-ovn-controller route it again: {reroute}")
 
     def affects(self, path: PacketPath) -> bool:
@@ -140,15 +140,15 @@ class NoGatewayGroup(PortDifference, frozen=True):
     key = "drift.gateway_group"
     title = N_("Subnet {name} lacks the gateway group for {pods}")
     many = N_("{count} subnets lack the gateway group for {pods}")
-    effect = N_("Affected pods cannot reach addresses outside the cluster.")
+    impact = N_("Affected pods cannot reach addresses outside the cluster.")
 
 
 class NotInNodeGroup(PortDifference, frozen=True):
     key = "drift.node_member"
     title = N_("{kind} {name} is not in the port group of its node")
     many = N_("{count} pods are not in the port group of their node")
-    effect = N_("A NetworkPolicy can block traffic from its node, such as the kubelet's probes.")
-    effect_of_many = N_("A NetworkPolicy can block traffic from their node, such as the kubelet's probes.")
+    impact = N_("A NetworkPolicy can block traffic from its node, such as the kubelet's probes.")
+    impact_of_many = N_("A NetworkPolicy can block traffic from their node, such as the kubelet's probes.")
     advice = N_(
         "kube-ovn-controller corrects this every minute. If it does not, read its log: kubectl logs -n "
         "{namespace} -l app=kube-ovn-controller --tail=200"

@@ -53,7 +53,7 @@ class Missing(PortProblem, frozen=True):
 
 class NotInNorthbound(Missing, frozen=True):
     evidence = "{port}"
-    effect = N_("It has no network.")
+    impact = N_("It has no network.")
     advice = N_(
         "kube-ovn-controller creates the port. Read its log: kubectl logs -n {namespace} -l app=kube-ovn-controller"
         " --tail=200"
@@ -93,7 +93,7 @@ class Disabled(PortProblem, frozen=True):
     many = N_("{count} ports are disabled")
     brief = N_("its port is disabled")
     evidence = "enabled=false"
-    effect = N_("OVN drops all its packets.")
+    impact = N_("OVN drops all its packets.")
     advice = N_("Enable it: ko-tui --allow-write nbctl {command} {port} enabled")
     command: str
 
@@ -108,14 +108,14 @@ class NicDisabled(Disabled, frozen=True):
 class SharedAddress(PortProblem, frozen=True):
     key = "port.shared_address"
     is_central = True
-    verdict = Effect.MAY_STOP
+    packet_effect = Effect.MAY_STOP
     is_in_flows = True
     delay = CONTROLLER_DELAY  # the address of a deleted pod is free before its port is gone
     title = N_("{address} is assigned to several ports: {owners}")
     many = N_("{count} addresses are assigned to several ports")
     brief = N_("another port has its address")
     evidence = "{owners}"
-    effect = N_("Connections fail at random.")
+    impact = N_("Connections fail at random.")
     advice = N_("Find out which of them owns the address: kubectl get ips.kubeovn.io | grep -w {address}")
     address: str
     owners: tuple[str, ...]
@@ -142,7 +142,7 @@ class SharedRouterMac(SharedAddress, frozen=True):
     """It can work for a while: two flows of ls_in_l2_lkup have the same match (kube-ovn issues 5377 and 5700)."""
 
     title = N_("The router's MAC address {address} is on several ports: {owners}")
-    effect = N_("A node may send the packets for the gateway to the other port, where they are lost.")
+    impact = N_("A node may send the packets for the gateway to the other port, where they are lost.")
     advice = N_(
         "Kube-OVN gives that MAC address to a Vip of type switch_lb_vip. To avoid such a Vip, use an address outside "
         "of the subnet for the SwitchLBRule."

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import suppress
 from functools import partial
 from math import inf
 from typing import ClassVar, Self
 
-from ko_tui.backend.access.cluster.endpoints import ENDED_PHASES, Endpoint
+from ko_tui.backend.access.cluster.endpoints import ENDED_PHASES, Endpoint, nics_of_pod
+from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.model.dependencies import dependents, object_of
 from ko_tui.backend.model.facts.clock import STARTUP_SECONDS, scheduled_seconds, seconds_since
 from ko_tui.backend.model.facts.pods import lacks_default_route, may_enter, pod_links
 from ko_tui.backend.model.facts.ports import (
@@ -18,12 +20,13 @@ from ko_tui.backend.model.facts.ports import (
     all_endpoints,
     current_nic,
     disabled_ports,
+    unbound_port,
 )
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import ROW, ObjectKey, Problem, Subject
+from ko_tui.backend.model.problem import ROW, Cost, ObjectKey, Problem, Subject
 from ko_tui.backend.model.slow_reads import SlowRead
-from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.object_ref import ObjectRef
@@ -34,6 +37,8 @@ class Port(Subject, frozen=True):
     """A logical port. One of a pod, VM or node is a :class:`Nic`."""
 
     port: str
+
+    object_kinds: ClassVar[Collection[str]] = (ROW,)
 
     @classmethod
     def named(cls, port: str) -> Self:
@@ -59,6 +64,9 @@ class Nic(Port, frozen=True, cache_hash=True):
 
     endpoint: Endpoint
 
+    cost = Cost.PATH
+    object_kinds = (Pod.kind, Node.kind)
+
     @classmethod
     def of(cls, endpoint: Endpoint) -> Self:
         return cls(endpoint.key, endpoint.node, endpoint.lsp, endpoint)
@@ -66,6 +74,15 @@ class Nic(Port, frozen=True, cache_hash=True):
     @classmethod
     def all(cls, model: Model) -> Iterable[Self]:
         return map(cls.of, filter(needs_port, all_endpoints(model)))
+
+    @classmethod
+    def of_objects(cls, model: Model, keys: Collection[ObjectKey], cost: Cost) -> Iterator[Self]:
+        """Yield the NICs of pods. Of a node's pods, yield only the unbound NICs: the checks would enter each pod."""
+        for item in (object_of(model, key) for key in keys):
+            if isinstance(item, Pod):
+                yield from map(cls.of, filter(needs_port, nics_of_pod(item)))
+            elif isinstance(item, Node) and cost is Cost.WHOLE_KIND:
+                yield from map(cls.of, read_or([], _unbound_nics, model, item))
 
     @property
     def owner(self) -> ObjectRef:
@@ -115,8 +132,8 @@ class PortProblem(Problem, frozen=True):
 
     subject: Port
 
-    verdict: ClassVar[Effect | None] = Effect.STOPS
-    effect = N_("Affected pods have no network.")
+    packet_effect: ClassVar[Effect | None] = Effect.STOPS
+    impact = N_("Affected pods have no network.")
 
     def facts(self) -> dict[str, object]:
         return super().facts() | {"port": self.subject.port}
@@ -127,3 +144,10 @@ class PortProblem(Problem, frozen=True):
 
 class LinkProblem(PortProblem, frozen=True):
     """The link of the port's interface on its node is down."""
+
+
+def _unbound_nics(model: Model, node: Node) -> list[Endpoint]:
+    pods = (item for item in dependents(model, node) if isinstance(item, Pod))
+    return [
+        nic for pod in pods for nic in nics_of_pod(pod) if needs_port(nic) and unbound_port(model, nic.lsp)
+    ]

@@ -33,8 +33,8 @@ class UnownedPort(Difference, frozen=True):
     key = "drift.port_unowned"
     title = N_("Logical port {name} has no pod or node")
     many = N_("{count} logical ports have no pod or node")
-    effect = N_("A pod that gets its address will share it with this port.")
-    effect_of_many = N_("A pod that gets one of their addresses will share it with such a port.")
+    impact = N_("A pod that gets its address will share it with this port.")
+    impact_of_many = N_("A pod that gets one of their addresses will share it with such a port.")
     advice = N_(
         "kube-ovn-controller deletes such ports within two runs of its garbage collection (12 min by "
         "default). If it does not, read its log: kubectl logs -n {namespace} -l app=kube-ovn-controller "
@@ -43,8 +43,8 @@ class UnownedPort(Difference, frozen=True):
 
 
 class ReservedPort(UnownedPort, frozen=True):
-    effect = N_("The addresses stay reserved by IP objects.")
-    effect_of_many = ""
+    impact = N_("The addresses stay reserved by IP objects.")
+    impact_of_many = ""
 
 
 class ManualPort(Difference, frozen=True):
@@ -58,7 +58,7 @@ class ManualPort(Difference, frozen=True):
     is_central = False
 
 
-@TableRow.check_table(PORTS, "name", "type")
+@TableRow.check_table(PORTS, "name", "type", owners=())
 def check_port(model: Model, _: Subject, row: Row) -> Iterator[Difference]:
     """Yield a regular port if it belongs to no pod, node, VM, Vip, EIP or subnet."""
     name = row["name"]

@@ -37,7 +37,7 @@ class NoEndpoints(Problem, frozen=True):
     key = "service.empty"
     requires = Capability.READY
     severity = Severity.INFO
-    verdict = Effect.STOPS
+    packet_effect = Effect.STOPS
     title = N_("Service {name} has no ready endpoints")
     many = N_("{count} Services have no ready endpoints")
     brief = N_("no endpoints")
@@ -59,7 +59,7 @@ class UnknownTargetPort(Problem, frozen=True):
     title = N_("Port {port} of Service {name} has no endpoints: no pod has a port named {target}")
     many = N_("{count} Services have a port without endpoints")
     brief = N_("port without endpoints")
-    effect = N_("Connections to this port fail.")
+    impact = N_("Connections to this port fail.")
     advice = N_("Correct targetPort, or give the pods a container port with that name and protocol.")
 
     port: str

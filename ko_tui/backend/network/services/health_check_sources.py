@@ -14,7 +14,7 @@ from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.network.services.health_checks import service_monitors
+from ko_tui.backend.network.services.health_checks import HealthChecks, service_monitors
 from ko_tui.texts.i18n import N_
 
 
@@ -24,7 +24,7 @@ class GatewayInHealthCheck(Problem, frozen=True):
     title = N_("A health check uses the gateway address {address}")
     many = N_("Health checks use {count} gateway addresses")
     evidence = N_("the check of backend {backend} uses it with MAC {mac}; router port {port} has {own}")
-    effect = N_(
+    impact = N_(
         "The switch answers ARP for the gateway with the wrong MAC address, so its pods cannot leave their subnet."
     )
     advice = N_(
@@ -39,7 +39,7 @@ class GatewayInHealthCheck(Problem, frozen=True):
     own: str
 
 
-@ObjectSubject.check_kinds(Subnet)
+@HealthChecks.check_kinds(Subnet)
 def check_sources(model: Model, subject: ObjectSubject, subnet: Subnet) -> Iterator[Problem]:
     """Check that no health check on a switch uses a gateway address with another MAC address."""
     name = f"{subnet.vpc or model.flags.cluster_router}-{subnet.name}"

@@ -16,7 +16,7 @@ from ko_tui.backend.model.facts.northd import northd_release
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
-from ko_tui.backend.model.problem import Capability, Problem
+from ko_tui.backend.model.problem import Capability, Cost, Problem
 from ko_tui.backend.model.rows import northbound_rows, read_rows
 from ko_tui.backend.network.services.backends import backends_in
 from ko_tui.backend.network.services.endpoints import backend_pods, current_endpoints, service_slices
@@ -33,7 +33,7 @@ _DEFAULTS = {"interval": 5, "timeout": 3, "success_count": 1}
 class Offline(Problem, frozen=True):
     key = "service.offline"
     requires = Capability.READY
-    verdict = Effect.STOPS
+    packet_effect = Effect.STOPS
     title = N_("OVN's health check has removed endpoints of svc/{name}: {addresses}")
     many = N_("OVN's health checks have removed endpoints of {count} Services")
     brief = N_("health check fails")
@@ -64,7 +64,13 @@ class NotYetOnline(Offline, frozen=True):
     seconds: int
 
 
-@ObjectSubject.check_kinds(Service)
+class HealthChecks(ObjectSubject, frozen=True):
+    """A Service or Subnet, for the health checks of OVN's load balancers."""
+
+    cost = Cost.PATH
+
+
+@HealthChecks.check_kinds(Service)
 def check_monitors(model: Model, subject: ObjectSubject, service: Service) -> Iterator[Problem]:
     """Check that no endpoint is offline. Only Services with a health check of their own follow the monitors."""
     if not _is_any_offline(model):

@@ -15,9 +15,10 @@ from ko_tui.backend.access.source import PODS
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.clock import STARTUP_SECONDS, seconds_since
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
+from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.daemon_errors import controller_error
+from ko_tui.backend.network.objects.subject import ObjectInCluster
 from ko_tui.texts.i18n import N_, join, tr
 
 _PROVIDER = "ovn.kubernetes.io/attachmentprovider"
@@ -28,13 +29,13 @@ class NoExternalAddress(Problem, frozen=True):
     title = N_("LoadBalancer Service {name} has no external address")
     many = N_("{count} LoadBalancer Services have no external address")
     evidence = "{seen}"
-    effect = N_("It cannot be reached from outside the cluster.")
+    impact = N_("It cannot be reached from outside the cluster.")
     advice = N_("See its events and log lines: ko-tui why svc/{name}")
 
     seen: str
 
 
-@ObjectAudit.check_kinds(Service)
+@ObjectInCluster.check_kinds(Service)
 def check_external_address(model: Model, subject: ObjectSubject, service: Service) -> Iterator[Problem]:
     """Check that such a Service has its address after a minute."""
     if service.load_balancer_ips or service.metadata.deletion_timestamp:

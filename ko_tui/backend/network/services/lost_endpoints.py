@@ -23,10 +23,11 @@ from ko_tui.backend.model.facts.pod_events import needs_address
 from ko_tui.backend.model.facts.ports import binding
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
+from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.shared_facts import history_fact
 from ko_tui.backend.network.difference import last_change
+from ko_tui.backend.network.objects.subject import ObjectInCluster
 from ko_tui.backend.network.ports.subject import needs_port
 from ko_tui.backend.network.services.backends import TRIGGERED_AT, backends_in, slices_of
 from ko_tui.backend.network.services.endpoints import NoEndpoints, port_problem
@@ -49,7 +50,7 @@ class LostEndpoints(Problem, frozen=True):
     many = NoEndpoints.many
     brief = N_("no ready endpoints")
     evidence = N_("not ready: {seen}")
-    effect = N_("Connections to it fail.")
+    impact = N_("Connections to it fail.")
     advice = NoEndpoints.advice
 
     seen: str
@@ -59,7 +60,7 @@ class SelectorChanged(LostEndpoints, frozen=True):
     evidence = N_("its selector no longer matches {seen}")
 
 
-@ObjectAudit.check_kinds(Service)
+@ObjectInCluster.check_kinds(Service)
 def check_endpoints(model: Model, subject: ObjectSubject, service: Service) -> Iterator[Problem]:
     """Check that each port of a Service with EndpointSlices has a ready endpoint in one of them."""
     if service.namespace == model.namespace and service.name.startswith(_OWN_PREFIXES):

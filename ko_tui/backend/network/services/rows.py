@@ -63,7 +63,7 @@ class ServiceRows(Difference, frozen=True, kw_only=True):
     title = N_("OVN is out of sync with {kind} {name}")
     many = N_("OVN is out of sync with {count} Services")
     advice = "{fix}"
-    effects: ClassVar[Mapping[str, str]] = {
+    impacts: ClassVar[Mapping[str, str]] = {
         "vip": N_("OVN does not balance this port."),
         "old": N_("Connections that are sent to an old endpoint fail, or reach the wrong pod."),
         "some": N_("These endpoints get no connections from pods."),
@@ -87,11 +87,11 @@ class ServiceRows(Difference, frozen=True, kw_only=True):
 class NoBackendWritten(ServiceRows, frozen=True):
     severity = Severity.CRITICAL
     title = N_("OVN has none of the endpoints of {kind} {name}")
-    effect = N_("Connections to this port fail.")
+    impact = N_("Connections to this port fail.")
 
 
 class UnservedSwitch(ServiceRows, frozen=True):
-    effect = N_("OVN does not balance these Services for pods in the subnet.")
+    impact = N_("OVN does not balance these Services for pods in the subnet.")
 
     @property
     def endpoints(self) -> Sequence[str]:
@@ -106,7 +106,7 @@ class OldVip(Difference, frozen=True):
     severity = Severity.INFO
     title = N_("OVN balances an address and port that no Service has")
     many = N_("OVN balances addresses and ports that no Service has")
-    effect = N_("Connections to it still go to its old backends.")
+    impact = N_("Connections to it still go to its old backends.")
     advice = N_(
         "Restart kube-ovn-controller, which removes it unless a Service of another VPC uses it "
         "({interrupts_controller}): kubectl rollout restart -n {namespace} deployment kube-ovn-controller"
@@ -313,7 +313,7 @@ def _service_in(model: Model, balancer: Row, address: str) -> Service | None:
     return None
 
 
-@TableRow.check_table(BALANCER, "name", "vips", "protocol", "external_ids")
+@TableRow.check_table(BALANCER, "name", "vips", "protocol", "external_ids", owners=(Service.kind,))
 def check_balancer(model: Model, subject: TableRow, row: Row) -> Iterator[Difference]:
     """Yield the addresses in a load balancer for Services that are no port of a Service."""
     if not _is_for_services(model, row):

@@ -21,7 +21,7 @@ from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import ADDRESS, ObjectKey, Problem
 from ko_tui.backend.model.unread import read_if_available
-from ko_tui.backend.network.objects.subject import OBJECT_DELAY, ObjectProblem, Outlier
+from ko_tui.backend.network.objects.subject import OBJECT_DELAY, ObjectAddresses, ObjectProblem
 from ko_tui.backend.network.ports.rows import SharedAddress
 from ko_tui.backend.network.subnets.claims import (
     Claim,
@@ -62,7 +62,7 @@ class OutsideSubnet(AddressProblem, frozen=True):
     key = "address.outside"
     title = N_("{owner} has an address outside Subnet {subnet}")
     many = N_("{count} addresses are outside their subnet")
-    effect = N_("The subnet's router does not reach this address.")
+    impact = N_("The subnet's router does not reach this address.")
     advice = N_(
         "Restore cidrBlock of Subnet {subnet}, or recreate {owner} with a new address ({interrupts_owner})."
     )
@@ -72,7 +72,7 @@ class GatewayAddress(AddressProblem, frozen=True):
     key = "address.gateway"
     title = N_("{owner} has the gateway address of Subnet {subnet}")
     many = N_("{count} addresses conflict with a gateway")
-    effect = N_("It cannot reach other subnets, and does not get the packets for this address.")
+    impact = N_("It cannot reach other subnets, and does not get the packets for this address.")
     advice = N_("Recreate {owner} with another address ({interrupts_owner}).")
 
 
@@ -81,13 +81,13 @@ class ExcludedAddress(AddressProblem, frozen=True):
     severity = Severity.INFO
     title = N_("{owner} has an address that Subnet {subnet} now excludes")
     many = N_("{count} pod addresses are now excluded from their subnet")
-    effect = N_("It conflicts with whatever the address is reserved for.")
+    impact = N_("It conflicts with whatever the address is reserved for.")
     advice = N_("Check whether another host uses this address, and why excludeIps of Subnet {subnet} has it.")
 
 
 class ExcludedInUnderlay(ExcludedAddress, frozen=True):
     severity = Severity.WARNING
-    effect = N_("A device on the physical network may have the same address.")
+    impact = N_("A device on the physical network may have the same address.")
 
 
 class DuplicateAddress(AddressProblem, frozen=True):
@@ -95,7 +95,7 @@ class DuplicateAddress(AddressProblem, frozen=True):
     title = N_("{address} is assigned twice")
     many = N_("{count} addresses are assigned twice")
     evidence = "{seen}"
-    effect = N_("If both use it, connections fail at random.")
+    impact = N_("If both use it, connections fail at random.")
     advice = N_("Recreate one of the two with another address ({interrupts_owner}).")
 
     @property
@@ -117,7 +117,7 @@ class ExcludesUsed(ObjectProblem, frozen=True):
     title = N_("excludeIps of Subnet {name} covers addresses that are in use")
     many = N_("excludeIps of {count} subnets covers addresses that are in use")
     evidence = N_("{excluded} contains {addresses}")
-    effect = N_(
+    impact = N_(
         "This subnet has a duplicate address. Extending excludeIps over addresses in use can cause that."
     )
     advice = N_("Unless these pods have fixed addresses, remove their addresses from excludeIps: {command}")
@@ -125,15 +125,14 @@ class ExcludesUsed(ObjectProblem, frozen=True):
     addresses: str
 
 
-@Outlier.search
-def _with_odd_addresses(model: Model) -> Iterator[Outlier]:
+def _with_odd_addresses(model: Model) -> Iterator[ObjectKey]:
     for odd in chain.from_iterable(odd_addresses_by_subnet(model).values()):
-        yield Outlier(odd.claim.key, "", odd.claim.kind)
+        yield odd.claim.kind, odd.claim.key
         if odd.why == "duplicate":
-            yield Outlier.named(Subnet, odd.claim.subnet)
+            yield Subnet.kind, odd.claim.subnet
 
 
-@Outlier.check_kinds(*HOLDER_KINDS.values())
+@ObjectAddresses.check_kinds(*HOLDER_KINDS.values(), among=_with_odd_addresses)
 def check_assigned(model: Model, subject: ObjectSubject, item: AddressHolder) -> Iterator[Problem]:
     """Check that an object can use its addresses."""
     for shard in sorted(shards_of(item.addresses)):
@@ -149,7 +148,7 @@ def unusable_addresses(model: Model, nic: Endpoint) -> Iterator[Problem]:
     for address in filter(packed, nic.ips):
         if layout and (why := why_odd(packed(address), layout, is_first=True)) and why != "excluded":
             odd = OddAddress(claim, address, why, claim, layout)
-            if problem := _problem_of(model, Outlier.named(IP, nic.lsp), odd):
+            if problem := _problem_of(model, ObjectAddresses.named(IP, nic.lsp), odd):
                 yield problem
 
 
@@ -159,7 +158,7 @@ def shared_addresses(model: Model, nic: Endpoint) -> Iterator[Problem]:
         for item in read_if_available((), model.objects, kind):
             if item.subnet == nic.switch and set(map(packed, item.addresses)) & set(map(packed, nic.ips)):
                 for holder in filter(None, (item, model.object(IP, nic.lsp))):
-                    yield from check_assigned(model, Outlier.of(holder), holder)
+                    yield from check_assigned(model, ObjectAddresses.of(holder), holder)
 
 
 def _is_lasting(model: Model, odd: OddAddress) -> bool:
@@ -207,7 +206,7 @@ def _was_chosen(model: Model, claim: Claim) -> bool:
     )
 
 
-@Outlier.check_kinds(Subnet)
+@ObjectAddresses.check_kinds(Subnet, among=_with_odd_addresses)
 def check_exclusions(model: Model, subject: ObjectSubject, subnet: Subnet) -> Iterator[Problem]:
     """Check whether ``excludeIps`` covers addresses of pods. Without a duplicate, that is usually intended."""
     own = odd_addresses_by_subnet(model).get(subnet.name, ())

@@ -13,9 +13,9 @@ from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.links import referrers
 from ko_tui.backend.model.model import Index, Model
-from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
+from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Capability, Problem
-from ko_tui.backend.network.objects.subject import OBJECT_DELAY, ObjectProblem, ObjectStatus
+from ko_tui.backend.network.objects.subject import OBJECT_DELAY, ObjectInCluster, ObjectProblem, ObjectStatus
 from ko_tui.backend.network.subnets.claims import (
     RESERVED_LABEL,
     SHARDS,
@@ -50,7 +50,7 @@ class SubnetFull(ObjectProblem, frozen=True):
     title = N_("Subnet {name} has no free {family} addresses")
     many = N_("{count} subnets have no free addresses")
     evidence = N_("{family} addresses in use in {cidr}: {used}; excludeIps: {excluded}")
-    effect = N_("New pods there get no address.")
+    impact = N_("New pods there get no address.")
     advice = N_(
         "Add a subnet, or look for unused addresses. List them: kubectl get ips.kubeovn.io -l "
         "ovn.kubernetes.io/subnet={name}"
@@ -62,7 +62,7 @@ class SubnetFull(ObjectProblem, frozen=True):
 
 
 class JoinSubnetFull(SubnetFull, frozen=True):
-    effect = N_("New nodes get no address, and kube-ovn-cni does not start there.")
+    impact = N_("New nodes get no address, and kube-ovn-cni does not start there.")
     advice = N_(
         "Enlarge it, or look for addresses of removed nodes. List them: kubectl get ips.kubeovn.io -l "
         "ovn.kubernetes.io/subnet={name}"
@@ -74,7 +74,7 @@ class JoinSubnetNearlyFull(JoinSubnetFull, frozen=True):
     severity = Severity.INFO
     title = N_("Subnet {name} is nearly full")
     evidence = N_("{used} {family} addresses in use, {free} free")
-    effect = N_("Each new node needs one.")
+    impact = N_("Each new node needs one.")
     free: int
 
 
@@ -86,7 +86,7 @@ class Miscounted(ObjectProblem, frozen=True):
     title = N_("Subnet {name} has a wrong count of used addresses")
     many = N_("{count} subnets have a wrong count of used addresses")
     evidence = N_("{counted} in its status, {actual} in IP objects, Vips and EIPs")
-    effect = N_("A count that is too high can make the subnet seem full, and blocks its deletion.")
+    impact = N_("A count that is too high can make the subnet seem full, and blocks its deletion.")
     advice = N_(
         "Restart kube-ovn-controller, which recounts them ({interrupts_controller}): kubectl rollout restart -n"
         " {namespace} deployment kube-ovn-controller"
@@ -105,7 +105,7 @@ class LeakedAddresses(ObjectProblem, frozen=True):
     title = N_("Subnet {name} has {leaked} used addresses without an owner")
     many = N_("{count} subnets have used addresses without an owner")
     evidence = "{seen}"
-    effect = N_(
+    impact = N_(
         "No pod can get these addresses. They can leak when a pod's second NIC fails and the controller retries."
     )
     advice = N_(
@@ -118,7 +118,7 @@ class LeakedAddresses(ObjectProblem, frozen=True):
 
 class LeakedAll(LeakedAddresses, frozen=True):
     severity = Severity.WARNING
-    effect = N_(
+    impact = N_(
         "No address is left for new pods. Addresses can leak when a pod's second NIC fails and the controller retries."
     )
 
@@ -147,7 +147,7 @@ def check_free(model: Model, subject: ObjectSubject, subnet: Subnet) -> Iterator
             yield JoinSubnetNearlyFull(*fields, int(free))
 
 
-@ObjectAudit.check_kinds(Subnet)
+@ObjectInCluster.check_kinds(Subnet)
 def check_count(model: Model, subject: ObjectSubject, subnet: Subnet) -> Iterator[Problem]:
     """Check that a subnet counts as many used addresses as there are objects with one.
 
@@ -171,7 +171,7 @@ def _is_miscounted(subnet: Subnet, in_ips: int, actual: int) -> bool:
     return not in_ips - _OWN_ADDRESSES <= subnet.used_addresses <= actual + (0 if seems_full else 1)
 
 
-@ObjectAudit.check_kinds(Subnet)
+@ObjectInCluster.check_kinds(Subnet)
 def check_leaks(model: Model, subject: ObjectSubject, subnet: Subnet) -> Iterator[Problem]:
     """Check that the used ranges, which come from the controller's memory, have only the addresses of objects."""
     if not _is_counted(model, subnet):

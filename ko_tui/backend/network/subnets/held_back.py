@@ -16,8 +16,8 @@ from ko_tui.backend.model.fact import derived, fact
 from ko_tui.backend.model.facts.pod_events import needs_address, pending_pods
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.object_subject import ObjectSubject
-from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.network.objects.subject import ObjectProblem, Outlier
+from ko_tui.backend.model.problem import ObjectKey, Problem
+from ko_tui.backend.network.objects.subject import ObjectAddresses, ObjectProblem
 from ko_tui.backend.network.subnets.claims import layout_of
 from ko_tui.backend.network.subnets.refusals.subject import subnet_names
 from ko_tui.ovn.addresses import AddressRanges, packed
@@ -29,7 +29,7 @@ class NodeInSubnet(ObjectProblem, frozen=True):
     title = N_("The address of node {name} is inside Subnet {subnet}")
     many = N_("The addresses of {count} nodes are inside a subnet")
     evidence = "{address}, {subnet} ({cidr})"
-    effect = N_("A pod can get the same address, and pods may not reach the node.")
+    impact = N_("A pod can get the same address, and pods may not reach the node.")
     advice = N_("Give the node or the subnet another range.")
     address: str
     subnet: str
@@ -50,7 +50,7 @@ _OVERLAYS = Index(
 def _nodes_in_subnets(model: Model) -> Sequence[NodeInSubnet]:
     addresses = [(node, text, packed(text)) for node, text in sorted(model.lookup(_NODE_ADDRESSES, None))]
     return [
-        NodeInSubnet(Outlier.named(Node, node), text, subnet, layout.cidr_block)
+        NodeInSubnet(ObjectAddresses.named(Node, node), text, subnet, layout.cidr_block)
         for subnet in sorted(model.lookup(_OVERLAYS, model.flags.cluster_router))
         if (layout := layout_of(model, subnet))
         for node, text, address in addresses
@@ -58,12 +58,11 @@ def _nodes_in_subnets(model: Model) -> Sequence[NodeInSubnet]:
     ]
 
 
-@Outlier.search
-def _with_overlay_addresses(model: Model) -> Iterable[Outlier]:
-    return [Outlier.named(Node, problem.subject.name) for problem in _nodes_in_subnets(model)]
+def _with_overlay_addresses(model: Model) -> Iterable[ObjectKey]:
+    return [problem.subject.object for problem in _nodes_in_subnets(model)]
 
 
-@Outlier.check_kinds(Node)
+@ObjectAddresses.check_kinds(Node, among=_with_overlay_addresses)
 def check_node_address(model: Model, subject: ObjectSubject, node: Node) -> Iterable[Problem]:
     """Check that a node has no address in an overlay subnet. The controller's event about that expires in an hour."""
     return [problem for problem in _nodes_in_subnets(model) if problem.subject == subject]

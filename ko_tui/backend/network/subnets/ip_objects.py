@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from functools import lru_cache
 from itertools import chain
-from typing import Self
 
 from ko_tui.backend.access.cluster.endpoints import nics_of_pod
 from ko_tui.backend.access.kinds.ips import IP
@@ -18,10 +17,16 @@ from ko_tui.backend.model.fact import derived
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.links import is_missing
 from ko_tui.backend.model.model import Index, Model
-from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
-from ko_tui.backend.model.problem import Capability, Problem
+from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.model.problem import Capability, Cost, ObjectKey, Problem
 from ko_tui.backend.model.vms.stopped import is_deleted
-from ko_tui.backend.network.objects.subject import OBJECT_DELAY, ObjectProblem, Outlier, needs_network
+from ko_tui.backend.network.objects.subject import (
+    OBJECT_DELAY,
+    ObjectAddresses,
+    ObjectProblem,
+    ObjectSettings,
+    needs_network,
+)
 from ko_tui.backend.network.ports.records import RecordsDiffer
 from ko_tui.backend.network.subnets.claims import RESERVED_LABEL, SHARDS, Claim, claims_in, shards_of
 from ko_tui.ovn.addresses import in_networks, packed
@@ -38,7 +43,7 @@ class OrphanedIp(ObjectProblem, frozen=True):
     title = N_("IP {name} belongs to a pod that no longer exists")
     many = N_("{count} IP objects belong to pods that no longer exist")
     evidence = "{address} ({pod})"
-    effect = N_("No other pod can get this address.")
+    impact = N_("No other pod can get this address.")
     advice = N_("Release the address ({interrupts_address}): {command}")
     subnet: str
     address: str
@@ -63,7 +68,7 @@ class UnrecordedAddress(AddressMismatch, frozen=True):
     title = N_("No IP object has the address of pod {name}")
     many = N_("No IP objects have the addresses of {count} pods")
     evidence = "{seen}"
-    effect = N_("The pod may have lost its port, and another pod can get the same address.")
+    impact = N_("The pod may have lost its port, and another pod can get the same address.")
     advice = N_("Check whether it still has its port: ko-tui why {name}")
     subnet: str
     address: str
@@ -77,7 +82,7 @@ class ReassignedAddress(AddressMismatch, frozen=True):
     many = N_("{count} pods do not run with the addresses that Kube-OVN has assigned to them")
     brief = N_("it does not run with its assigned address")
     evidence = N_("{reported} in its status, {address} in its annotation and its IP object")
-    effect = N_("Services use the address in its status, and OVN the other one.")
+    impact = N_("Services use the address in its status, and OVN the other one.")
     advice = N_("Recreate the pod ({interrupts_pod}).")
     reported: str
     address: str
@@ -126,7 +131,7 @@ _RECORDED = Index("IP", lambda ip: [((ip.pod, ip.subnet), ip.spec.ip_address)])
 
 
 @derived
-def _unmatched(model: Model, shard: int) -> Collection[Outlier]:
+def _unmatched(model: Model, shard: int) -> Collection[ObjectKey]:
     """Return the pods of a shard without a matching IP object, and the IP objects whose address no pod has."""
     nics = model.lookup(ALLOCATIONS, shard)
     ips = [claim for claim in claims_in(model, shard) if claim.pod]
@@ -134,26 +139,25 @@ def _unmatched(model: Model, shard: int) -> Collection[Outlier]:
     recorded = {(ip.subnet, ip.addresses, ip.pod) for ip in ips}
     unused = (ip for ip in ips if (ip.subnet, ip.addresses) not in in_use)
     unrecorded = (nic for nic in nics if nic.pod and (nic.subnet, nic.addresses, nic.pod) not in recorded)
-    return {Outlier(claim.key, "", claim.kind) for claim in (*unused, *unrecorded)}
+    return {(claim.kind, claim.key) for claim in (*unused, *unrecorded)}
 
 
-@Outlier.search
-def _all_unmatched(model: Model) -> Iterable[Outlier]:
+def _all_unmatched(model: Model) -> Iterable[ObjectKey]:
     return chain.from_iterable(_unmatched(model, shard) for shard in SHARDS)
 
 
-@Outlier.check_kinds(IP)
+@ObjectAddresses.check_kinds(IP, among=_all_unmatched)
 def check_pod_exists(model: Model, subject: ObjectSubject, ip: IP) -> Iterator[Problem]:
     """Check that the pod of an IP object exists. Those of a VM, of a StatefulSet and reserved ones outlive it."""
     if not ip.pod or model.object(Pod, ip.pod) or not is_established(model, ip) or _is_kept(model, ip):
         return
     # The deletion of an IP object frees its address, so no pod of any name may have that.
-    if any(subject in _unmatched(model, shard) for shard in shards_of(ip.addresses)):
+    if any(subject.object in _unmatched(model, shard) for shard in shards_of(ip.addresses)):
         variant = IpOfDeletedVm if ip.is_of_vm else OrphanedIp
         yield variant(subject, ip.subnet, ip.spec.ip_address, ip.pod)
 
 
-@ObjectAudit.check_kinds(*OVN_NAT_KINDS.values())
+@ObjectSettings.check_kinds(*OVN_NAT_KINDS.values())
 def check_nat_target(model: Model, subject: ObjectSubject, rule: OvnNatRule) -> Iterator[Problem]:
     """Check that a NAT rule has the address of the IP object that it names. Those of VMs are checked with the VM."""
     internal = ",".join(rule.status.internal)
@@ -179,10 +183,10 @@ def is_kept_for_owner(model: Model, ip: IP) -> bool:
     return bool(ip.spec.pod_type)
 
 
-@Outlier.check_kinds(Pod)
+@ObjectAddresses.check_kinds(Pod, among=_all_unmatched)
 def check_recorded(model: Model, subject: ObjectSubject, pod: Pod) -> Iterator[Problem]:
     """Check that each address of a pod is in one of its IP objects, in any spelling."""
-    if not needs_network(pod) or not is_established(model, pod):
+    if not needs_network(pod) or not is_established(model, pod) or _has_own_ip_objects(model, pod):
         return
     for nic in _allocations(pod):
         known = sorted(
@@ -199,6 +203,13 @@ def check_recorded(model: Model, subject: ObjectSubject, pod: Pod) -> Iterator[P
             )
 
 
+def _has_own_ip_objects(model: Model, pod: Pod) -> bool:
+    """Return whether each address is in the IP object that is named after its port. That spares the list of all."""
+    ips = filter(None, (model.object(IP, nic.lsp) for nic in nics_of_pod(pod)))
+    recorded = {(ip.pod, ip.subnet, ip.spec.ip_address) for ip in ips}
+    return all((nic.pod, nic.subnet, nic.addresses) in recorded for nic in _allocations(pod))
+
+
 def _reports_other_address(pod: Pod) -> bool:
     assigned = pod.ovn_annotation("ip_address")
     if not (pod.ip and assigned) or pod.ip in assigned.split(","):
@@ -211,14 +222,16 @@ _WITH_OTHER_ADDRESS = Index("Pod", lambda pod: [(None, pod.key)] if _reports_oth
 
 
 class ReportedAddress(ObjectSubject, frozen=True):
-    """A pod, for the check of the address in its status, which lists no IP objects."""
+    """A pod, for the check of the address in its status."""
 
-    @classmethod
-    def all(cls, model: Model) -> Iterator[Self]:
-        return (cls.named(Pod, key) for key in sorted(model.lookup(_WITH_OTHER_ADDRESS, None)))
+    cost = Cost.PATH
 
 
-@ReportedAddress.check_kinds(Pod)
+def _with_other_address(model: Model) -> Iterable[ObjectKey]:
+    return [(Pod.kind, key) for key in model.lookup(_WITH_OTHER_ADDRESS, None)]
+
+
+@ReportedAddress.check_kinds(Pod, among=_with_other_address)
 def check_reported_address(model: Model, subject: ObjectSubject, pod: Pod) -> Iterator[Problem]:
     """Check that the kubelet reports the assigned address. One outside of all subnets is from another CNI."""
     if not _reports_other_address(pod):

@@ -12,9 +12,14 @@ from ko_tui.backend.model.ages import is_established
 from ko_tui.backend.model.fact import derived
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
+from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.network.objects.subject import OBJECT_DELAY, ObjectProblem
+from ko_tui.backend.network.objects.subject import (
+    OBJECT_DELAY,
+    ObjectInCluster,
+    ObjectProblem,
+    ObjectSettings,
+)
 from ko_tui.ovn.addresses import parse_networks
 from ko_tui.texts.i18n import N_, abbreviate
 
@@ -25,7 +30,7 @@ class SubnetsOverlap(ObjectProblem, frozen=True):
     key = "overlap.subnet"
     title = N_("Subnet {name} overlaps {others} in the same VPC")
     many = N_("{count} subnets overlap others in the same VPC")
-    effect = N_("Routes are ambiguous.")
+    impact = N_("Routes are ambiguous.")
     advice = N_("Choose another CIDR, or put it in another VPC.")
     others: str
 
@@ -37,7 +42,7 @@ class PeersOverlap(ObjectProblem, frozen=True):
     severity = Severity.INFO
     title = N_("VPC {name} overlaps its peer {remote}")
     many = N_("{count} VPCs overlap their peers")
-    effect = N_("The subnets that overlap cannot use the peering.")
+    impact = N_("The subnets that overlap cannot use the peering.")
     remote: str
 
 
@@ -46,12 +51,12 @@ class OneWayPeering(ObjectProblem, frozen=True):
     delay = OBJECT_DELAY
     title = N_("VPC {remote} has no peering back to {name}")
     many = N_("{count} VPCs have a peering that the other side lacks")
-    effect = N_("The peering carries no traffic.")
+    impact = N_("The peering carries no traffic.")
     advice = N_("Add it to spec.vpcPeerings: kubectl edit vpc {remote}")
     remote: str
 
 
-@ObjectAudit.check_kinds(Subnet)
+@ObjectInCluster.check_kinds(Subnet)
 def check_overlaps(model: Model, subject: ObjectSubject, subnet: Subnet) -> Iterator[Problem]:
     """Check that no other subnet of its VPC has its addresses. A subnet that was refused is reported as not ready."""
     others = _overlapping_subnets(model).get(subnet.name, ())
@@ -67,7 +72,7 @@ def _is_routed(model: Model, subnet: Subnet) -> bool:
     return is_in_ovn and has_router and not subnet.failed_condition and is_established(model, subnet)
 
 
-@ObjectAudit.check_kinds(Vpc)
+@ObjectSettings.check_kinds(Vpc)
 def check_peerings(model: Model, subject: ObjectSubject, vpc: Vpc) -> Iterator[Problem]:
     """Check each peering whose other VPC exists."""
     for peering in vpc.spec.vpc_peerings:

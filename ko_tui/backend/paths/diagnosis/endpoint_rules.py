@@ -8,9 +8,9 @@ from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import path_finding
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.object_subject import ObjectAudit
 from ko_tui.backend.model.packet_findings import info_note, verdict_finding
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.network.objects.subject import ObjectSettings
 from ko_tui.backend.paths.diagnosis.deciding_route import is_specific_route
 from ko_tui.backend.paths.diagnosis.model import TO_ITSELF
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket, chosen_hop
@@ -104,7 +104,7 @@ def _one_way_peering(peerings: set[tuple[str, str]], model: Model) -> Finding | 
     from ko_tui.backend.network.subnets.vpcs import OneWayPeering  # most traces need no checks of objects
 
     own, remote = min(peerings)
-    return path_finding(OneWayPeering(ObjectAudit.named(Vpc, own), remote), Effect.STOPS, model.namespace)
+    return path_finding(OneWayPeering(ObjectSettings.named(Vpc, own), remote), Effect.STOPS, model.namespace)
 
 
 def other_port(trace: TracedPacket, model: Model) -> Finding | None:

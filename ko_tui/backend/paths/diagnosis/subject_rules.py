@@ -140,7 +140,7 @@ def deciding_finding(problems: Iterable[Problem], path: PacketPath) -> Finding |
     for problem in problems:
         try:
             if problem.affects(path):
-                verdicts[problem] = problem.verdict_on(path)
+                verdicts[problem] = problem.effect_on(path)
         except UnreadError:
             verdicts[problem] = Effect.MAY_STOP
     if not verdicts:

@@ -71,8 +71,12 @@ def _conditions(model: Model, endpoints: Sequence[Endpoint]) -> dict[str, Hashab
     nics = list(map(Nic.of, filter(needs_port, endpoints)))
     result = check_subjects(model, nics)
     problems = [*result.problems, *result.expected, *result.passing]
-    problems = [problem for problem in problems if problem.verdict is not None]
+    problems = [problem for problem in problems if problem.packet_effect is not None]
     nodes = {node for problem in problems if len(problem.nodes) > 1 for node in problem.nodes}
+    node_ports = {
+        nic for nic in nics if nic.endpoint.kind == "node"
+    }  # their pods leave the cluster through them
+    nodes.update(problem.subject.node for problem in problems if problem.subject in node_ports)
     nodes.update(error.node for error in result.errors if error.withholds_verdict and error.node)
     special = {*(problem.subject for problem in problems), *map(NodeSubject.named, nodes)}
     if not special:

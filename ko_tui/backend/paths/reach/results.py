@@ -32,7 +32,7 @@ Part = tuple[int, Example]
 """A mask of sources, and the connection that stands for theirs."""
 
 
-class Leg(NamedTuple):
+class Branch(NamedTuple):
     """The way to a ``receiver``: the destination, or one ``backend`` of it. Sources in no ``parts`` connect."""
 
     receiver: Endpoint
@@ -40,26 +40,29 @@ class Leg(NamedTuple):
     parts: Sequence[Part]
 
 
-def summaries(roster: Roster, sources: int, legs: Sequence[Leg]) -> Iterator[SourceSummary]:
-    """Yield each of a mask of sources with the summary of its connections on all ``legs``."""
+def summaries(roster: Roster, sources: int, branches: Sequence[Branch]) -> Iterator[SourceSummary]:
+    """Yield each of a mask of sources with the summary of its connections on all ``branches``."""
     parts = [
         (mask & sources, (position, example))
-        for position, leg in enumerate(legs)
-        for mask, example in leg.parts
+        for position, branch in enumerate(branches)
+        for mask, example in branch.parts
     ]
     connecting = sources & ~reduce(int.__or__, (mask for mask, _ in parts), 0)
     for mask, examples in overlay(parts) + ([(connecting, ())] if connecting else []):
         source = roster.senders[lowest_bit(mask)]
-        yield from for_sources(_summary(source, legs, dict(examples)), source, roster.members(mask))
+        yield from for_sources(_summary(source, branches, dict(examples)), source, roster.members(mask))
 
 
-def _summary(source: Endpoint, legs: Sequence[Leg], examples: Mapping[int, Example]) -> ConnectionSummary:
+def _summary(
+    source: Endpoint, branches: Sequence[Branch], examples: Mapping[int, Example]
+) -> ConnectionSummary:
     by_backend = {}
     for position, example in sorted(examples.items()):
-        if example.backend is None:
+        if (
+            example.backend is None and position == 0
+        ):  # as in a single trace, the other backends are not tried
             return renamed(example.summary, (example.source, source))
-        leg = legs[position]
-        by_backend[leg.backend] = renamed(
-            example.summary, (example.backend, leg.receiver), (example.source, source)
-        )
-    return summarize_endpoints(by_backend, len(legs))
+        branch = branches[position]
+        backends = [(example.backend, branch.receiver)] if example.backend else []
+        by_backend[branch.backend] = renamed(example.summary, *backends, (example.source, source))
+    return summarize_endpoints(by_backend, len(branches))

@@ -9,7 +9,6 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.progress import step
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.current import current_model
-from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import service_ports
 from ko_tui.backend.network.services.endpoints import ready_endpoints
 from ko_tui.backend.network.services.proxy import proxy_class, service_proxy
@@ -17,7 +16,7 @@ from ko_tui.backend.paths.reach.cluster_sets import connection_sets
 from ko_tui.backend.paths.reach.examples import Endings, Examples, Way
 from ko_tui.backend.paths.reach.likeness import kinds_of
 from ko_tui.backend.paths.reach.named_senders import NamedSenders
-from ko_tui.backend.paths.reach.results import Leg
+from ko_tui.backend.paths.reach.results import Branch
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.reach.tracer import DestinationTracer, TargetPort
 from ko_tui.ovn.addresses import is_plain_address
@@ -59,8 +58,8 @@ class Survey:
             self._wanted = self._connections(expected)
             self._sending = self._space.mask(self._space.project(self._sets.stacks.every, Variable.SENDER))
 
-    def pools(self, tracer: DestinationTracer, sources: int) -> Iterator[tuple[int, Sequence[Leg]]]:
-        """Yield masks of sources, each with its legs: one for each backend if a load balancer takes its packets."""
+    def pools(self, tracer: DestinationTracer, sources: int) -> Iterator[tuple[int, Sequence[Branch]]]:
+        """Yield masks of sources, each with its branches: one for each backend if a load balancer takes its packets."""
         destination, protocol, port = tracer.target
         values = self._values(destination.ip(self._family), protocol, port)
         examples = self._current_examples(tracer)
@@ -72,13 +71,13 @@ class Survey:
             if clients := clients & sources:
                 sources ^= clients
                 ways = (self._way(tracer, backend) for backend in backends)
-                legs = [
-                    self._leg(examples, way, {**values, Variable.BACKEND: n}, clients)
+                branches = [
+                    self._branch(examples, way, {**values, Variable.BACKEND: n}, clients)
                     for n, way in enumerate(ways)
                 ]
-                yield clients, list({leg.backend: leg for leg in legs}.values())
+                yield clients, list({branch.backend: branch for branch in branches}.values())
         way = Way(tracer, destination, "", tracer.target)
-        yield sources, [self._leg(examples, way, {**values, Variable.BACKEND: 0}, sources)]
+        yield sources, [self._branch(examples, way, {**values, Variable.BACKEND: 0}, sources)]
 
     def _values(self, address: str, protocol: Protocol, port: int) -> _Values:
         """Return the variables of a destination, and include it in the next evaluations."""
@@ -119,11 +118,11 @@ class Survey:
         known = sources & self._sending & ~tied
         return [*((endings, mask & known) for endings, mask in senders.items()), (_UNKNOWN, sources ^ known)]
 
-    def _leg(self, examples: Examples, way: Way, values: _Values, sources: int) -> Leg:
+    def _branch(self, examples: Examples, way: Way, values: _Values, sources: int) -> Branch:
         """The sets do not cover the connection of a backend to itself."""
         own = sources & self._roster.with_address(split_port(way.backend)[0]) if way.backend else 0
         parts = examples.parts(way, [*self._classes(values, sources ^ own), (_UNKNOWN, own)])
-        return Leg(way.receiver, way.backend, parts)
+        return Branch(way.receiver, way.backend, parts)
 
     def _way(self, tracer: DestinationTracer, backend: str) -> Way:
         receiver = self._roster.receiver(backend)
@@ -133,8 +132,8 @@ class Survey:
 
     def _through_proxy(
         self, examples: Examples, tracer: DestinationTracer, values: _Values, sources: int
-    ) -> Leg:
-        """Return the leg for a Service whose address a proxy translates, before or after OVN."""
+    ) -> Branch:
+        """Return the branch for a Service whose address a proxy translates, before or after OVN."""
         service, protocol, port = tracer.target
         names = (
             each.name for each in service_ports(service) if (each.protocol, each.number) == (protocol, port)
@@ -159,15 +158,14 @@ class Survey:
         for block in refine(sources, [*by_proxy.values(), *(mask for _, mask in classes)]):
             endings = tuple(ending for some, mask in classes if mask & block for ending in some)
             parts += examples.parts(Way(tracer, service, "", (tracer.target, block)), [(endings, block)])
-        return Leg(service, "", parts)
+        return Branch(service, "", parts)
 
     def _current_examples(self, tracer: DestinationTracer) -> Examples:
         """Return the examples for the nodes that may be queried now. More of them can show more problems."""
         model = current_model(self._cluster)
         if model.budget not in self._examples:
-            limited = model if model.budget else Model(self._cluster, is_narrow=True, budget=Budget())
             with step(N_("comparing ports")):
-                kinds = kinds_of(limited, self._roster.senders, self._unusual)
+                kinds = kinds_of(model, self._roster.senders, self._unusual)
             if tracer.traces_arp:
                 named = (*self._roster.on_switch.values(), *self._named.by_arp_rules())
                 kinds = kinds._replace(when_passed=refine(self._roster.all, [*kinds.when_passed, *named]))

@@ -65,7 +65,7 @@ def sender_port_error(cluster: Cluster, plan: TracePlan) -> NotTraceableError:
     problems = check_subjects(model, [Nic.of(source)]).problems if is_current else ()
     for problem in problems:
         if isinstance(problem, Missing):
-            finding = path_finding(problem, problem.verdict, model.namespace)
+            finding = path_finding(problem, problem.packet_effect, model.namespace)
             return NoSenderPortError(finding.title, finding.next_step)
     return missing_port(source.lsp, source.key)
 

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from ko_tui.backend.commands.follow.conntrack import check_conntrack_table
 from ko_tui.backend.commands.follow.evidence import LossEvidence, known_cause
 from ko_tui.backend.commands.follow.kernel_counters import KernelCounter
-from ko_tui.backend.commands.follow.model import MIN_MTU, Leg, cause
+from ko_tui.backend.commands.follow.model import MIN_MTU, Span, cause
 from ko_tui.backend.commands.follow.tunnel import devices, routes
 from ko_tui.backend.commands.follow.tunnel.ends import Tunnel, TunnelEnd
 from ko_tui.backend.commands.follow.tunnel.xfrm import XfrmPolicy, find_policy
@@ -29,53 +29,53 @@ _CHECKSUMS_IPV6 = KernelCounter("protocol", "Udp6InCsumErrors")
 _Checks = Iterator[Finding | None]
 
 
-def explain_tunnel_loss(leg: Leg, evidence: LossEvidence, *, has_enough: bool) -> Finding | None:
+def explain_tunnel_loss(span: Span, evidence: LossEvidence, *, has_enough: bool) -> Finding | None:
     """Return why packets are lost between two tunnel devices; None if they are lost elsewhere.
 
-    Unless the leg ``has_enough`` packets to compare with counters, only the state of the nodes is a cause, or a
+    Unless the span ``has_enough`` packets to compare with counters, only the state of the nodes is a cause, or a
     partial loss in the queues of the sender's NIC.
     """
-    if leg.start.node not in leg.path.tunnel_devices or not leg.start.is_of_tunnel:
+    if span.start.node not in span.path.tunnel_devices or not span.start.is_of_tunnel:
         return None
-    if leg.is_arriving and leg.start.kind == "tunnel_device":  # they have entered Open vSwitch
+    if span.is_arriving and span.start.kind == "tunnel_device":  # they have entered Open vSwitch
         return None
-    if leg.is_arriving:
-        tunnel = Tunnel(leg, evidence, _other_node(leg, is_behind=True), leg.start.node)
+    if span.is_arriving:
+        tunnel = Tunnel(span, evidence, _other_node(span, is_behind=True), span.start.node)
     else:
-        tunnel = Tunnel(leg, evidence, leg.start.node, _other_node(leg, is_behind=False))
-    if leg.start.kind == "tunnel":
-        checks = _in_receiver(tunnel, has_enough) if leg.is_arriving else _in_network(tunnel, has_enough)
+        tunnel = Tunnel(span, evidence, span.start.node, _other_node(span, is_behind=False))
+    if span.start.kind == "tunnel":
+        checks = _in_receiver(tunnel, has_enough) if span.is_arriving else _in_network(tunnel, has_enough)
     else:
         checks = _after_tunnel_device(tunnel, has_enough)
     return next(filter(None, checks), None)
 
 
-def check_tunnel_device(leg: Leg, evidence: LossEvidence, *, has_enough: bool) -> Finding | None:
+def check_tunnel_device(span: Span, evidence: LossEvidence, *, has_enough: bool) -> Finding | None:
     """Return why the tunnel device loses packets that seem to be lost in Open vSwitch."""
-    is_at_switch = leg.is_arriving if leg.start.kind == "tunnel_device" else leg.start.kind != "tunnel"
-    if leg.start.node not in leg.path.tunnel_devices or not is_at_switch:
+    is_at_switch = span.is_arriving if span.start.kind == "tunnel_device" else span.start.kind != "tunnel"
+    if span.start.node not in span.path.tunnel_devices or not is_at_switch:
         return None
-    return next(filter(None, _around_switch(leg, evidence, has_enough)), None)
+    return next(filter(None, _around_switch(span, evidence, has_enough)), None)
 
 
-def _other_node(leg: Leg, *, is_behind: bool) -> str:
+def _other_node(span: Span, *, is_behind: bool) -> str:
     """Return the node that the packets came from, or the one that they go to."""
-    points = leg.path.points
-    if not is_behind and leg.end.node != leg.start.node:
-        return leg.end.node
-    onward = points[leg.start_index :: 1 if is_behind == leg.is_reply else -1]
-    return next((point.node for point in onward if point.node != leg.start.node), "")
+    points = span.path.points
+    if not is_behind and span.end.node != span.start.node:
+        return span.end.node
+    onward = points[span.start_index :: 1 if is_behind == span.is_reply else -1]
+    return next((point.node for point in onward if point.node != span.start.node), "")
 
 
-def _around_switch(leg: Leg, evidence: LossEvidence, has_enough: bool) -> _Checks:
+def _around_switch(span: Span, evidence: LossEvidence, has_enough: bool) -> _Checks:
     """Check the tunnel device where packets pass it unseen: its ingress comes after a capture, its egress before."""
-    plan = leg.path.result.plan
-    tunnel = Tunnel(leg, evidence, leg.start.node, leg.start.node)
+    plan = span.path.result.plan
+    tunnel = Tunnel(span, evidence, span.start.node, span.start.node)
     sender = tunnel.sender
-    if leg.is_arriving and has_enough:
+    if span.is_arriving and has_enough:
         yield devices.check_queues(tunnel, tunnel.receiver, [sender.device_name])
     is_overlay = not (plan.source.vlan or plan.destination.vlan)
-    if leg.end.kind == "tunnel_device" or (is_overlay and leg.end.node != leg.start.node):
+    if span.end.kind == "tunnel_device" or (is_overlay and span.end.node != span.start.node):
         yield devices.check_device_state(tunnel, sender)
         yield devices.check_tunnel_device_mtu(tunnel)
         if has_enough:
@@ -113,7 +113,7 @@ def _in_sender(tunnel: Tunnel, has_enough: bool) -> _Checks:
     yield routes.check_route_mtu(tunnel)
     if unresolved := routes.check_neighbour(tunnel):
         yield routes.check_detour(tunnel) or unresolved
-    if has_enough or tunnel.leg.arrived_sizes:  # a rate limit slows TCP down to a few packets
+    if has_enough or tunnel.span.arrived_sizes:  # a rate limit slows TCP down to a few packets
         yield devices.check_queues(
             tunnel, sender, [tunnel.route.interface] if tunnel.route else sender.seen_nics
         )
@@ -154,11 +154,13 @@ def _check_path_mtu(tunnel: Tunnel) -> Finding | None:
     nodes = {"here": tunnel.sender.node, "there": tunnel.receiver.node}
     small = tunnel.passed_size
     large = tunnel.lost_size
-    if small and min(*tunnel.leg.missing.values(), large) > max(small, MIN_MTU):
-        return known_cause(tunnel.cluster, tunnel.leg.path) or cause("mtu", small=small, large=large, **nodes)
-    if tunnel.leg.arrived_sizes or large + tunnel.overhead <= _ALWAYS_FITS:
+    if small and min(*tunnel.span.missing.values(), large) > max(small, MIN_MTU):
+        return known_cause(tunnel.cluster, tunnel.span.path) or cause(
+            "mtu", small=small, large=large, **nodes
+        )
+    if tunnel.span.arrived_sizes or large + tunnel.overhead <= _ALWAYS_FITS:
         return None
-    status = known_cause(tunnel.cluster, tunnel.leg.path, *nodes.values())
+    status = known_cause(tunnel.cluster, tunnel.span.path, *nodes.values())
     return status or cause("tunnel_large", size=large + tunnel.overhead, port=tunnel.port, **nodes)
 
 
@@ -222,7 +224,7 @@ def _checksum_cause(tunnel: Tunnel) -> Finding:
 def _check_firewall(tunnel: Tunnel, end: TunnelEnd) -> Finding | None:
     if not (tunnel.source and tunnel.receiver.address):
         return None
-    lost = len(tunnel.leg.missing)
+    lost = len(tunnel.span.missing)
     return tunnel.kernels.diagnose_tunnel(end.node, lost, tunnel.packet, is_receiver=end.is_receiver)
 
 
@@ -244,7 +246,7 @@ def _check_xfrm_errors(tunnel: Tunnel) -> Finding | None:
     """Return the IPsec error that the sender or the receiver counted for at least all missing packets."""
     for end, prefix in ((tunnel.sender, "XfrmOut"), (tunnel.receiver, "XfrmIn")):
         for counter, count in tunnel.kernels.growth.of_xfrm(end.node).items():
-            if counter.startswith(prefix) and count >= len(tunnel.leg.missing):
+            if counter.startswith(prefix) and count >= len(tunnel.span.missing):
                 key = "ipsec_no_state" if counter.endswith("NoStates") else "ipsec_error"
                 return cause(key, node=end.node, counter=counter, count=count)
     return None

@@ -78,7 +78,7 @@ def check_queues(tunnel: Tunnel, end: TunnelEnd, names: Collection[str]) -> Find
         if counter.name in _FILTER_QDISCS:
             if finding := _check_filters(tunnel, end, counter.interface):
                 return finding
-        elif not end.is_receiver and (tunnel.leg.arrived_sizes or counter.name not in CONGESTION_QDISCS):
+        elif not end.is_receiver and (tunnel.span.arrived_sizes or counter.name not in CONGESTION_QDISCS):
             return cause("nic_queue", node=end.node, interface=counter.interface, kind=counter.name)
     return None
 

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.commands.follow.evidence import LossEvidence
 from ko_tui.backend.commands.follow.kernel_counters import KernelCounter
-from ko_tui.backend.commands.follow.model import Leg
+from ko_tui.backend.commands.follow.model import Span
 from ko_tui.backend.commands.follow.stacks import switch_output
 from ko_tui.backend.commands.follow.verdicts import Step, fault_in
 from ko_tui.backend.model.facts.chassis import tunnel_addresses
@@ -75,14 +75,14 @@ def parse_devices(text: str) -> dict[str, Device]:
 class TunnelEnd:
     """A node that sends or receives the missing packets."""
 
-    def __init__(self, node: str, leg: Leg, evidence: LossEvidence, *, is_receiver: bool) -> None:
+    def __init__(self, node: str, span: Span, evidence: LossEvidence, *, is_receiver: bool) -> None:
         self.node = node
         self.is_receiver = is_receiver
-        self.device_name = leg.path.tunnel_devices.get(node, "")  # "" if the node was not watched
-        self.seen_nics = leg.path.nics.get((node, is_receiver), [])
+        self.device_name = span.path.tunnel_devices.get(node, "")  # "" if the node was not watched
+        self.seen_nics = span.path.nics.get((node, is_receiver), [])
         self._cluster = evidence.cluster
         self._kernels = evidence.kernels
-        self._lost = len(leg.missing)
+        self._lost = len(span.missing)
 
     @cached_property
     def stack(self) -> Stack:
@@ -139,15 +139,15 @@ class TunnelEnd:
 
 
 class Tunnel:
-    """The tunnel that the missing packets of a leg take."""
+    """The tunnel that the missing packets of a span take."""
 
-    def __init__(self, leg: Leg, evidence: LossEvidence, sender: str, receiver: str) -> None:
-        self.leg = leg
+    def __init__(self, span: Span, evidence: LossEvidence, sender: str, receiver: str) -> None:
+        self.span = span
         self.cluster = evidence.cluster
         self.kernels = evidence.kernels
         self.stacks = evidence.stacks
-        self.sender = TunnelEnd(sender, leg, evidence, is_receiver=False)
-        self.receiver = TunnelEnd(receiver, leg, evidence, is_receiver=True)
+        self.sender = TunnelEnd(sender, span, evidence, is_receiver=False)
+        self.receiver = TunnelEnd(receiver, span, evidence, is_receiver=True)
 
     @property
     def is_geneve(self) -> bool:
@@ -167,7 +167,7 @@ class Tunnel:
     @property
     def source(self) -> str:
         """The source address of the tunnel packets."""
-        return self.leg.path.unknown_tunnel_sources.get(self.receiver.node) or self.sender.address
+        return self.span.path.unknown_tunnel_sources.get(self.receiver.node) or self.sender.address
 
     @property
     def packet(self) -> KernelPacket:
@@ -217,20 +217,20 @@ class Tunnel:
 
         With segmentation offload, a capture shows several TCP segments as one frame above the port's MTU.
         """
-        if self.leg.path.packet.protocol is not Protocol.TCP:
+        if self.span.path.packet.protocol is not Protocol.TCP:
             return 0
-        ports = [point for point in self.leg.path.points if point.node == self.sender.node]
+        ports = [point for point in self.span.path.points if point.node == self.sender.node]
         names = [*(point.interface for point in ports if point.kind in ("pod", "node")), "ovn0"]
         return next((self.sender.devices[name].mtu for name in names if name in self.sender.devices), 0)
 
     @property
     def lost_size(self) -> int:
         """The typical size of the missing packets on the wire, without the tunnel."""
-        size = median_low(self.leg.missing.values())
+        size = median_low(self.span.missing.values())
         return min(size, self.largest_segment or size)
 
     @property
     def passed_size(self) -> int:
         """The largest packet that passed, without the tunnel; 0 if none did. Offloaded frames do not count."""
         limit = self.largest_segment
-        return max((size for size in self.leg.arrived_sizes if not limit or size <= limit), default=0)
+        return max((size for size in self.span.arrived_sizes if not limit or size <= limit), default=0)

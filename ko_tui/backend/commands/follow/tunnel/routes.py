@@ -37,7 +37,7 @@ def check_detour(tunnel: Tunnel) -> Finding | None:
     """Return a finding if no packet passes, and the route avoids the network that both tunnel addresses are in."""
     route = tunnel.route
     device = tunnel.sender.address_device
-    if tunnel.leg.arrived_sizes or not (route and route.hop and device):
+    if tunnel.span.arrived_sizes or not (route and route.hop and device):
         return None
     if route.interface == "ovn0":
         return cause("tunnel_loop", **_facts(tunnel))
@@ -54,7 +54,7 @@ def check_other_device(tunnel: Tunnel) -> Finding | None:
     """
     route = tunnel.route
     device = tunnel.sender.address_device
-    if tunnel.leg.arrived_sizes or not (route and route.hop and device):
+    if tunnel.span.arrived_sizes or not (route and route.hop and device):
         return None
     seen = tunnel.sender.seen_nics
     is_rerouted = bool(seen) and route.interface not in seen  # "ip route get" does not apply packet marks
@@ -62,7 +62,7 @@ def check_other_device(tunnel: Tunnel) -> Finding | None:
     if device.name in (used, "lo"):
         return None
     facts = {"used": used, "interface": device.name, "port": tunnel.port, **_facts(tunnel)}
-    status = known_cause(tunnel.cluster, tunnel.leg.path, tunnel.sender.node, tunnel.receiver.node)
+    status = known_cause(tunnel.cluster, tunnel.span.path, tunnel.sender.node, tunnel.receiver.node)
     return status or cause("tunnel_rerouted" if is_rerouted else "tunnel_other_device", **facts)
 
 
@@ -94,9 +94,9 @@ def check_neighbour_mac(tunnel: Tunnel) -> Finding | None:
     """Return a finding if no packet passes, and they are sent to a MAC address that the receiver does not have."""
     route = tunnel.route
     receiver = tunnel.receiver
-    if tunnel.leg.arrived_sizes or route is None:
+    if tunnel.span.arrived_sizes or route is None:
         return None
-    has_seen_them = receiver.node in tunnel.leg.path.nodes_with_foreign_frames
+    has_seen_them = receiver.node in tunnel.span.path.nodes_with_foreign_frames
     device = receiver.address_device
     if route.hop == receiver.address and device and device.mac:
         mac = _foreign_mac(tunnel, route.interface, is_proven=has_seen_them)

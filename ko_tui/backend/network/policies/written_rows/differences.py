@@ -123,8 +123,8 @@ class NotInForce(PolicyDifference, frozen=True):
     severity = Severity.CRITICAL
     title = N_("{kind} {name} is not in effect for {pods}")
     many = N_("{count} objects of kind {kind} are not in effect for {pods}")
-    effect = N_("Connections that it should block can pass.")
-    effect_of_many = N_("Connections that they should block can pass.")
+    impact = N_("Connections that it should block can pass.")
+    impact_of_many = N_("Connections that they should block can pass.")
     on_connection = N_("{kind} {name} is not in effect: {seen}.")
 
 
@@ -133,8 +133,8 @@ class TooOpen(PolicyDifference, frozen=True):
     severity = Severity.CRITICAL
     title = N_("{kind} {name} is too permissive for {pods}")
     many = N_("{count} objects of kind {kind} are too permissive for {pods}")
-    effect = N_("Connections that it should block can pass.")
-    effect_of_many = N_("Connections that they should block can pass.")
+    impact = N_("Connections that it should block can pass.")
+    impact_of_many = N_("Connections that they should block can pass.")
     may_drop = False
 
 
@@ -143,8 +143,8 @@ class TooClosed(PolicyDifference, frozen=True):
     severity = Severity.CRITICAL
     title = N_("{kind} {name} is too strict for {pods}")
     many = N_("{count} objects of kind {kind} are too strict for {pods}")
-    effect = N_("Connections that it should allow can be blocked.")
-    effect_of_many = N_("Connections that they should allow can be blocked.")
+    impact = N_("Connections that it should allow can be blocked.")
+    impact_of_many = N_("Connections that they should allow can be blocked.")
     may_pass = False
 
 
@@ -153,8 +153,8 @@ class AlteredRules(PolicyDifference, frozen=True):
     severity = Severity.CRITICAL
     title = N_("{kind} {name} has different rules in OVN for {pods}")
     many = N_("{count} objects of kind {kind} have different rules in OVN for {pods}")
-    effect = N_("Connections can be allowed or blocked contrary to its rules.")
-    effect_of_many = N_("Connections can be allowed or blocked contrary to their rules.")
+    impact = N_("Connections can be allowed or blocked contrary to its rules.")
+    impact_of_many = N_("Connections can be allowed or blocked contrary to their rules.")
 
 
 class StaleMember(PolicyDifference, frozen=True):
@@ -162,15 +162,15 @@ class StaleMember(PolicyDifference, frozen=True):
     severity = Severity.CRITICAL
     title = N_("{kind} {name} applies to {pods} that it does not select")
     many = N_("{count} objects of kind {kind} apply to {pods} that they do not select")
-    effect = N_("Its rules block or allow connections that they should not apply to.")
-    effect_of_many = N_("Their rules block or allow connections that they should not apply to.")
+    impact = N_("Its rules block or allow connections that they should not apply to.")
+    impact_of_many = N_("Their rules block or allow connections that they should not apply to.")
 
 
 class NoBasicAcl(PolicyDifference, frozen=True):
     key = "drift.policy_incomplete"
     title = N_("{kind} {name} lacks an ACL for basic traffic of {pods}")
     many = N_("{count} objects of kind {kind} lack an ACL for basic traffic of {pods}")
-    effect = N_("DHCP, neighbour discovery, VRRP or packets to the gateway can be blocked.")
+    impact = N_("DHCP, neighbour discovery, VRRP or packets to the gateway can be blocked.")
     may_drop = False
     may_pass = False
 
@@ -179,7 +179,7 @@ class StaleAddress(PolicyDifference, frozen=True):
     key = "drift.policy_stale_address"
     title = N_("{kind} {name} has a peer address that no pod has")
     many = N_("{count} objects of kind {kind} have a peer address that no pod has")
-    effect = N_("The rule will apply to the next pod that gets this address.")
+    impact = N_("The rule will apply to the next pod that gets this address.")
 
 
 class DenyAllMember(PolicyDifference, frozen=True):
@@ -187,23 +187,23 @@ class DenyAllMember(PolicyDifference, frozen=True):
     severity = Severity.CRITICAL
     title = N_("Pod {name} has no security group, but OVN treats it as a member of one")
     many = N_("{count} pods have no security group, but OVN treats them as members of one")
-    effect = N_("All its connections are blocked.")
-    effect_of_many = N_("All their connections are blocked.")
+    impact = N_("All its connections are blocked.")
+    impact_of_many = N_("All their connections are blocked.")
 
 
 class UnusedSubnetAcls(PolicyDifference, frozen=True):
     key = "drift.subnet_acls_unused"
     title = N_("The ACLs of Subnet {name} in OVN differ from its spec")
     many = N_("The ACLs of {count} subnets in OVN differ from their spec")
-    effect = N_("It has no pods yet. New pods would get the wrong rules.")
-    effect_of_many = N_("They have no pods yet. New pods would get the wrong rules.")
+    impact = N_("It has no pods yet. New pods would get the wrong rules.")
+    impact_of_many = N_("They have no pods yet. New pods would get the wrong rules.")
 
 
 class NodeAcls(PolicyDifference, frozen=True):
     key = "drift.node_acls"
     title = N_("Node {name} lacks an ACL that lets it reach its pods")
     many = N_("{count} nodes lack an ACL that lets them reach their pods")
-    effect = N_(
+    impact = N_(
         "NetworkPolicies also block traffic between pods and their own node, so the kubelet's probes can fail."
     )
     delay = 90.0  # the controller writes them once a minute

@@ -40,6 +40,8 @@ FILTERING_GROUPS = Index(GROUPS, _filtered_ports, ("name", "acls", "ports", "ext
 class AclRows(ObjectRows, frozen=True):
     """Only the ACLs of a Subnet or Node. Their other rows take far longer to compare."""
 
+    object_kinds = ()  # the ObjectRows of an object include them
+
     @property
     def group(self) -> Hashable:
         return self

@@ -71,7 +71,7 @@ def _lacks_all_rules(difference: Difference) -> bool:
     return difference.table == GROUPS or (difference.table == "ACL" and not difference.expected)
 
 
-@TableRow.check_table(GROUPS, "name")
+@TableRow.check_table(GROUPS, "name", owners=())
 def check_deny_all(model: Model, subject: TableRow, row: Row) -> Iterator[Difference]:
     """Yield the pods that have no security group, but are in the port group that drops all their traffic."""
     group = model.row(GROUPS, row["_uuid"]) if row["name"] == DENY_ALL_GROUP else None

@@ -29,8 +29,8 @@ class DeletedPolicy(Difference, frozen=True):
     severity = Severity.CRITICAL
     title = N_("{kind} {name} no longer exists, but still applies to {pods}")
     many = N_("{count} policies no longer exist, but still apply to {pods}")
-    effect = N_("Its rules still block or allow their connections.")
-    effect_of_many = N_("Their rules still block or allow connections.")
+    impact = N_("Its rules still block or allow their connections.")
+    impact_of_many = N_("Their rules still block or allow connections.")
     advice = N_(
         "Restart kube-ovn-controller, which removes the port groups of deleted policies "
         "({interrupts_controller}): kubectl rollout restart -n {namespace} deployment kube-ovn-controller"
@@ -46,7 +46,7 @@ class DeletedPolicyRows(Difference, frozen=True):
     severity = Severity.INFO
     title = N_("OVN still has rows of {kind} {name}, which no longer exists")
     many = N_("OVN still has rows of {count} policies that no longer exist")
-    effect = N_("They do not apply to any pod.")
+    impact = N_("They do not apply to any pod.")
     advice = ""
 
 
@@ -55,7 +55,7 @@ def _by_port_group(kind: str) -> Index[str]:
     return Index(kind, lambda item: ((port_group_of(kind, item.namespace, item.name), item.key),))
 
 
-@TableRow.check_table(GROUPS, "name", "external_ids")
+@TableRow.check_table(GROUPS, "name", "external_ids", owners=())
 def check_port_group(model: Model, subject: TableRow, row: Row) -> Iterator[Difference]:
     """Yield a port group that was made by hand, or whose policy no longer exists."""
     if not row["external_ids"]:
@@ -79,7 +79,7 @@ def check_port_group(model: Model, subject: TableRow, row: Row) -> Iterator[Diff
     )
 
 
-@TableRow.check_table(SETS, "name", "external_ids")
+@TableRow.check_table(SETS, "name", "external_ids", owners=())
 def check_address_set(model: Model, subject: TableRow, row: Row) -> Iterator[Difference]:
     """Yield an address set that was made by hand, or whose policy and port group no longer exist."""
     if not row["external_ids"]:

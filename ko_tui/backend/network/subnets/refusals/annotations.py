@@ -40,7 +40,7 @@ class MissingAttachment(Refusal, frozen=True):
     key = "pod.attachment"
     title = N_("NetworkAttachmentDefinition {name} does not exist")
     evidence = N_("the pod requests this network in a Multus annotation")
-    effect = N_("kube-ovn-controller sets up none of the pod's networks.")
+    impact = N_("kube-ovn-controller sets up none of the pod's networks.")
     advice = N_(
         "Create it, or correct the annotation. A name without a namespace refers to the pod's namespace."
     )

@@ -37,7 +37,7 @@ class SetupFailed(ObjectProblem, ObservedLoss, frozen=True):
     many = N_("The CNI plugin cannot connect {count} pods")
     brief = N_("the CNI plugin fails")
     evidence = "{error}"
-    effect = N_("No network for {pods}.")
+    impact = N_("No network for {pods}.")
     advice = N_("Find the cause and its fix: ko-tui why {name}")
     error: str
     nics: tuple[str, ...]

@@ -70,7 +70,7 @@ class NoPoolInSubnet(Refusal, frozen=True):
 
 class ForeignPool(Refusal, frozen=True):
     title = N_("IPPool {name} belongs to Subnet {holder}, but the pod is in Subnet {subnet}")
-    effect = N_("An address from this pool does not work in the pod's subnet.")
+    impact = N_("An address from this pool does not work in the pod's subnet.")
     advice = N_(
         "Recreate the pod with a pool of {subnet} in its ip_pool annotation, or with {holder} in its "
         "logical_switch annotation ({interrupts_pod})."

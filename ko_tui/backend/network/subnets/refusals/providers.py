@@ -21,9 +21,9 @@ from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.object_subject import ObjectSubject
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import ObjectKey, Problem
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.network.objects.subject import Outlier, needs_network
+from ko_tui.backend.network.objects.subject import ObjectAddresses, needs_network
 from ko_tui.backend.network.subnets.refusals.subject import Refusal, find_named, subnet_names
 from ko_tui.texts.i18n import N_, tr
 
@@ -50,7 +50,7 @@ class NoSubnetOfProvider(Refusal, frozen=True):
 
 
 class BorrowedSubnet(NoSubnetOfProvider, frozen=True):
-    effect = N_("That NIC of {pods} uses the pod's default Subnet {subnet} instead.")
+    impact = N_("That NIC of {pods} uses the pod's default Subnet {subnet} instead.")
     advice = N_(
         "Set spec.provider of the intended Subnet to {provider}, then recreate the pod ({interrupts_pod})."
     )
@@ -123,12 +123,11 @@ def _has_repeated_subnet(pod: Pod) -> bool:
 _WITH_REPEATED_SUBNET = Index("Pod", lambda pod: [(None, pod.key)] if _has_repeated_subnet(pod) else ())
 
 
-@Outlier.search
-def _with_repeated_subnet(model: Model) -> Iterable[Outlier]:
-    return [Outlier.named(Pod, key) for key in model.lookup(_WITH_REPEATED_SUBNET, None)]
+def _with_repeated_subnet(model: Model) -> Iterable[ObjectKey]:
+    return [(Pod.kind, key) for key in model.lookup(_WITH_REPEATED_SUBNET, None)]
 
 
-@Outlier.check_kinds(Pod)
+@ObjectAddresses.check_kinds(Pod, among=_with_repeated_subnet)
 def check_own_subnets(model: Model, subject: ObjectSubject, pod: Pod) -> Iterator[Problem]:
     """Check that no attached NIC has its address from the default subnet by mistake."""
     if needs_network(pod):

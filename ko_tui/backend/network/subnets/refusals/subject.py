@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Hashable, Iterable, Iterator, Sequence
+from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from itertools import count
 from typing import ClassVar, Self
 
@@ -21,7 +21,7 @@ from ko_tui.backend.model.facts.pod_events import awaits_controller, awaits_plug
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import Cost, ObjectKey, Problem
 from ko_tui.backend.network.objects.subject import ObjectProblem
 from ko_tui.ovn.addresses import split_list
 from ko_tui.texts.i18n import N_
@@ -37,9 +37,18 @@ OUT_OF_RANGE = "AddressOutOfRange"
 class PendingPod(ObjectSubject, frozen=True):
     """A pod that should have an address by now."""
 
+    cost = Cost.EXTRA_READS
+    object_kinds = (Pod.kind,)
+
     @classmethod
     def all(cls, model: Model) -> Iterator[Self]:
         return (cls(nic.pod_key, nic.node, Pod.kind) for nic in _overdue_pods(model))
+
+    @classmethod
+    def of_objects(cls, model: Model, keys: Collection[ObjectKey], cost: Cost) -> Iterable[Self]:
+        pods = filter(None, (model.object(Pod, key) for _, key in keys))
+        waiting = (pod for pod in pods if pod.node and (awaits_controller(pod) or awaits_plugin(pod)))
+        return [cls(nic.pod_key, nic.node, Pod.kind) for nic in _overdue(model, waiting)]
 
 
 class Refusal(ObjectProblem, frozen=True):
@@ -47,7 +56,7 @@ class Refusal(ObjectProblem, frozen=True):
 
     errors: ClassVar[tuple[str, ...]] = ("",)
     is_central = True
-    effect = N_("No network for {pods}.")
+    impact = N_("No network for {pods}.")
 
     @property
     def group(self) -> Hashable:

@@ -40,7 +40,7 @@ class MissingSubnet(MissingObject, frozen=True):
 
 class UnusableSubnet(Refusal, frozen=True):
     key = "pod.parent"
-    effect = N_("No pod in this subnet gets a network.")
+    impact = N_("No pod in this subnet gets a network.")
     # For a fixed address, the controller reports the error of the last subnet that it has tried.
     errors: ClassVar[tuple[str, ...]] = ("not found logical switch", "NoSubnet", NO_ADDRESS, OUT_OF_RANGE)
     subnet: str
@@ -80,7 +80,7 @@ class UnhandledSubnet(UnusableSubnet, frozen=True):
 
 class AllPooled(UnusableSubnet, frozen=True):
     title = N_("All free addresses of Subnet {subnet} belong to IPPools")
-    effect = N_("Only a pod that requests one of these pools gets an address: {pools}")
+    impact = N_("Only a pod that requests one of these pools gets an address: {pools}")
     advice = N_("Specify a pool in the pod's ip_pool annotation, or make the pools smaller.")
     errors = (NO_ADDRESS,)
     pools: str

@@ -71,7 +71,7 @@ class VpcRows(RoutingDifference, frozen=True):
     key = "drift.vpc"
     title = N_("OVN is out of sync with Vpc {name}")
     many = N_("OVN is out of sync with {count} Vpcs")
-    effects: ClassVar[Mapping[str, str]] = {
+    impacts: ClassVar[Mapping[str, str]] = {
         "route": N_("Packets for this route take another one, or are dropped."),
         "policy": N_("Packets that match the policy are not allowed, dropped or rerouted as specified."),
         "balancer": N_("OVN does not balance the Services that belong in this load balancer."),
@@ -83,14 +83,14 @@ class VpcRows(RoutingDifference, frozen=True):
 
 class VpcRouter(VpcRows, frozen=True):
     severity = Severity.CRITICAL
-    effect = N_("No traffic is routed between the subnets of the VPC, or out of it.")
+    impact = N_("No traffic is routed between the subnets of the VPC, or out of it.")
 
 
 class SubnetRows(RoutingDifference, frozen=True):
     key = "drift.subnet"
     title = N_("OVN is out of sync with Subnet {name}")
     many = N_("OVN is out of sync with {count} Subnets")
-    effects: ClassVar[Mapping[str, str]] = {
+    impacts: ClassVar[Mapping[str, str]] = {
         "switch": N_("Pods in the subnet have no network."),
         "router_port": N_("Pods in the subnet cannot reach their gateway or other subnets."),
         "localnet": N_("Pods in the subnet cannot reach the physical network."),
@@ -129,14 +129,14 @@ class NodePolicy(RoutingDifference, frozen=True):
     key = "drift.node_policy"
     title = N_("OVN is out of sync with Node {name}")
     many = N_("OVN is out of sync with {count} Nodes")
-    effect = N_("Packets from pods to the node take another path, where they can be translated or dropped.")
+    impact = N_("Packets from pods to the node take another path, where they can be translated or dropped.")
 
 
 class NatRows(RoutingDifference, frozen=True, kw_only=True):
     key = "drift.nat"
     title = N_("{kind} {name} is not in effect")
     many = N_("{count} objects of kind {kind} are not in effect")
-    effects: ClassVar[Mapping[str, str]] = {
+    impacts: ClassVar[Mapping[str, str]] = {
         "OvnFip": N_("Connections to and from the external address fail."),
         "OvnSnatRule": N_("Outgoing packets do not get the external address, so replies can be lost."),
         "OvnDnatRule": N_("Connections to the external address and port fail."),
@@ -148,6 +148,6 @@ class EgressRows(RoutingDifference, frozen=True):
     key = "drift.egress_gateway"
     title = N_("OVN is out of sync with VpcEgressGateway {name}")
     many = N_("OVN is out of sync with {count} VpcEgressGateways")
-    effect = N_(
+    impact = N_(
         "Packets that should leave through the gateway leave with another source address, or are dropped."
     )

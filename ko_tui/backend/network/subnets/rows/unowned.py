@@ -17,7 +17,7 @@ from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.facts.static_routes import LEARNED_ROUTE_ID, POD_GATEWAY_PRIORITY
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Index, Model
-from ko_tui.backend.model.problem import ADDRESS, ObjectKey, Problem, Subject
+from ko_tui.backend.model.problem import ADDRESS, Layer, ObjectKey, Problem, Subject
 from ko_tui.backend.model.releases import always_shares_balancers, is_recorded
 from ko_tui.backend.model.row_subjects import TableRow, row_subject
 from ko_tui.backend.network.difference import Difference, last_change, nbctl_command
@@ -52,9 +52,11 @@ _OWNER_IDS = {EGRESS_GATEWAY_ID: "VpcEgressGateway", "subnet": "Subnet", "node":
 
 class OldRow(Difference, frozen=True):
     key = "drift.old_row"
+    # An altered row is also reported as missing. The advice that restores it must precede the one that removes it.
+    layer = Layer.SIDE_EFFECTS
     title = N_("OVN still has rows that {kind} {name} no longer needs")
     many = N_("OVN still has rows that {count} objects no longer need")
-    effect = N_("They still decide where the matching packets go.")
+    impact = N_("They still decide where the matching packets go.")
     advice = N_("If a row is not wanted, remove it ({interrupts_traffic}). For the first: {command}")
 
 
@@ -62,17 +64,17 @@ class OrphanRow(Difference, frozen=True):
     key = "drift.deleted_owner"
     title = N_("OVN still has rows of {kind} {name}, which does not exist")
     many = N_("OVN still has rows of {count} objects that do not exist")
-    effect = N_("They still decide where the matching packets go.")
+    impact = N_("They still decide where the matching packets go.")
     advice = N_("If a row is not wanted, remove it ({interrupts_traffic}). For the first: {command}")
 
 
 class UnusedOrphan(OrphanRow, frozen=True):
     severity = Severity.INFO
-    effect = N_("They do not drop or reroute any packets.")
+    impact = N_("They do not drop or reroute any packets.")
 
 
 class OrphanInUse(OrphanRow, frozen=True):
-    effect = N_("Ports are still connected to them. Removing the rows would disconnect those ports.")
+    impact = N_("Ports are still connected to them. Removing the rows would disconnect those ports.")
     advice = N_("Create {kind} {name} again, or check what still uses it.")
 
 
@@ -80,7 +82,7 @@ class FormerRouter(Difference, frozen=True, kw_only=True):
     key = "drift.former_router"
     title = N_("Subnet {name} is still attached to router {router}, but its spec.vpc is {vpc}")
     many = N_("{count} Subnets are still attached to the router of another Vpc")
-    effect = N_("Packets that its pods send to the old router do not reach the new VPC.")
+    impact = N_("Packets that its pods send to the old router do not reach the new VPC.")
     advice = N_(
         "Set spec.vpc back to {router}, or remove the old link and recreate each pod ({interrupts_pod}): {command}"
     )
@@ -102,7 +104,7 @@ class ManualRow(Difference, frozen=True):
     severity = Severity.INFO
     title = N_("OVN has a routing or switching row that no object describes")
     many = N_("OVN has {count} routing or switching rows that no object describes")
-    effect = N_(
+    impact = N_(
         "Such rows are created manually or by another program. They apply to the packets that they match."
     )
     advice = N_("Find out whether it is intended: ko-tui nbctl list {table} {uuid}")
@@ -112,7 +114,7 @@ class ManualRow(Difference, frozen=True):
 class ManualDrop(ManualRow, frozen=True):
     severity = Severity.WARNING
     title = N_("A router policy that no object describes drops traffic")
-    effect = N_("The matching connections fail, and no Kubernetes object shows it.")
+    impact = N_("The matching connections fail, and no Kubernetes object shows it.")
     many = title
 
 
