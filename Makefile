@@ -20,15 +20,12 @@ unexport PYTHONDONTWRITEBYTECODE
 # A worker that crashes ends the run: pytest-xdist 3.8 gives its replacement finished files, and then waits forever.
 PYTEST := $(BIN)/python -m pytest --dist loadfile --no-loadscope-reorder --max-worker-restart 0
 
-# The folder of a test decides its target.
-QUICK       := tests/unit
-INTEGRATION := tests/integration
-LAB         := tests/lab
-RELEASE     := tests/release
 # The given folders with ARGS; ARGS alone when it names tests.
 tests = $(if $(filter tests/%,$(ARGS)),,$(1)) $(ARGS)
+# Chooses the cases of large tables; by default, the commit does.
+export KO_TUI_TEST_SEED := $(SEED)
 
-.PHONY: demo test test-sweeps test-integration test-lab test-release test-long mutations test-cluster record record-cases lint format translations bench lab differential faults generated-faults \
+.PHONY: demo test test-ci test-long mutations test-cluster record record-cases lint format translations bench lab differential faults generated-faults \
 	binary plugin docs pictures screenshots snapshot-demo packages clean
 
 # Exit status 1 and 3 are answers ("no" and "unknown"), as is 2 of status ("critical"), and the demo has faults on purpose.
@@ -37,34 +34,18 @@ demo: $(DEMO) $(MO)
 	@$(BIN)/python -m ko_tui --demo $(ARGS); status=$$?; case $$status in 1 | 3$(if $(filter status,$(ARGS)), | 2)) ;; *) exit $$status ;; esac
 
 ## make test: for each edit: parsers, rules, the simulator, the guard, one example of each command and screen; needs no OVN
-## (SWEEPS=1: with make test-sweeps in the same run)
 test: $(STAMP)
-	@$(PYTEST) -n 2 $(call tests,-m "not slow$(if $(SWEEPS),, and not sweep)" $(QUICK))
+	@$(PYTEST) -n 2 $(call tests,tests/unit)
 
-## make test-sweeps: the unit tests that CI runs besides, such as more cases and the replays of recordings
-test-sweeps: $(STAMP)
-	@$(PYTEST) -n 2 $(call tests,-m "not slow and sweep" $(QUICK))
-
-## make test-integration: the API stand-in, terminals, signals, and screens in depth
-test-integration: $(STAMP)
-	@./tests/install-packages --terminal
-	@$(PYTEST) -n 3 $(call tests,-m "not slow" $(INTEGRATION))
-
-# Three workers on two cores, since these tests also wait.
-## make test-lab: real OVN, installed from Debian's packages; needs root; OVN=25.03 or 26.09: on that release
-test-lab: $(STAMP)
+## make test-ci: every test that CI runs; needs root; ARGS=tests/lab/test_status.py: one file; OVN=25.03 or 26.09: on that release
+test-ci: $(STAMP)
 	@./tests/install-packages
-	@$(if $(OVN),./tests/with-ovn $(OVN)) $(PYTEST) -n 3 $(call tests,-m "not slow" $(LAB))
+	@$(if $(OVN),./tests/with-ovn $(OVN)) $(if $(ARGS),$(PYTEST) -n 3 $(ARGS),./tests/run-stages ci build/test-ci $(PYTEST))
 
-## make test-release: the single executable, tests with a lab of their own, and tests marked slow; needs root
-test-release: $(STAMP)
-	@./tests/install-packages
-	@$(if $(ARGS),$(PYTEST) -n 3 $(call tests,$(RELEASE)),./tests/run-release release build/test-release $(PYTEST))
-
-## make test-long: all cases of the largest tables, a second release of OVN, and the kernel datapath; blocks no release
+## make test-long: all cases of the tables that CI samples, other releases of OVN, the kernel datapath, and the real controller
 test-long: $(STAMP)
 	@./tests/install-packages
-	@./tests/run-release long build/test-long $(PYTEST)
+	@./tests/run-stages long build/test-long $(PYTEST)
 
 ## make mutations N=100 SEED=1: change random lines, and list the changes that make test does not catch
 ## (ARGS='--ci --only 7 12': try those on mypy and the other tests of CI)
@@ -81,8 +62,7 @@ test-cluster: $(STAMP)
 ## make record: update the recorded outputs of all commands and the pictures of all screens; then read git diff
 record: $(STAMP)
 	@./tests/install-packages
-	@$(BIN)/python -m pytest -q --snapshot-update tests/unit/outputs tests/unit/journeys tests/unit/network/test_examples.py \
-		tests/unit/snapshot/test_whole_clusters.py::test_the_hops_are_the_recorded_ones tests/integration/screens/test_snapshots.py
+	@$(BIN)/python -m pytest -q --snapshot-update --all-cases=tests -m snapshots tests/unit tests/thorough tests/integration
 
 ## make record-cases CASES=folder ARGS='--only new': record what the real kube-ovn-controller does with cases; needs root
 record-cases: $(STAMP)
@@ -98,7 +78,7 @@ lint: $(STAMP)
 	@$(BIN)/python -m lint.architecture
 	@$(BIN)/python -m lint.style
 	@$(BIN)/python -m lint.limits
-	@$(BIN)/python -m lint.shared_helpers
+	@$(BIN)/python -m lint.tests
 	@$(BIN)/python -m lint.one_cache
 	@$(BIN)/python -m lint.advice
 	@$(BIN)/python -m lint.translations

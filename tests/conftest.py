@@ -12,7 +12,6 @@ import pkgutil
 import shutil
 import signal
 import tempfile
-from collections import Counter
 from collections.abc import Generator, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -31,6 +30,8 @@ if TYPE_CHECKING:
     from tests.support.lab.running import RunningLab
 
 __all__ = ["checked_execs", "crashed_checks", "no_crashed_checks", "only_permitted_execs"]
+
+pytest_plugins = ["tests.support.sampling", "tests.support.watchdog"]
 
 GC_THRESHOLD = (200_000, 10, 10)
 
@@ -93,17 +94,11 @@ def pytest_configure() -> None:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Apply ``sample`` before ``-m`` selects, and mark long tests as slow too. Tests marked ``early`` come first."""
+    """Run the tests marked ``early`` first, and mark those with recorded outputs before ``-m`` selects."""
     items.sort(key=lambda item: not item.get_closest_marker("early"))
-    positions = Counter[str]()
     for item in items:
-        test = item.nodeid.partition("[")[0]
-        for sample in tuple(item.iter_markers("sample")):
-            if positions[test] % sample.kwargs["every"]:
-                item.add_marker(sample.kwargs.get("rest", "slow"))
-        positions[test] += 1
-        if item.get_closest_marker("long"):
-            item.add_marker("slow")
+        if "snapshot" in item.fixturenames:
+            item.add_marker("snapshots")
 
 
 def pytest_sessionstart() -> None:

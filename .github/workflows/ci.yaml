@@ -25,6 +25,8 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+      - name: Install micromamba, for the single executable and a real kube-apiserver
+        uses: mamba-org/setup-micromamba@v2
       - run: .ci/run
 
   nightly:
@@ -40,8 +42,6 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - name: Install micromamba, which builds the single executable
+      - name: Install micromamba, for the single executable and a real kube-apiserver
         uses: mamba-org/setup-micromamba@v2
-      - run: make test-release
       - run: make test-long
-        if: "!cancelled()"

@@ -66,7 +66,6 @@ def install(lab: ApiOnlyLab) -> Iterator[Install]:
 BOTH = [("links\n", "", 0), ("flows\n", "", 0)]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "script",
     [
@@ -98,7 +97,6 @@ def test_each_command_passes_the_guard(lab: ApiOnlyLab, source: LiveSource) -> N
     assert summary(Runner(lab, source).together(LINKS, FLOWS, "echo hello")) == [*BOTH, PolicyRefusal]
 
 
-@pytest.mark.slow
 def test_a_read_that_needs_another_runs_in_the_next_exec(
     lab: ApiOnlyLab, source: LiveSource, install: Install
 ) -> None:

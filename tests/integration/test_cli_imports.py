@@ -49,7 +49,6 @@ def imported(directory: Path, *words: str) -> tuple[int, set[str]]:
     return status, set(modules)
 
 
-@pytest.mark.sample(every=6)
 @pytest.mark.parametrize(
     ("words", "status", "needless"),
     [

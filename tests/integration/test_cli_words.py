@@ -18,7 +18,6 @@ def test_the_screen_does_not_paint_into_a_pipe() -> None:
     )
 
 
-@pytest.mark.sample(every=2)
 @pytest.mark.parametrize("words", ["trace default/client default/server icmp", "status", "config"])
 def test_a_reader_that_has_enough(words: str) -> None:
     """Not 1, which would say that the packet is dropped, and not a word about it."""
@@ -31,7 +30,6 @@ def test_a_reader_that_has_enough(words: str) -> None:
         assert process.wait(30) == 141
 
 
-@pytest.mark.sample(every=2)
 @pytest.mark.parametrize("closed", ["<&-", ">&-", "2>&-", "<&- >&- 2>&-"])
 def test_a_closed_stream_is_no_defect(closed: str) -> None:
     line = shlex.join([*KO_TUI, "--demo", "nb", "status"])

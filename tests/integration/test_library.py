@@ -8,8 +8,6 @@ import sys
 from pathlib import Path
 from textwrap import dedent
 
-import pytest
-
 from ko_tui import ovn
 from tests.support.folders import ROOT
 from tests.support.imports import loaded_by
@@ -28,13 +26,11 @@ def test_the_example_of_the_docs_runs(tmp_path: Path) -> None:
     assert run(example[1], tmp_path).startswith("OVN forwards it to api-6b9f7.prod")
 
 
-@pytest.mark.slow
 def test_the_example_of_a_query_runs(tmp_path: Path) -> None:
     examples = re.findall(r"```python\n(.*?)```", (ROOT / "docs/integrations.md").read_text(), re.DOTALL)
     assert run(examples[1], tmp_path) == "True found default/web-0\n"
 
 
-@pytest.mark.slow
 def test_the_example_of_sets_runs(tmp_path: Path) -> None:
     examples = re.findall(r"```python\n(.*?)```", (ROOT / "docs/integrations.md").read_text(), re.DOTALL)
     assert run(examples[2], tmp_path) == "[range(80, 81)]\n"
@@ -77,7 +73,6 @@ def test_every_name_is_loaded_on_first_use_and_needs_no_other_part(tmp_path: Pat
     }
 
 
-@pytest.mark.slow
 def test_a_single_trace_does_not_import_the_sets() -> None:
     loaded = loaded_by(
         "from ko_tui.cli.entry import main\nmain(['--demo', 'trace', 'default/client', 'default/server', 'tcp', '80'])"

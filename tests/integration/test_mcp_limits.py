@@ -6,7 +6,6 @@ import sys
 from pathlib import Path
 
 import anyio
-import pytest
 from mcp.client.session import ClientSession
 from mcp.client.stdio import StdioServerParameters, stdio_client
 
@@ -56,7 +55,6 @@ main(["--demo", "mcp"])
 """
 
 
-@pytest.mark.slow
 def test_calls_wait_for_a_free_thread(tmp_path: Path) -> None:
     log = tmp_path / "running"
     server = StdioServerParameters(command=sys.executable, args=["-c", COUNTING, str(log)], env=ENVIRONMENT)

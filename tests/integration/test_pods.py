@@ -1,4 +1,4 @@
-"""The tests of ``tests/unit/pods/test_pod_states.py`` that take long."""
+"""The tests of ``tests/thorough/pods/test_pod_states.py`` that take long."""
 
 from __future__ import annotations
 
@@ -14,8 +14,6 @@ from ko_tui.cli.entry import main
 from tests.support.changed_model import NO_NODE, changed_model
 from tests.support.model_session import model
 from tests.support.saved import ON_MODEL
-
-pytestmark = pytest.mark.slow
 
 __all__ = ["model"]
 

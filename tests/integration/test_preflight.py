@@ -44,7 +44,6 @@ def member(request: pytest.FixtureRequest, granted: ApiOnlyLab) -> Iterator[tupl
         yield request.param, source
 
 
-@pytest.mark.slow
 def test_everything_that_is_read_can_be_read(member: tuple[str, LiveSource], granted: ApiOnlyLab) -> None:
     _, source = member
     core = (kinds.PODS, kinds.NODES, kinds.NAMESPACES, kinds.SERVICES, kinds.EVENTS, kinds.DEPLOYMENTS,
@@ -114,7 +113,6 @@ def test_advice_has_the_namespace_of_kube_ovn(
     assert "ko-tui rbac --read-only --kube-ovn-namespace kube-ovn" in capsys.readouterr().out
 
 
-@pytest.mark.slow
 def test_preflight_shows_whether_the_policy_is_enforced(capsys: pytest.CaptureFixture[str]) -> None:
     policy, policy_binding, *roles = rbac_objects("read-only")
     reader = ("--as", "alice", "--as-group", "ko-tui:read-only", "--read-only-strict")

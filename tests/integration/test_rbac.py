@@ -1,17 +1,13 @@
-"""The tests of ``tests/unit/guard/test_rbac.py`` that take long."""
+"""The tests of ``tests/thorough/guard/test_rbac.py`` that take long."""
 
 from __future__ import annotations
 
 import shlex
 
-import pytest
-
 from ko_tui.backend.access.guard.expressions import SEPARATOR
 from ko_tui.backend.access.replicas.row_query import RowQuery, query_argv
 from tests.support.admission import ALLOWED, LIMIT, OTHER, QUERY, READER, REFUSED, as_sent, policies
 from tests.support.lab.api.admission import Admission
-
-pytestmark = pytest.mark.slow
 
 __all__ = ["policies"]
 

@@ -1,4 +1,4 @@
-"""The tests of ``tests/unit/ko/test_restore_journal.py`` that take long."""
+"""The tests of ``tests/thorough/ko/test_restore_journal.py`` that take long."""
 
 from __future__ import annotations
 
@@ -6,7 +6,6 @@ import stat
 import tempfile
 from pathlib import Path
 
-import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -18,8 +17,6 @@ from ko_tui.backend.model.facts.restore_journal import (
     save,
 )
 from tests.support.restore_journals import at, journals
-
-pytestmark = pytest.mark.slow
 
 
 @given(journals)

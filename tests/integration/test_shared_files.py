@@ -7,11 +7,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-import pytest
-
 from ko_tui.widgets.input_history import InputHistory
-
-pytestmark = pytest.mark.slow
 
 PROCESSES, LINES = 4, 25
 HISTORY = """

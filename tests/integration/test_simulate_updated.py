@@ -62,7 +62,7 @@ def order(stage: FlowTable) -> list[str]:
     return [flow.uuid for flow in sorted(stage.all_flows(), key=lambda flow: (flow.rank, flow.uuid))]
 
 
-@pytest.mark.sample(every=6)
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("version", VERSIONS)
 @pytest.mark.parametrize("seed", range(3))
 def test_as_one_made_anew(version: str, seed: int) -> None:
@@ -86,7 +86,6 @@ def test_as_one_made_anew(version: str, seed: int) -> None:
     assert kept, "what nothing touched is not read again"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(4))
 def test_flows_of_equal_priority_stay_in_order(seed: int) -> None:
     """Many flows that all match: which is hit depends on every row of the table."""

@@ -30,7 +30,6 @@ def ends(trace: Trace) -> list[Any]:
     return [(replace(end, stage=None, decided=None), end.stage and end.stage.uuid) for end in trace.outcomes]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("version", VERSIONS)
 def test_the_tree_is_that_of_the_text(version: str) -> None:
     compared = 0

@@ -59,7 +59,6 @@ def test_arguments_arrive_as_they_are(source: LiveSource) -> None:
     assert done.stdout.decode().split("|")[:-1] == words[1:]
 
 
-@pytest.mark.slow
 def test_tens_of_megabytes_out(source: LiveSource) -> None:
     """The sum of what left the program is the sum of what came, in one piece and by callback."""
     script = (
@@ -80,7 +79,6 @@ def test_tens_of_megabytes_out(source: LiveSource) -> None:
     assert digest.hexdigest() == done.stderr.decode().split()[0]
 
 
-@pytest.mark.slow
 def test_tens_of_megabytes_in_and_back(source: LiveSource) -> None:
     """More than any buffer holds, both ways at once: reading must go on while writing."""
     blob = os.urandom(30 * MB)
@@ -132,7 +130,6 @@ def test_a_container_that_does_not_run(lab: ApiOnlyLab, source: LiveSource, refu
         source.exec(PodRef("default", "completed"), ["true"])
 
 
-@pytest.mark.sample(every=4)
 @pytest.mark.parametrize(
     ("code", "kind"), [(401, UnauthorizedError), (403, ForbiddenError), (404, ContainerNotFoundError), (410, Exception),
                        (500, ApiUnavailableError), (503, ApiUnavailableError), (429, ApiUnavailableError)]
@@ -212,7 +209,6 @@ def test_a_frozen_program_meets_its_deadline(lab: ApiOnlyLab, source: LiveSource
         source.exec(CLIENT, ["sleep", "60"], timeout=0.5)
 
 
-@pytest.mark.slow
 def test_a_peer_that_falls_silent_is_noticed(lab: ApiOnlyLab) -> None:
     lab.faults.add("silent_peer", after=10)
     with (
@@ -223,7 +219,6 @@ def test_a_peer_that_falls_silent_is_noticed(lab: ApiOnlyLab) -> None:
     assert "No data from" in str(caught.value) and caught.value.stdout == b"0123456789"
 
 
-@pytest.mark.slow
 def test_a_quiet_command_is_left_alone_while_the_peer_answers(lab: ApiOnlyLab) -> None:
     with opened(lab, timing=ExecTiming(ping=0.05, silence=2.0)) as source:
         done = source.exec(CLIENT, ["sh", "-c", "sleep 3; echo late"])
@@ -258,7 +253,6 @@ def test_more_output_than_allowed(source: LiveSource) -> None:
     assert sum(map(len, got)) == MB
 
 
-@pytest.mark.slow
 def test_an_error_of_the_caller_closes_the_stream(lab: ApiOnlyLab, source: LiveSource) -> None:
     def fail(part: bytes) -> None:
         raise ZeroDivisionError
@@ -301,7 +295,6 @@ def ended(lab: ApiOnlyLab) -> None:
     (Path(lab.directory) / "pods" / "default" / "client" / "pid").unlink()
 
 
-@pytest.mark.slow
 def test_cancel_returns_at_once_and_ends_the_remote_process(lab: ApiOnlyLab, source: LiveSource) -> None:
     cancel = Cancel()
     got: list[bytes] = []
@@ -380,7 +373,6 @@ def test_close_ends_everything_under_way(lab: ApiOnlyLab) -> None:
 # -- many at once -------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.slow
 def test_more_than_a_pod_should_run_wait(lab: ApiOnlyLab, source: LiveSource) -> None:
     directory = Path(lab.directory) / "pods" / "default" / "client"
     directory.mkdir(parents=True, exist_ok=True)
@@ -402,7 +394,6 @@ def test_more_than_a_pod_should_run_wait(lab: ApiOnlyLab, source: LiveSource) ->
     assert len(counts) == 3 * SHORT_PER_POD and max(counts) == SHORT_PER_POD
 
 
-@pytest.mark.slow
 def test_one_dead_pod_does_not_keep_the_others_waiting(lab: ApiOnlyLab, source: LiveSource) -> None:
     lab.faults.add("freeze_program", pod="default/client$")
     late: list[ExecError] = []
@@ -456,7 +447,6 @@ def test_an_exec_renews_its_token_once(lab: ApiOnlyLab) -> None:
         assert source.exec(CLIENT, ["echo", "x"]).stdout == b"x\n"
 
 
-@pytest.mark.slow
 def test_every_descriptor_is_given_back(source: LiveSource) -> None:
     def count() -> int:
         return len(list(Path("/proc/self/fd").iterdir()))
@@ -478,7 +468,7 @@ def no_process_left(lab: ApiOnlyLab) -> Iterator[None]:
     assert pid is None or not Path(f"/proc/{pid}").exists()
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("how", [signal.SIGHUP, signal.SIGTERM, signal.SIGKILL])
 def test_when_ko_tui_dies_the_remote_process_ends(lab: ApiOnlyLab, how: signal.Signals) -> None:
     """A terminal that goes away, or worse: the socket goes with the process, and the stream with the socket."""
@@ -500,7 +490,6 @@ def test_when_ko_tui_dies_the_remote_process_ends(lab: ApiOnlyLab, how: signal.S
     ended(lab)
 
 
-@pytest.mark.slow
 def test_a_silent_stream_leaves_no_process(lab: ApiOnlyLab, source: LiveSource) -> None:
     """Its output is not read any more, and it ignores SIGTERM, as the tools of OVN do then."""
     words = ["sh", "-c", "trap '' TERM; echo $$ > pid; exec yes"]
@@ -509,7 +498,6 @@ def test_a_silent_stream_leaves_no_process(lab: ApiOnlyLab, source: LiveSource) 
     ended(lab)
 
 
-@pytest.mark.slow
 def test_many_pods_of_which_some_never_answer(lab: ApiOnlyLab, source: LiveSource) -> None:
     """Those that answer are done while the silent ones still wait: these are let go only when all others have come."""
     listed = [p for p in source.list(PODS).items if p.status["phase"] == "Running"]

@@ -114,7 +114,6 @@ def test_logs(lab: ApiOnlyLab, source: LiveSource) -> None:
 # -- pages ---------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.slow
 def test_an_expired_page_starts_the_list_again(many: ApiOnlyLab) -> None:
     many.faults.add("expired_continue", times=1)
     seen: list[Sequence[KubeObject]] = []
@@ -124,7 +123,6 @@ def test_an_expired_page_starts_the_list_again(many: ApiOnlyLab) -> None:
     assert len(seen) == 102 and not seen[1]  # one page more than needed, and the word that it began again
 
 
-@pytest.mark.slow
 def test_a_list_that_keeps_expiring_is_an_error(many: ApiOnlyLab) -> None:
     with (
         many.faults.active("expired_continue") as fault,

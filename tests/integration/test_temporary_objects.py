@@ -195,7 +195,6 @@ def killed(own_api: ApiOnlyLab) -> list[str]:
     return names
 
 
-@pytest.mark.slow
 def test_a_killed_run_is_told_of_and_removed(
     own_api: ApiOnlyLab, killed: list[str], capsys: pytest.CaptureFixture[str], state: Path
 ) -> None:
@@ -218,7 +217,6 @@ def test_a_killed_run_is_told_of_and_removed(
     assert "killed" not in capsys.readouterr().err
 
 
-@pytest.mark.slow
 def test_another_machine_finds_it_by_its_label(
     own_api: ApiOnlyLab,
     killed: list[str],
@@ -240,7 +238,6 @@ def test_another_machine_finds_it_by_its_label(
     assert ours(own_api) == []
 
 
-@pytest.mark.slow
 def test_a_journal_of_what_somebody_else_has_removed_is_forgotten(
     own_api: ApiOnlyLab, session: Cluster, killed: list[str], state: Path
 ) -> None:
@@ -250,7 +247,7 @@ def test_a_journal_of_what_somebody_else_has_removed_is_forgotten(
     assert find_leftovers(session) == [] and list(state.iterdir()) == []
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(("answer", "left"), [(b"remove\n", 0), (b"\n", 2)])
 def test_removal_is_offered_on_a_terminal(
     own_api: ApiOnlyLab, killed: list[str], answer: bytes, left: int
@@ -274,7 +271,6 @@ def test_busy_ones_are_removed_on_demand(
     assert ours(own_api) == []
 
 
-@pytest.mark.slow
 def test_a_journal_of_another_cluster_is_not_ours_to_remove(
     own_api: ApiOnlyLab, killed: list[str], state: Path
 ) -> None:

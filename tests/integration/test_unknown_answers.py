@@ -64,7 +64,7 @@ def lab() -> Iterator[ApiOnlyLab]:
         yield found
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("fault", FAULTS)
 def test_nothing_is_claimed(
     lab: ApiOnlyLab, line: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, fault: str

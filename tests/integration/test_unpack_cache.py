@@ -61,7 +61,7 @@ DAMAGE: dict[str, Callable[[Path], object]] = {
 }
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.sample(cases=4)
 @pytest.mark.parametrize("damage", DAMAGE)
 def test_a_damaged_copy_is_replaced(program: Path, unpacked: Path, damage: str) -> None:
     DAMAGE[damage](unpacked)

@@ -1,4 +1,4 @@
-"""The tests of ``tests/unit/why/test_pod_network.py`` that take long."""
+"""The tests of ``tests/thorough/why/test_pod_network.py`` that take long."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from ko_tui.cli.entry import main
 from tests.support.saved import MODEL_COMMAND, ON_MODEL
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=5)
 @pytest.mark.parametrize(
     ("pod", "status", "text"),
     [

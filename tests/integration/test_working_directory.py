@@ -35,7 +35,7 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize("start", [("-m", "ko_tui"), SCRIPT], ids=["module", "script"])
 @pytest.mark.parametrize("prefix", ["", ":", ".:"])
 def test_a_command(folder: Path, start: tuple[str, ...], prefix: str) -> None:
@@ -45,7 +45,7 @@ def test_a_command(folder: Path, start: tuple[str, ...], prefix: str) -> None:
     assert "web-0" in done.stdout
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("prefix", ["", ":"])
 def test_a_tool_call(folder: Path, prefix: str) -> None:
     environment = {"PYTHONPATH": f"{prefix}{PACKAGE.parent}"}
@@ -62,7 +62,6 @@ def test_a_tool_call(folder: Path, prefix: str) -> None:
     assert "web-0" in answer
 
 
-@pytest.mark.slow
 def test_a_copy_in_the_working_directory_imports_only_itself(
     folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

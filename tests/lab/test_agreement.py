@@ -83,8 +83,7 @@ def with_stale_flows(lab: Lab) -> Iterator[None]:
         lab.start_controller(WORKER)
 
 
-@pytest.mark.sample(every=4, rest="long")
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("fault", "words", "key"),
     [
@@ -133,7 +132,6 @@ def without_dns_servers(lab: Lab) -> Iterator[None]:
         ip("route", "replace", "default", "via", "10.16.0.1")
 
 
-@pytest.mark.slow
 def test_different_faults_of_both_dns_pods_are_an_outage(running_lab: RunningLab, line: CommandLine) -> None:
     commands = (
         ("status",),
@@ -152,7 +150,6 @@ def test_different_faults_of_both_dns_pods_are_an_outage(running_lab: RunningLab
     assert trace["verdict"] == "stops"
 
 
-@pytest.mark.slow
 def test_pods_that_come_and_go_between_two_reads_have_no_problem(running_lab: RunningLab) -> None:
     options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin")
     leaving = BrokenPod(running_lab, "leaving")

@@ -23,7 +23,7 @@ from tests.support.lab.kube_ovn.programs import has_controller
 from tests.support.lab.topology import subnet
 from tests.support.recordings import FlatRow, Tables, flat_rows, object_key, rows_only_in
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = pytest.mark.lab
 
 Controller = tuple[ControllerLab, Shape, Tables]
 

@@ -55,7 +55,6 @@ def retraced(session: Cluster) -> Set[str] | None:
     return traced.retraced if traced.all_traced_at == before.all_traced_at else None
 
 
-@pytest.mark.slow
 def test_a_pod_comes_restarts_and_goes(running_lab: RunningLab, session: Cluster) -> None:
     current_traces(session, None)
     pod = BrokenPod(running_lab, "added")
@@ -75,8 +74,7 @@ def test_a_pod_comes_restarts_and_goes(running_lab: RunningLab, session: Cluster
     assert retraced(session) == {pod.key}
 
 
-@pytest.mark.slow
-@pytest.mark.sample(every=3, rest="long")
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("change", "undo", "expected"),
     [
@@ -130,7 +128,6 @@ def test_rows(
     assert retraced(session) == expected
 
 
-@pytest.mark.slow
 def test_a_pod_behind_a_drop_of_its_whole_group_has_no_tick(
     running_lab: RunningLab, session: Cluster
 ) -> None:
@@ -151,7 +148,7 @@ def test_a_pod_behind_a_drop_of_its_whole_group_has_no_tick(
     )
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("source", ["10.16.0.11", "198.51.100.9"])
 def test_the_first_port_of_a_group_brings_its_acls(
     source: str, running_lab: RunningLab, session: Cluster, monkeypatch: pytest.MonkeyPatch
@@ -173,7 +170,7 @@ def test_the_first_port_of_a_group_brings_its_acls(
     assert [item.kind for item in survey.cells()["default/web-1"].cells["policy"].policies] == ["ACL"]
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("name", ["prod/db-0", "~^svc/"])
 def test_unread_endpoints_give_no_verdict(running_lab: RunningLab, session: Cluster, name: str) -> None:
     running_lab.faults.add("http_status", path="endpointslices", code=500)
@@ -183,7 +180,6 @@ def test_unread_endpoints_give_no_verdict(running_lab: RunningLab, session: Clus
         running_lab.faults.clear()
 
 
-@pytest.mark.slow
 def test_an_unbound_port_counts_once_the_checks_have_found_it(
     running_lab: RunningLab, session: Cluster
 ) -> None:
@@ -201,7 +197,6 @@ def test_an_unbound_port_counts_once_the_checks_have_found_it(
         nbctl("--wait=hv", "set", "Logical_Switch_Port", "server.default", f"options={options}")
 
 
-@pytest.mark.slow
 def test_traces_are_not_shown_while_they_are_being_confirmed(
     session: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -33,7 +33,7 @@ from tests.support.lab_connections import (
 )
 from tests.support.round_trip import json_hops
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = pytest.mark.lab
 NODE_PORT, OUTSIDE = "172.18.0.3 tcp 30080", "198.51.100.7 tcp 7070"
 BLOCK_ARP = """nb: acl-add ovn-default from-lport 1000 'inport == "server.default" && arp' drop"""
 STATELESS = "nb: acl-add ovn-default to-lport 1500 'udp.src == 53' allow-stateless"
@@ -181,7 +181,7 @@ def lab() -> Iterator[RunningLab]:
         yield running
 
 
-@pytest.mark.sample(every=4, rest="long")
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("target", [POD, DNS, WEB, NODE_PORT, "fd00:10:16::d tcp 8080"])
 def test_working_connection_is_delivered_within_30_execs(lab: RunningLab, target: str) -> None:
     assert connects(lab, target, attempts=20)
@@ -192,7 +192,7 @@ def test_working_connection_is_delivered_within_30_execs(lab: RunningLab, target
     assert sum(request.path.endswith("/exec") for request in lab.audit[before:]) <= 30
 
 
-@pytest.mark.sample(every=4, rest="long")
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.reason)
 def test_loss_is_named_and_its_advice_runs(lab: RunningLab, case: Case) -> None:
     with changed(lab, case.change, case.undo):
@@ -233,6 +233,7 @@ def test_nftables_of_a_pod_are_read_if_the_image_has_nft(lab: RunningLab) -> Non
         assert run_json(lab, "trace", CLIENT, *POD.split()).document["reason"] == "kernel.firewall"
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(("port", "status"), [(8080, 1), (22, 0)])
 def test_nftables_of_a_node_are_read_in_kube_proxy(lab: RunningLab, port: int, status: int) -> None:
     table = f"table inet own {{ chain c {{ type filter hook forward priority 0; tcp dport {port} drop; }}; }}"
@@ -246,6 +247,7 @@ def test_nftables_of_a_node_are_read_in_kube_proxy(lab: RunningLab, port: int, s
     assert in_kube_proxy == (0 if HAS_PODS_OF_1_17 else 1)
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("position", "port", "status", "names"),
     [(1, 15001, 1, "listens on TCP 15001"), (1, 7070, 3, "local proxy"), (0, 15001, 3, "--uid-owner")],
@@ -265,12 +267,14 @@ def test_sidecar_is_known_by_its_user(
     assert (answer.status, names in answer.explanation) == (status, True), answer.explanation
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("option", ["--ovn-only", "--read-only-strict"])
 def test_ovn_alone_allows_a_closed_port(lab: RunningLab, option: str) -> None:
     answer = run_json(lab, "trace", CLIENT, SERVER, "tcp", "81", option)
     assert (answer.status, answer.document["outcome"], json_hops(answer.document)) == (0, "allowed", [])
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(("change", "target"), [(BLOCK_ARP, POD), (STATELESS, DNS)], ids=["arp", "reply"])
 def test_commands_on_the_databases_see_the_whole_exchange(lab: RunningLab, change: str, target: str) -> None:
     with changed(lab, change, UNDO_ACLS):
@@ -300,6 +304,7 @@ async def test_screen_selects_the_row_that_loses_the_packet(lab: RunningLab) -> 
         await driven.until(lambda: "ss -lntup" in driven.text(), "the advice")
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("client", "nic"),
     [(CLIENT, SERVER), ("default/multi@net1", "default/multi-peer@net1.default.ovn")],
@@ -339,6 +344,7 @@ def test_paused_controller_explains_its_stale_flow(lab: RunningLab) -> None:
     assert answer.document["next_steps"][0].endswith("debug/resume")
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("server", "outcome"),
     [("10.16.0.222", "not_checked"), ("198.51.100.7", "allowed"), ("10.96.0.10", "allowed")],

@@ -16,7 +16,7 @@ from ko_tui.ovn.ovsdb.file import loads
 from tests.lab.command_line import CommandLine
 from tests.support.lab.running import RunningLab
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = pytest.mark.lab
 RULE = ("ovn-default", "to-lport", "1501", "ip4.dst == 192.0.2.77")
 
 

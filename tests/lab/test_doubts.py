@@ -20,7 +20,7 @@ from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NODES
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = pytest.mark.lab
 
 POD = "default/server"
 TO = ("default/web-1", "tcp", "8080")

@@ -15,7 +15,7 @@ from ko_tui.backend.paths.connection.round_trip import follow_connections
 from ko_tui.backend.paths.trace.request import parse_line
 from tests.support.lab.running import RunningLab
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = pytest.mark.lab
 OPTIONS = ("bcast_arp_nd_req_flood", "bcast_arp_req_flood")
 CONNECTIONS = {
     "203.0.113.1 203.0.113.10 icmp": "203.0.113.10",
@@ -26,6 +26,7 @@ CONNECTIONS = {
 }
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("floods", ["false", "true"])
 def test_real_requests(running_lab: RunningLab, floods: str) -> None:
     lab = running_lab.cluster

@@ -98,7 +98,6 @@ def test_100_packets_raise_the_flows_on_their_path_and_no_rival(session: Cluster
     assert traffic.packets == packets(last, drop.uuid), "a shared counter is summed once"
 
 
-@pytest.mark.slow
 def test_trace_and_drops_name_both_policies(
     session: Cluster, running_lab: RunningLab, line: CommandLine
 ) -> None:
@@ -112,7 +111,6 @@ def test_trace_and_drops_name_both_policies(
     assert "role=client" in with_object
 
 
-@pytest.mark.slow
 def test_flows_that_ovn_did_not_create_are_marked(session: Cluster, lab_cluster: Lab) -> None:
     name = "kube-ovn-worker"
     node = lab_cluster.node_place(name)

@@ -305,8 +305,7 @@ FAULTS = (
 )  # fmt: skip
 
 
-@pytest.mark.sample(every=4, rest="long")
-@pytest.mark.sample(every=24)
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("fault", FAULTS, ids=lambda fault: fault.made.__name__)
 def test_the_fault_is_located(running_lab: RunningLab, session: Cluster, fault: Fault) -> None:
     with fault.made(running_lab):
@@ -314,7 +313,7 @@ def test_the_fault_is_located(running_lab: RunningLab, session: Cluster, fault: 
     assert fault.said in said
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     "packet", ["default/client default/web-0 tcp 8080", "default/client fd00:10:16::c udp 53"]
 )
@@ -340,7 +339,6 @@ def test_probes_of_five_minutes_have_different_ports() -> None:
     assert firsts[0] >= 32768 and firsts[-1] + ENOUGH <= 61000
 
 
-@pytest.mark.slow
 def test_a_switch_that_does_not_respond(
     session: Cluster, running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -355,7 +353,6 @@ def test_a_switch_that_does_not_respond(
     assert "30 of 30 packets" in said and "ovs-vswitchd on kube-ovn-worker2 does not respond" in said
 
 
-@pytest.mark.slow
 def test_a_node_where_no_command_may_run(session: Cluster, running_lab: RunningLab) -> None:
     pod = session.ovs("kube-ovn-worker2").name
     with running_lab.faults.active("http_status", path=f"{pod}/exec", code=403, message="No exec there"):
@@ -365,7 +362,6 @@ def test_a_node_where_no_command_may_run(session: Cluster, running_lab: RunningL
     assert "kube-ovn-worker2 was not watched: No exec there" in text((way,))
 
 
-@pytest.mark.slow
 def test_a_capture_that_does_not_start_is_no_loss(
     session: Cluster, running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -378,21 +374,19 @@ def test_a_capture_that_does_not_start_is_no_loss(
     assert "kube-ovn-worker2 was not watched: tcpdump did not respond" in text((way,))
 
 
-@pytest.mark.slow
 def test_a_closed_port_is_refused(running_lab: RunningLab, line: CommandLine) -> None:
     words = ("--probe", "--yes", "default/client", "default/client", "default/server", "tcp", "8099")
     said = line(running_lab, "--allow-write", "follow", *words)
     assert said.status == 1 and "default/server receives the packets and refuses the connection." in said.out
 
 
-@pytest.mark.slow
 def test_each_endpoint_of_a_service_is_followed(session: Cluster, running_lab: RunningLab) -> None:
     ways = probe(session, "default/server svc/default/web tcp 80")
     assert {way.points[-1].name for way in ways} <= {"default/client", "default/web-0", "default/web-1"}
     assert all(way.loss is None and way.requests[-1] for way in ways), text(ways)
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("late", [0.0, 1.2], ids=["at once", "late"])
 def test_packets_of_the_pod_itself(session: Cluster, running_lab: RunningLab, late: float) -> None:
     """A busy cluster may pass on late what a capture has seen: that is no loss."""
@@ -411,7 +405,7 @@ def test_packets_of_the_pod_itself(session: Cluster, running_lab: RunningLab, la
     assert way.replies[0] and all(seen == way.replies[0] for seen in way.replies)
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("known", [True, False], ids=["known", "unknown"])
 def test_packets_from_outside(session: Cluster, running_lab: RunningLab, known: bool) -> None:
     """Until the gateway knows the MAC address of the next hop, OVN keeps a few replies and drops the others."""
@@ -451,7 +445,6 @@ def test_packets_from_outside(session: Cluster, running_lab: RunningLab, known: 
         follow(session, result, probe=True)
 
 
-@pytest.mark.slow
 def test_on_the_command_line(running_lab: RunningLab, line: CommandLine) -> None:
     quiet = line(running_lab, "follow", "--for", "1", "vpc2/tenant-a", "vpc2/tenant-b", "tcp", "80")
     assert quiet.status == 3 and "No packets from vpc2/tenant-a to vpc2/tenant-b" in quiet.out
@@ -459,7 +452,6 @@ def test_on_the_command_line(running_lab: RunningLab, line: CommandLine) -> None
     assert refused.status == 2 and "--allow-write" in refused.err
 
 
-@pytest.mark.slow
 async def test_on_the_trace_screen(
     running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -482,7 +474,6 @@ async def test_on_the_trace_screen(
         assert app.screen is screen and "Delivered: connected in" in driven.text()
 
 
-@pytest.mark.slow
 def test_ctrl_c_ends_it_with_what_was_counted(running_lab: RunningLab, line: CommandLine) -> None:
     """A second one ends it at once, while a slow API server holds up the end of the captures."""
     for slow in (False, True):
@@ -510,7 +501,7 @@ BY_SERVICE = "default/server svc/default/web tcp 80"
 DIRECTLY = "default/server default/web-1 tcp 8080"
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(("followed", "other"), [(BY_SERVICE, DIRECTLY), (DIRECTLY, BY_SERVICE)])
 def test_another_way_to_the_same_server_is_not_counted(
     running_lab: RunningLab, session: Cluster, followed: str, other: str

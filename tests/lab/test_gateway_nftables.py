@@ -68,7 +68,7 @@ def add_services(network: Network, family: str, address: dict[str, str]) -> None
     network.change("sysctl net.ipv6.ip_nonlocal_bind=1", "server")
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("family", ["ip", "ip6"])
 def test_the_source_is_that_of_real_packets(network: Network, family: str) -> None:
     address = {name: both[family == "ip6"] for name, both in ADDRESSES.items()}
@@ -87,7 +87,6 @@ def test_the_source_is_that_of_real_packets(network: Network, family: str) -> No
     assert outcome(network.predict(Flow("client", address["tproxy"]), "")) == "unread"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("change", "keys"),
     [

@@ -11,7 +11,7 @@ from tests.support.generated_faults.large_services import LargeServicesLab
 from tests.support.generated_faults.scenarios import SCENARIOS, generate
 from tests.support.generated_faults.states import judge, judge_why_and_status
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = pytest.mark.lab
 SEED = 1
 STATES = list(enumerate((*SCENARIOS, *["any-layer"] * 12)))
 
@@ -22,7 +22,7 @@ def lab() -> Iterator[LargeServicesLab]:
         yield running
 
 
-@pytest.mark.sample(every=4, rest="long")
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(("number", "scenario"), STATES)
 def test_verdict_is_not_false(lab: LargeServicesLab, number: int, scenario: str) -> None:
     for result in judge(lab, generate(SEED, number, scenario), probe=number < len(SCENARIOS)):
@@ -31,7 +31,7 @@ def test_verdict_is_not_false(lab: LargeServicesLab, number: int, scenario: str)
         assert result.claim.outcome, str(result)
 
 
-@pytest.mark.sample(every=4, rest="long")
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("number", range(4))
 def test_why_and_status_are_not_false(lab: LargeServicesLab, number: int) -> None:
     for result in judge_why_and_status(lab, generate(SEED, number, "dns")):

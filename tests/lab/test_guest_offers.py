@@ -15,11 +15,7 @@ from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.prerequisites import needs_programs
 
-pytestmark = [
-    pytest.mark.lab,
-    pytest.mark.slow,
-    needs_programs("busybox"),
-]
+pytestmark = [pytest.mark.lab, needs_programs("busybox")]
 
 USUAL = {
     "lease_time": "3600",
@@ -67,7 +63,7 @@ def steps(lab: RunningLab, line: CommandLine, key: str) -> list[dict[str, Any]]:
     return [check["facts"] for check in checks if check["key"] == key]
 
 
-@pytest.mark.sample(every=4, rest="long")
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     "options",
     [

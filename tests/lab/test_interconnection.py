@@ -10,7 +10,7 @@ from tests.support.lab.other_zone import OtherZone
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import WORKER
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = pytest.mark.lab
 
 SERVER = "10.16.0.11"
 NODE = f"node/{WORKER}"

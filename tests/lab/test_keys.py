@@ -46,7 +46,6 @@ def test_a_pre_shared_key_is_not_shown(with_keys: RunningLab, line: CommandLine)
         assert "***" in shown and "hunter" not in shown, read
 
 
-@pytest.mark.slow
 def test_a_pre_shared_key_is_not_saved(with_keys: RunningLab, line: CommandLine, tmp_path: Path) -> None:
     file = tmp_path / "cluster.kosnap"
     line(with_keys, "snapshot", "save", str(file))

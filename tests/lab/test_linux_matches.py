@@ -145,7 +145,7 @@ def counters(network: Network, iptables: str) -> Counter[str]:
     return counted
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("iptables", ["iptables-nft", "ip6tables-nft", "iptables-legacy"])
 def test_conditions_count_the_same_packets(iptables: str, monkeypatch: pytest.MonkeyPatch) -> None:
     family = 6 if "6" in iptables else 4

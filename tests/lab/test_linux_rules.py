@@ -184,7 +184,7 @@ def assert_agrees(network: Network, flow: Flow) -> str:
     return predicted
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(cases=17)
 @pytest.mark.parametrize(("flow", "change"), WORKS + FAILS, ids=range(len(WORKS + FAILS)))
 def test_result_is_that_of_a_real_connection(flow: Flow, change: str) -> None:
     with linux_network() as network:
@@ -199,7 +199,7 @@ def test_random_drop_loses_a_part(flow: Flow, change: str) -> None:
         assert outcome(network.predict(flow)) == "partly"
 
 
-@pytest.mark.sample(every=4)
+@pytest.mark.sample(cases=10)
 @pytest.mark.parametrize(("flow", "change", "named"), UNREAD, ids=[case[2] for case in UNREAD])
 def test_what_is_not_listed_is_unread(flow: Flow, change: str, named: str) -> None:
     with linux_network() as network:
@@ -209,7 +209,7 @@ def test_what_is_not_listed_is_unread(flow: Flow, change: str, named: str) -> No
     assert re.search(named, next(step.text for step in record.hops if step.effect is Effect.NOT_READ))
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("name", USUAL_NODES)
 def test_usual_node_is_read_to_the_end(name: str) -> None:
     families = ((NODE, POD, "172.18.0.1", "10.96.1.10"), (NODE6, POD6, "fc00:18::1", "fd00:10:96::110"))
@@ -241,7 +241,7 @@ def test_a_node_lists_only_the_chains_of_the_packet() -> None:
     assert not [run for run in network.runs if run.tool.endswith("-save") or "KUBE-SEP-0" in run.stdout]
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(
     ("change", "expected"),
     [
@@ -271,7 +271,6 @@ def test_single_chains_give_the_result_of_whole_tables(change: str, expected: st
         assert outcome(by_chains) in (expected, "unread" if "nft " in change else expected)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("flushed", ["", "KUBE-SERVICES", "OVN-POSTROUTING"])
 def test_the_check_of_a_node_reads_all_chains_only_to_prove_a_fault(flushed: str) -> None:
     with linux_network() as network:

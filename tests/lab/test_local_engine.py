@@ -46,7 +46,6 @@ def test_contents_are_fetched_again_only_when_something_was_written(
         running_lab.cluster.nbctl("remove", "Logical_Switch", "ovn-default", "other_config", "vlan-passthru")
 
 
-@pytest.mark.slow
 def test_a_session_that_stays_gets_what_is_written_and_nothing_else(running_lab: RunningLab) -> None:
     """A trace sees each change, and the contents are fetched once."""
     options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin", is_long_lived=True)

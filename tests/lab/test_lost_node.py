@@ -45,7 +45,6 @@ def test_one_sender_that_cannot_be_resolved_does_not_end_the_others(
     assert found["default/multi-peer"]["reason"] == "path_unread"  # on the same node
 
 
-@pytest.mark.slow
 def test_a_snapshot_says_that_a_node_is_not_in_it(
     running_lab: RunningLab, line: CommandLine, tmp_path: Path
 ) -> None:
@@ -60,7 +59,6 @@ def test_a_snapshot_says_that_a_node_is_not_in_it(
     assert done.status == 3 and f"Open vSwitch of {pod.fields['spec.nodeName']}" in done.err + done.out
 
 
-@pytest.mark.slow
 def test_a_pod_on_a_lost_node_is_not_called_connected(running_lab: RunningLab, line: CommandLine) -> None:
     """The kubelet of a dead node reports neither its own state nor that of its pods."""
 

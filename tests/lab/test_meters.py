@@ -34,7 +34,6 @@ def flow(lab_cluster: Lab) -> Iterator[str]:
     lab_cluster.nbctl("--wait=hv", "qos-del", *rule)
 
 
-@pytest.mark.slow
 def test_the_drops_rise_only_during_traffic(running_lab: RunningLab, flow: str) -> None:
     options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin")
 

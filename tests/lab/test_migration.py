@@ -12,7 +12,7 @@ from tests.support.lab.migration import ADDRESS, FLOATING_IP, MigratingVm
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import CONTROL, WORKER, node
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = pytest.mark.lab
 
 OUTSIDE = "203.0.113.1"
 CLIENT = "default/client"

@@ -16,7 +16,7 @@ pytestmark = pytest.mark.lab
 BALANCER = ("dhcp-net", "cluster-tcp-loadbalancer")
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("option", ["", "backend=10.16.0.10:8080"])
 def test_an_untranslated_packet_reaches_no_endpoint(running_lab: RunningLab, option: str) -> None:
     """It is delivered to the physical network, still with the address of the Service."""

@@ -28,7 +28,7 @@ from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.stored_flows import stored_flows
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = pytest.mark.lab
 LINE = "default/client default/server icmp"
 WORDS = {
     "nb": ("ovn-nbctl", ["nbctl", "--bare", "--columns=name", "list", "Logical_Router"], "ovn-cluster"),
@@ -79,6 +79,7 @@ def moving(changed_lab: RunningLab) -> Iterator[Moving]:
     changed_lab.faults.clear()
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("database", ["nb", "sb"])
 def test_a_tool_follows_and_says_nothing_of_the_way(moving: Moving, database: DatabaseName) -> None:
     tool, words, shown = WORDS[database]

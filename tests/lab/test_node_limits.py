@@ -74,7 +74,6 @@ def session(running_lab: RunningLab) -> Iterator[CountingSession]:
     session.close()
 
 
-@pytest.mark.slow
 def test_reach_queries_the_receiving_node_and_marks_the_other_nodes(session: CountingSession) -> None:
     request = TraceRequest("everybody", "default/server")
     home = next(end.node for end in session.inventory().endpoints if end.key == "default/server")
@@ -94,7 +93,6 @@ def test_reach_queries_the_receiving_node_and_marks_the_other_nodes(session: Cou
             assert (result.works, result.reason) == (full.works, full.reason)
 
 
-@pytest.mark.slow
 def test_reach_reads_whole_kinds_and_probes_a_gateway_once(
     session: CountingSession, running_lab: RunningLab
 ) -> None:
@@ -109,7 +107,6 @@ def test_reach_reads_whole_kinds_and_probes_a_gateway_once(
     assert not [run.argv for run in session.runs if "query" in run.argv]
 
 
-@pytest.mark.slow
 def test_status_of_three_nodes_takes_at_most_45_execs() -> None:
     """It has a lab of its own, since other tests move the leaders and change the state that status reads."""
     with RunningLab() as lab, closing(CountingSession(lab)) as session:
@@ -202,7 +199,6 @@ def server_detached(lab: RunningLab) -> Iterator[None]:
         lab.cluster.nbctl("--wait=hv", "sync")
 
 
-@pytest.mark.slow
 def test_a_bound_port_without_an_interface_gets_no_tick(
     session: CountingSession, running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -231,7 +227,6 @@ def test_an_interface_that_is_newer_than_the_cache_is_not_lost(
     assert not result.problems and [problem.key for problem in result.passing] == ["port.interface_lost"]
 
 
-@pytest.mark.slow
 def test_a_pod_gets_a_tick_only_if_its_inside_was_read(
     session: CountingSession, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -242,7 +237,6 @@ def test_a_pod_gets_a_tick_only_if_its_inside_was_read(
     assert result.ok and "good" not in [state_piece(row.state)[1] for row in result.pods]
 
 
-@pytest.mark.slow
 def test_reach_reads_no_fact_twice(session: CountingSession) -> None:
     Why("default/server", ("icmp",)).run(session)
     assert not [run.argv for run in session.runs if "query" in run.argv]

@@ -32,7 +32,7 @@ from tests.support.lab.topology import NAMESPACE, NODES
 from tests.support.stored_flows import stored_flows
 
 __all__ = ["own_files"]
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = pytest.mark.lab
 SURVIVOR = 1
 SCHEMA = {"nb": "OVN_Northbound", "sb": "OVN_Southbound"}
 

@@ -14,7 +14,7 @@ from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import GATEWAY_NODE
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = pytest.mark.lab
 POD, PORT, GATEWAY = "default/server", "server.default", "10.16.0.1"
 ROUTER_PORT = "ovn-cluster-ovn-default"
 NO_DNS = "ovn-default from-lport 3100 'udp.dst == 53'"
@@ -62,7 +62,7 @@ FAULTS = {
 }
 
 
-@pytest.mark.sample(every=4, rest="long")
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("fault", FAULTS)
 def test_a_pod_whose_ping_fails_has_a_problem_everywhere(
     running_lab: RunningLab, line: CommandLine, fault: str
@@ -148,6 +148,7 @@ def test_too_many_pods_are_not_read_and_are_counted(
     assert fault.hits <= 2 * 12, "the ends of each node's sample and of its repetition, for two commands"
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("acl", "exit_status", "count"), [(NO_DNS, 2, "failed"), (NO_FIRST_DNS, 2, "partly")]
 )

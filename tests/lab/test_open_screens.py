@@ -28,7 +28,6 @@ def watched(running_lab: RunningLab) -> Iterator[Watched]:
         session.close()
 
 
-@pytest.mark.slow
 def test_pods(watched: Watched) -> None:
     session, words = watched
     assert "default/underlay" in read_states(session)

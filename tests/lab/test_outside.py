@@ -65,7 +65,7 @@ def traced(session: Cluster, packet: str) -> Connection:
     return trace_request(session, parse_line(packet))
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.sample(cases=2)
 @pytest.mark.parametrize(
     ("packet", "port"),
     [
@@ -209,7 +209,6 @@ def _commands(own: str) -> str:
     )
 
 
-@pytest.mark.slow
 def test_a_trace_goes_on_through_the_gateway(lab_cluster: Lab, session: Cluster, gateway: str) -> None:
     assert lab_cluster.ping("vpc2/tenant-a", OUTSIDE)
     result = traced(session, f"vpc2/tenant-a {OUTSIDE} icmp")
@@ -219,7 +218,7 @@ def test_a_trace_goes_on_through_the_gateway(lab_cluster: Lab, session: Cluster,
     assert " 1 connections" not in result.explained.headline
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("line", [f"vpc2/tenant-a {OUTSIDE} icmp", f"{OUTSIDE} {EIP} tcp 8022"])
 def test_the_kernel_of_the_gateway_is_read(running_lab: RunningLab, gateway: str, line: str) -> None:
     with inside(NETNS / running_lab.cluster.netns("vpc2/tenant-b"), lambda: socket.create_server(("", 8080))):
@@ -232,12 +231,10 @@ def test_the_kernel_of_the_gateway_is_read(running_lab: RunningLab, gateway: str
     assert document["reason"] == "kernel.firewall"
 
 
-@pytest.mark.slow
 def test_a_port_without_a_dnat_rule_fails(running_lab: RunningLab, gateway: str) -> None:
     assert run_json(running_lab, "trace", OUTSIDE, EIP, "tcp", "82").document["outcome"] == "fails"
 
 
-@pytest.mark.slow
 def test_a_missing_rule_is_named(lab_cluster: Lab, session: Cluster, gateway: str) -> None:
     enter = ("ip", "netns", "exec", gateway, *NAT.split())
     run(*enter, "-D", *SNAT.split())
@@ -253,7 +250,6 @@ def test_a_missing_rule_is_named(lab_cluster: Lab, session: Cluster, gateway: st
     assert lost == {"vpc2/tenant-a", "vpc2/tenant-b"}
 
 
-@pytest.mark.slow
 def test_a_gateway_without_a_route(session: Cluster, gateway: str) -> None:
     run("ip", "-n", gateway, "route", "del", "default")
     result = traced(session, "vpc2/tenant-a 192.0.2.7 icmp")
@@ -338,7 +334,6 @@ def test_several_backends(
     assert other.explained.trace.outputs == ["tenant-b.vpc2"] and not other.plan.warnings
 
 
-@pytest.mark.slow
 def test_an_eip_from_inside(
     lab_cluster: Lab, session: Cluster, gateway: str, servers: dict[str, socket.socket]
 ) -> None:
@@ -380,7 +375,7 @@ def writing(running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyP
     opened.close()
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("place", "change", "why"),
     [
@@ -434,7 +429,6 @@ def egress(running_lab: RunningLab) -> Iterator[str]:
         run("ip", "-n", outside, "addr", "del", f"{OUTSIDE6}/64", "dev", "eth0")
 
 
-@pytest.mark.slow
 def test_ipv6_through_an_egress_gateway(lab_cluster: Lab, session: Cluster, egress: str) -> None:
     def headline() -> str:
         session.refresh()

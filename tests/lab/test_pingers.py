@@ -21,7 +21,7 @@ from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import WORKER
 from tests.support.moved_clock import MovedClock
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = pytest.mark.lab
 Refresh = Callable[[], dict[str, Finding]]
 PING = ("default/server", "default/web-1", "icmp")
 SET = "ovs-vsctl set Open_vSwitch . external_ids:"

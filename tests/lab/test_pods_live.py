@@ -5,8 +5,6 @@ from __future__ import annotations
 import asyncio
 import threading
 
-import pytest
-
 from ko_tui.backend.access.source import PODS
 from ko_tui.screens.pods.updates import InventoryChanged
 from tests.integration.screens.conftest import own_files
@@ -22,7 +20,6 @@ def every_pod_listed(lab: ApiOnlyLab) -> int:
     return sum(a.verb == "list" and a.path.endswith("/pods") and "Selector" not in a.query for a in lab.audit)
 
 
-@pytest.mark.slow
 async def test_pods_come_change_and_go_without_asking_again(own_api: ApiOnlyLab) -> None:
     async with pods_screen(own_api) as (driven, source, screen):
         lists = every_pod_listed(own_api)
@@ -42,7 +39,6 @@ async def test_pods_come_change_and_go_without_asking_again(own_api: ApiOnlyLab)
         assert driven.heard(InventoryChanged)
 
 
-@pytest.mark.slow
 async def test_a_filter_holds_for_what_comes(own_api: ApiOnlyLab) -> None:
     async with pods_screen(own_api) as (driven, source, screen):
         await driven.press("slash")
@@ -63,7 +59,6 @@ async def test_a_new_pod_can_be_traced_from_at_once(own_api: ApiOnlyLab) -> None
         assert "default/newborn" in {e.key for e in session.inventory().endpoints}
 
 
-@pytest.mark.slow
 async def test_history_that_is_gone_is_mended_by_a_list(own_api: ApiOnlyLab) -> None:
     async with pods_screen(own_api) as (driven, source, screen):
         own_api.faults.add("gone_watch", path="/pods", after=0, times=1)
@@ -76,7 +71,6 @@ async def test_history_that_is_gone_is_mended_by_a_list(own_api: ApiOnlyLab) -> 
         assert screen.updates.live
 
 
-@pytest.mark.slow
 async def test_a_lost_connection_is_a_banner_and_nothing_goes_blank(own_api: ApiOnlyLab) -> None:
     async with pods_screen(own_api) as (driven, source, screen):
         count = screen.table.count
@@ -102,7 +96,6 @@ async def test_who_may_not_watch_is_told_and_keeps_the_list(own_api: ApiOnlyLab)
         assert fault.hits and list(screen.updates.unwatched) == ["nodes"]
 
 
-@pytest.mark.slow
 async def test_asking_again_does_not_end_the_news(own_api: ApiOnlyLab) -> None:
     async with pods_screen(own_api) as (driven, source, screen):
         for fresh in (False, True):

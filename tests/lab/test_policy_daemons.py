@@ -196,7 +196,6 @@ def here(words: tuple[str, ...]) -> bool:
     return not any(absent in word for word in words for absent in ABSENT)
 
 
-@pytest.mark.slow
 def test_every_allowed_line_leaves_everything_as_it_was(daemons: Daemons) -> None:
     lines = [words for words in allowed() if here(words)]
     assert len(lines) > 250
@@ -234,7 +233,6 @@ def test_what_the_lists_leave_out_is_seen_when_it_runs(daemons: Daemons) -> None
 WORDS = sorted({w for words in allowed() if here(words) for w in words[1:]} | {"evil", "br-int", "--", "x"})
 
 
-@pytest.mark.slow
 @settings(max_examples=60, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(
     words=st.sampled_from([w for w in allowed() if here(w)]),

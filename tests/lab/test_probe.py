@@ -31,7 +31,7 @@ from tests.support.lab_connections import (
 )
 from tests.support.round_trip import json_hops
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = pytest.mark.lab
 STATUS = {"delivered": 0, "allowed": 0, "blocked": 1, "fails": 1, "not_checked": 3}
 FAR_NODE = "kube-ovn-control-plane"
 
@@ -55,7 +55,7 @@ def udp_server(lab: RunningLab, port: int) -> socket.socket:
     return server
 
 
-@pytest.mark.sample(every=4, rest="long")
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("target", "read", "tried"),
     [
@@ -111,7 +111,7 @@ def test_rule_that_is_not_understood_is_named_by_its_counter(lab: RunningLab) ->
 FIRST_PACKETS = "-m connbytes --connbytes 0:9 --connbytes-dir both --connbytes-mode packets"
 
 
-@pytest.mark.sample(every=4, rest="long")
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("place", "target", "rule", "named"),
     [
@@ -151,6 +151,7 @@ def test_probe_that_cannot_run_leaves_the_outcome(lab: RunningLab) -> None:
     assert "probe.not_run" in [finding["key"] for finding in unprobed["findings"]]
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(("pod", "chain"), [(CLIENT, "OUTPUT"), (SERVER, "PREROUTING")])
 def test_connection_to_a_sidecar_proves_no_delivery(lab: RunningLab, pod: str, chain: str) -> None:
     change = f"{pod}: iptables -t nat -A {chain} -p tcp --dport 81 -j REDIRECT --to-ports 7070"
@@ -233,16 +234,19 @@ def test_unused_address_that_a_node_translates_to_is_not_a_second_address(lab: R
     assert (answer["outcome"], answer["reason"]) == ("fails", "unowned_address")
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("address", ["172.18.0.3", "100.64.0.3"])
 def test_address_of_a_node_is_that_node_as_the_source(lab: RunningLab, address: str) -> None:
     assert trace(lab, f"{POD} --probe", address)["outcome"] == "delivered"
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("target", ["vpc2/tenant-b tcp 7070 --probe", "default/web-1 tcp 81 --ovs"])
 def test_further_evidence_does_not_hide_a_certain_failure(lab: RunningLab, target: str) -> None:
     assert trace(lab, target, "default/client")["outcome"] == "fails"
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(("target", "error"), [("DROP", "ETIME"), ("REJECT --reject-with tcp-reset", "")])
 def test_loss_after_the_syn_fails(lab: RunningLab, target: str, error: str) -> None:
     change = f"{SERVER}: iptables -A INPUT -p tcp -m conntrack --ctstate ESTABLISHED -j {target}"

@@ -21,7 +21,7 @@ from tests.support.lab.sockets import NETNS, inside
 from tests.support.lab.topology import pod
 from tests.support.lab_connections import CLIENT, SERVER, changed, outcome_apart_from_wire
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = pytest.mark.lab
 NAME_SERVER = pod(SERVER).ips[0]
 PEERS = (pod("default/web-0"), pod("default/web-1"))
 RECORDS = {  # by the first label
@@ -68,7 +68,7 @@ def lab() -> Iterator[RunningLab]:
             server.shutdown()
 
 
-@pytest.mark.sample(every=4, rest="long")
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("target", "outcome"),
     [
@@ -88,6 +88,7 @@ def test_name_is_looked_up_once_in_the_pod(lab: RunningLab, target: str, outcome
     assert (answer.get("outcome"), len(queries)) == (outcome, 1), answer["headline"]
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("options", [(), ("--probe",)])
 @pytest.mark.parametrize("peer", [each.key for each in PEERS])
 def test_each_endpoint_of_a_headless_service_counts(

@@ -68,7 +68,6 @@ def agent(running_lab: RunningLab, member: Cluster) -> Iterator[PodRef]:
     member.forget()
 
 
-@pytest.mark.slow
 def test_the_node_agent_runs_our_reads_and_no_other_command(
     running_lab: RunningLab, member: Cluster, agent: PodRef, tmp_path: Path
 ) -> None:
@@ -93,7 +92,6 @@ def test_the_node_agent_runs_our_reads_and_no_other_command(
         member.source.exec(agent, ("ip", "xfrm", "policy"), stdin=b"x", timeout=10)
 
 
-@pytest.mark.slow
 def test_reading_works_and_stays_within_the_admission_policy(
     running_lab: RunningLab, member: Cluster, tmp_path: Path
 ) -> None:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import hashlib
 import json
 import random
-import shutil
 import subprocess
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -30,18 +29,23 @@ from ko_tui.backend.access.source import NAMESPACES, ContainerNotFoundError, For
 from ko_tui.cli.entry import main
 from tests.integration.source_lab import CLIENT, opened
 from tests.support.admission import LIMIT
+from tests.support.folders import ROOT
 from tests.support.lab.handle import TOKENS, ApiOnlyLab
 from tests.support.lab.places import until
 from tests.support.lab.real.server import VARIABLE, RealServer, assets
+from tests.support.prerequisites import needs_kubectl
 
-pytestmark = pytest.mark.skipif(
-    not (assets() and shutil.which("kubectl")), reason=f"needs {VARIABLE} and kubectl"
-)
+ASSETS = assets() or ROOT / ".venv/api-server/bin"  # see tests/install-packages
+
+pytestmark = [
+    needs_kubectl,
+    pytest.mark.skipif(not ASSETS.exists(), reason=f"needs micromamba, or {VARIABLE}"),
+]
 
 
 class RealApiLab(ApiOnlyLab):
     def _server(self) -> RealServer:
-        return RealServer(self.directory / "api", assets(), self.runtime, dict(TOKENS))
+        return RealServer(self.directory / "api", ASSETS, self.runtime, dict(TOKENS))
 
     def start(self) -> None:
         self.server.prepare()

@@ -40,7 +40,6 @@ def replay(file: Path, **options: Any) -> Any:
         return TraceQuery((key.client, key.target, key.protocol), **options).run(saved)
 
 
-@pytest.mark.slow
 def test_the_rule_of_a_firewall_is_saved_and_redacted(
     running_lab: RunningLab, line: CommandLine, tmp_path: Path
 ) -> None:
@@ -64,7 +63,6 @@ def test_the_rule_of_a_firewall_is_saved_and_redacted(
         assert private in all_text(plain) and private not in all_text(redacted)
 
 
-@pytest.mark.slow
 async def test_the_trace_screen_saves_its_probe_and_counts(
     changed_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -32,7 +32,6 @@ def test_all_rows_match_their_objects(running_lab: RunningLab) -> None:
     assert all_differences(result) == [] and not result.unread and not result.crashes
 
 
-@pytest.mark.slow
 def test_status_finds_deleted_rows(running_lab: RunningLab, line: CommandLine) -> None:
     route = f"lr-policy-del ovn-cluster 30000 'ip6.dst == {node(CONTROL).ip6}'"
     acl = "acl-del np1.prod to-lport 2001 icmp6"

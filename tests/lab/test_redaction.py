@@ -12,7 +12,7 @@ from tests.lab.command_line import CommandLine
 from tests.support.lab.running import RunningLab
 from tests.support.redaction import PLANTED, all_text, leaks, verdicts
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = pytest.mark.lab
 
 
 def plant_words(lab: RunningLab, word: str) -> None:
@@ -28,7 +28,8 @@ def plant_words(lab: RunningLab, word: str) -> None:
     ).check_returncode()
 
 
-@pytest.mark.parametrize("cache", ["warm", pytest.param("cold", marks=pytest.mark.slow)])
+@pytest.mark.sample(cases=1)
+@pytest.mark.parametrize("cache", ["warm", "cold"])
 def test_no_private_word_stays_and_the_verdicts_do(
     cache: str,
     changed_lab: RunningLab,

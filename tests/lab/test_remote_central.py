@@ -62,7 +62,6 @@ def contexts(running_lab: RunningLab) -> Iterator[Path]:
         yield file
 
 
-@pytest.mark.slow
 def test_status_asks_both_clusters(contexts: Path, capsys: pytest.CaptureFixture[str]) -> None:
     cluster = ["--kubeconfig", str(contexts), "--context", "tenant"]
     assert main([*cluster, "nbctl", "show"]) != 0
@@ -74,7 +73,6 @@ def test_status_asks_both_clusters(contexts: Path, capsys: pytest.CaptureFixture
     assert "ovn-central" in [one["name"] for one in health["components"]] and len(health["endpoints"]) == 3
 
 
-@pytest.mark.slow
 def test_the_configuration_names_the_other_cluster(
     contexts: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -192,7 +192,6 @@ class OneByOne(Executor):
         return future
 
 
-@pytest.mark.slow
 @pytest.mark.lab
 @needs_stand_in
 def test_between_the_commands_of_a_trace(running_lab: RunningLab, tmp_path: Path) -> None:
@@ -232,7 +231,6 @@ def test_a_plugin_that_gives_none_says_why_and_the_session_lives_on(
         assert source.list(NODES).items and source.exec(CLIENT, ["true"]).exit_code == 0
 
 
-@pytest.mark.slow
 async def test_the_pods_screen_goes_on(own_api: ApiOnlyLab, issuer: Issuer) -> None:
     async with pods_screen(own_api, issuer.config, "x") as (driven, _, screen):
         with opened(own_api) as other:
@@ -244,7 +242,6 @@ async def test_the_pods_screen_goes_on(own_api: ApiOnlyLab, issuer: Issuer) -> N
             assert issuer.runs == 2 and not screen.updates.unwatched and "stopped" not in driven.text()
 
 
-@pytest.mark.slow
 async def test_the_pods_screen_says_that_the_login_has_ended(own_api: ApiOnlyLab, issuer: Issuer) -> None:
     """What was listed stays in sight with its age; r after a new login brings the news back."""
     async with pods_screen(own_api, issuer.config, "x") as (driven, _, screen):

@@ -33,7 +33,7 @@ from tests.support.lab.round_trips import PATIENT
 from tests.support.lab.running import RunningLab
 from tests.support.replicas import Program, control, program
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = pytest.mark.lab
 MOMENT = 0.001  # a maximum age that has passed at each poll
 
 
@@ -86,7 +86,8 @@ def random_commands(dice: random.Random) -> list[str]:
     )
 
 
-@pytest.mark.parametrize("rounds", [2, pytest.param(30, marks=pytest.mark.slow)])
+@pytest.mark.sample(cases=1)
+@pytest.mark.parametrize("rounds", [2, pytest.param(30, marks=pytest.mark.long)])
 def test_the_copy_equals_a_backup_after_random_changes(lab: RunningLab, rounds: int) -> None:
     dice = random.Random(rounds)
     lab.cluster.nbctl("ls-add", "dice", "--", "pg-add", "dice")
@@ -216,7 +217,8 @@ def test_a_new_leader_needs_no_download(lab: RunningLab) -> None:
         assert run.mark() == "moved" and run.sent()["gzip"] == 1
 
 
-@pytest.mark.parametrize("fault", ["killed", pytest.param("frozen", marks=pytest.mark.slow)])
+@pytest.mark.sample(cases=1)
+@pytest.mark.parametrize("fault", ["killed", "frozen"])
 def test_a_stopped_follower_is_not_used(lab: RunningLab, fault: str) -> None:
     cluster = lab.cluster
     timing = SessionTiming() if fault == "frozen" else PATIENT

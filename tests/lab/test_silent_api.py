@@ -17,8 +17,6 @@ from tests.lab.command_line import CommandLine
 from tests.support.lab.handle import ApiOnlyLab
 from tests.support.lab.places import until
 
-pytestmark = pytest.mark.slow
-
 __all__ = ["own_files"]
 
 

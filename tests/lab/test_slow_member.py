@@ -14,7 +14,6 @@ from tests.support.lab.running import RunningLab
 pytestmark = pytest.mark.lab
 
 
-@pytest.mark.slow
 def test_a_slow_leader(running_lab: RunningLab) -> None:
     with opened(running_lab) as source:
         session = Cluster(source)

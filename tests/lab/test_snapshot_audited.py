@@ -31,7 +31,6 @@ def commands(lab: RunningLab) -> int:
     return sum(len(split_batch(argv[4:])) or 1 for argv in sent)  # after timeout(1)
 
 
-@pytest.mark.slow
 def test_every_command_is_in_the_audit_log(
     running_lab: RunningLab, line: CommandLine, tmp_path: Path
 ) -> None:
@@ -45,7 +44,6 @@ def test_every_command_is_in_the_audit_log(
         assert any(words in argv for argv in ran), words
 
 
-@pytest.mark.slow
 def test_the_guard_is_asked(running_lab: RunningLab, tmp_path: Path) -> None:
     """What it refuses is not run, and the snapshot says that it lacks it."""
     written: list[tuple[CommandRun, bool]] = []

@@ -12,7 +12,7 @@ from tests.support.generated_faults.states import run_json
 from tests.support.lab.running import RunningLab
 from tests.support.lab_connections import CLIENT, NODE, WEB, changed, connects, outcome_apart_from_wire
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = pytest.mark.lab
 ADDRESS = WEB.split()[0]
 
 
@@ -25,6 +25,7 @@ def lab() -> Iterator[RunningLab]:
         yield running
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("options", [(), ("--ovs",)], ids=str)
 def test_kube_proxy_serves_it(lab: RunningLab, options: tuple[str, ...]) -> None:
     assert connects(lab, WEB, attempts=20)

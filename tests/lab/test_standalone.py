@@ -16,7 +16,7 @@ from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NAMESPACE, NODES
 from tests.support.replicas import control, program
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = pytest.mark.lab
 
 
 @pytest.fixture(scope="module")
@@ -45,6 +45,7 @@ def pods(lab: RunningLab) -> list[Any]:
     return [p for p in found if p.labels.get("app") == "ovn-central"]
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("database", ["nb", "sb"])
 def test_status_and_backup(database: str, single: RunningLab, line: CommandLine, tmp_path: Path) -> None:
     done = line(single, database, "status", "--json")

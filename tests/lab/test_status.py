@@ -82,7 +82,6 @@ def keys(health: Health) -> set[str]:
     return {finding.key for finding in health.findings}
 
 
-@pytest.mark.slow
 def test_a_well_cluster_is_well_in_strict_mode(running_lab: RunningLab) -> None:
     options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin", mode="strict")
     session = open_session(options)
@@ -112,7 +111,6 @@ def test_a_well_cluster(running_lab: RunningLab) -> None:
     }
 
 
-@pytest.mark.slow
 @needs_kubectl
 def test_the_commands_that_were_run_can_be_run_by_hand(running_lab: RunningLab) -> None:
     """One of a kind is: they differ by pod and database alone."""
@@ -130,7 +128,6 @@ def test_the_commands_that_were_run_can_be_run_by_hand(running_lab: RunningLab) 
         assert done.returncode == 0 and done.stdout, f"{line}\n{done.stderr}"
 
 
-@pytest.mark.slow
 def test_the_command_line(running_lab: RunningLab, capsys: pytest.CaptureFixture[str]) -> None:
     base = ["status", "--kubeconfig", str(running_lab.kubeconfig), "--context", "admin"]
     assert main([*base, "--json"]) == 2
@@ -142,7 +139,6 @@ def test_the_command_line(running_lab: RunningLab, capsys: pytest.CaptureFixture
         assert main(base) == 3
 
 
-@pytest.mark.slow
 def test_who_may_not_exec_learns_nothing_bad(
     running_lab: RunningLab, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -159,7 +155,7 @@ def test_who_may_not_exec_learns_nothing_bad(
 DIALS = "error dialing backend: dial tcp 172.18.0.2:10250: connect: connection refused"
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("asked", "status"),
     [("8hq4z", 1), ("2kx7p", 1), ("nobody", 3)],
@@ -182,7 +178,6 @@ def test_pods_that_cannot_be_asked_are_not_called_dead(
     assert "restore" not in finding.next_step and health.exit_code == status
 
 
-@pytest.mark.slow
 def test_a_proxy_that_cuts_every_stream_is_no_dead_database(running_lab: RunningLab) -> None:
     with running_lab.faults.active("cut_stream"):
         session = opened(running_lab)
@@ -208,7 +203,6 @@ def test_a_namespace_without_kube_ovn_is_unknown(
     assert "in namespace 'nosuch'" in capsys.readouterr().err
 
 
-@pytest.mark.slow
 def test_a_dead_member(broken: RunningLab) -> None:
     victim = next(i for i in range(3) if broken.cluster.role(i, "sb") == "follower")
     broken.cluster.kill_raft_member(victim, "sb")
@@ -220,7 +214,6 @@ def test_a_dead_member(broken: RunningLab) -> None:
     health_when(broken, lambda h: not keys(h))
 
 
-@pytest.mark.slow
 def test_a_stuck_member(broken: RunningLab) -> None:
     """It runs and says nothing: its own time limit shows that."""
     victim = next(i for i in range(3) if broken.cluster.role(i, "nb") == "follower")
@@ -236,7 +229,6 @@ def test_a_stuck_member(broken: RunningLab) -> None:
     health_when(broken, lambda h: not keys(h))
 
 
-@pytest.mark.slow
 def test_no_quorum(broken: RunningLab, capsys: pytest.CaptureFixture[str]) -> None:
     """Of both databases, as when two nodes are lost: one cause, told once."""
     victims = [(index, database) for index in (0, 1) for database in ("nb", "sb")]
@@ -255,7 +247,6 @@ def test_no_quorum(broken: RunningLab, capsys: pytest.CaptureFixture[str]) -> No
     health_when(broken, lambda h: not keys(h))
 
 
-@pytest.mark.slow
 def test_northd_paused_and_gone(broken: RunningLab, tmp_path: Path) -> None:
     """Diagnose and a snapshot have the same findings."""
     broken.cluster.sbctl("chassis-add", "11111111-2222-3333-4444-555555555555", "geneve", "172.18.0.99")
@@ -283,7 +274,7 @@ def test_northd_paused_and_gone(broken: RunningLab, tmp_path: Path) -> None:
     health_when(broken, lambda h: not keys(h))
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("mode", ["read-only", "strict"])
 def test_a_change_that_a_paused_northd_leaves(
     broken: RunningLab, mode: str, monkeypatch: pytest.MonkeyPatch
@@ -317,7 +308,6 @@ def test_a_change_that_a_paused_northd_leaves(
     health_when(broken, lambda h: not keys(h))
 
 
-@pytest.mark.slow
 def test_a_stuck_node_without_a_tunnel(broken: RunningLab, monkeypatch: pytest.MonkeyPatch) -> None:
     """Its ovn-controller answers and does nothing, so it does not restore the tunnel either."""
     cluster = broken.cluster
@@ -349,7 +339,6 @@ def test_a_stuck_node_without_a_tunnel(broken: RunningLab, monkeypatch: pytest.M
     health_when(broken, lambda h: not keys(h))
 
 
-@pytest.mark.slow
 def test_the_ends_of_tunnels(broken: RunningLab) -> None:
     """A tunnel address that no device of its node has, also that of another node; and a device with a small MTU."""
     node, other, third = NODES
@@ -384,7 +373,6 @@ def test_the_ends_of_tunnels(broken: RunningLab) -> None:
     health_when(broken, lambda h: not keys(h))
 
 
-@pytest.mark.slow
 def test_a_node_whose_ovsdb_server_hangs(broken: RunningLab) -> None:
     """Its switch forwards on, and new pods there get no network."""
     place = broken.cluster.node_place(NODES[1].name)
@@ -398,7 +386,6 @@ def test_a_node_whose_ovsdb_server_hangs(broken: RunningLab) -> None:
     health_when(broken, lambda h: not keys(h))
 
 
-@pytest.mark.slow
 def test_a_node_whose_ovn0_is_down(broken: RunningLab) -> None:
     place, node = broken.cluster.node_place(NODES[1].name), NODES[1]
     place.run("ip", "link", "set", "ovn0", "down")
@@ -409,7 +396,6 @@ def test_a_node_whose_ovn0_is_down(broken: RunningLab) -> None:
     health_when(broken, lambda h: not keys(h))
 
 
-@pytest.mark.slow
 def test_interfaces_that_are_down_or_on_two_nodes(broken: RunningLab) -> None:
     place, other = (broken.cluster.node_place(node.name) for node in NODES[1:])
     interface = ("find", "Interface", "external_ids:iface-id=client.default")
@@ -430,7 +416,6 @@ def test_interfaces_that_are_down_or_on_two_nodes(broken: RunningLab) -> None:
     health_when(broken, lambda h: not keys(h))
 
 
-@pytest.mark.slow
 def test_a_saved_cluster_has_the_findings_of_its_nodes(broken: RunningLab, tmp_path: Path) -> None:
     place = broken.cluster.node_place(NODES[1].name)
     place.run("ip", "link", "set", "eth1", "down")
@@ -443,7 +428,6 @@ def test_a_saved_cluster_has_the_findings_of_its_nodes(broken: RunningLab, tmp_p
     health_when(broken, lambda h: not keys(h))
 
 
-@pytest.mark.slow
 def test_an_active_northd_that_hangs(broken: RunningLab) -> None:
     """It holds the lock, so no other takes over. Its node responds."""
     pid = broken.cluster.northd_pid(next(i for i in range(3) if broken.cluster.northd(i) == "active"))
@@ -456,7 +440,6 @@ def test_an_active_northd_that_hangs(broken: RunningLab) -> None:
     health_when(broken, lambda h: not keys(h))
 
 
-@pytest.mark.slow
 def test_a_pod_without_a_logical_port(broken: RunningLab) -> None:
     nbctl = broken.cluster.nbctl
     nbctl("set", "Logical_Switch_Port", "hostile.default", "name=renamed")  # it stays in its port groups
@@ -468,7 +451,6 @@ def test_a_pod_without_a_logical_port(broken: RunningLab) -> None:
     health_when(broken, lambda h: not keys(h))
 
 
-@pytest.mark.slow
 def test_a_vm_that_is_left_on_two_nodes(broken: RunningLab) -> None:
     broken.cluster.nbctl(
         "set", "Logical_Switch_Port", "vm1.default", "options:requested-chassis=kube-ovn-worker2,x"
@@ -479,14 +461,12 @@ def test_a_vm_that_is_left_on_two_nodes(broken: RunningLab) -> None:
     health_when(broken, lambda h: not keys(h))
 
 
-@pytest.mark.slow
 def test_a_label_on_a_dead_pod(broken: RunningLab) -> None:
     broken.labels.on_dead_pod("nb")
     health_when(broken, lambda h: "label.dead_pod" in keys(h))
     broken.labels.follow()
 
 
-@pytest.mark.slow
 def test_clocks_that_differ(running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch) -> None:
     """Ours is ahead: nothing is wrong with the cluster. A node's is behind: its lease is renewed all the same."""
     for module in (cluster_clock, api_client):  # the lab lives in this process, with the clock as it is
@@ -515,7 +495,6 @@ def test_a_lease_from_the_start_of_a_slow_question_is_read_again(own_api: ApiOnl
         assert not controller_leases(Model(cluster))[0].behind
 
 
-@pytest.mark.slow
 def test_a_blind_controller(broken: RunningLab, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
         "ko_tui.backend.network.control_plane.controller.RENEWAL_SECONDS", 1.0
@@ -534,7 +513,6 @@ def test_a_blind_controller(broken: RunningLab, monkeypatch: pytest.MonkeyPatch)
     broken.labels.follow()
 
 
-@pytest.mark.slow
 def test_a_controller_that_renews_its_lease_and_serves_nobody(
     broken: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -570,7 +548,6 @@ def test_a_controller_that_renews_its_lease_and_serves_nobody(
     health_when(broken, lambda h: not keys(h))
 
 
-@pytest.mark.slow
 def test_a_chassis_without_a_node(broken: RunningLab) -> None:
     broken.cluster.sbctl("chassis-add", "11111111-2222-3333-4444-555555555555", "geneve", "172.18.0.99")
     health = health_when(broken, lambda h: "chassis.stray" in keys(h))
@@ -579,7 +556,6 @@ def test_a_chassis_without_a_node(broken: RunningLab) -> None:
     health_when(broken, lambda h: not keys(h))
 
 
-@pytest.mark.slow
 def test_an_ovn_central_that_crashes_over_and_over(
     running_lab: RunningLab, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -623,7 +599,6 @@ def test_an_ovn_central_that_crashes_over_and_over(
     health_when(running_lab, lambda h: not keys(h))
 
 
-@pytest.mark.slow
 def test_the_previous_log_is_read_once_and_saved(broken: RunningLab, tmp_path: Path) -> None:
     controllers = broken.server.controllers
     pods = broken.server.store.all(controllers.pods)[0]
@@ -663,7 +638,6 @@ def test_the_previous_log_is_read_once_and_saved(broken: RunningLab, tmp_path: P
         broken.patch("Pod", pod.name, "kube-system", lambda item: item.update(status=status))
 
 
-@pytest.mark.slow
 def test_a_repeated_status_sees_a_write_at_its_next_refresh(
     broken: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:

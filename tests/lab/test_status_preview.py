@@ -36,7 +36,6 @@ def lab(running_lab: RunningLab) -> Iterator[RunningLab]:
         yield running_lab
 
 
-@pytest.mark.slow
 def test_the_preview_needs_neither_all_pods_nor_a_copy(
     lab: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -10,13 +10,10 @@ from pathlib import Path
 from queue import Queue
 from threading import Thread
 
-import pytest
-
 from tests.support.folders import ROOT
 from tests.support.lab.handle import ApiOnlyLab
 
 
-@pytest.mark.slow
 def test_a_failed_look_is_told_and_the_next_one_comes(own_api: ApiOnlyLab, tmp_path: Path) -> None:
     command = [sys.executable, "-m", "ko_tui", "status", "--watch", "--json", "--shallow", "--interval", "1"]
     environment = own_api.environment(PYTHONPATH=str(ROOT), XDG_STATE_HOME=str(tmp_path))

@@ -30,7 +30,6 @@ def session(running_lab: RunningLab) -> Iterator[Cluster]:
         running_lab.wait_for_raft()
 
 
-@pytest.mark.slow
 def test_it_is_told_as_one_that_is_stuck(session: Cluster) -> None:
     run = session.run(session.ovs(NODE), ("ovs-ofctl", "--timeout=1", "dump-flows", "br-int"), timeout=30)
     with pytest.raises(ToolFailedError) as caught:

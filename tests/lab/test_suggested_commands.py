@@ -28,7 +28,7 @@ from tests.support.suggested_commands import CommandRunner, commands_in, parse
 from tests.support.texts import english_templates
 from tests.unit.network.questions import check_everything
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = pytest.mark.lab
 NODE_TOOLS = ("appctl", "ofctl", "vsctl")
 # For the placeholders of a text that need more than any word.
 VALUES = {
@@ -64,7 +64,7 @@ def steps_of(cluster: ChangedCluster, connection: str) -> list[str]:
     return [step.text for step in trace_request(cluster.session, parse_line(connection)).diagnosis.next_steps]
 
 
-@pytest.mark.sample(every=8, rest="long")
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("example", all_examples(), ids=str)
 def test_advice_for_an_example(
     usual_advice: set[str],
@@ -115,6 +115,7 @@ def template_commands() -> list[str]:
     return sorted({shlex.join(words) for words in commands if len(words) > 2})
 
 
+@pytest.mark.sample(cases=37)
 @pytest.mark.parametrize("command", template_commands())
 def test_command_in_a_text_parses(command: str, tmp_path: Path) -> None:
     words = shlex.split(command)

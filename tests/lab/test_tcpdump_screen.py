@@ -52,7 +52,6 @@ async def capturing(
         yield driven, screen
 
 
-@pytest.mark.slow
 async def test_a_packet_is_seen_looked_at_and_traced(
     running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -83,7 +82,6 @@ async def test_a_packet_is_seen_looked_at_and_traced(
         await driven.sees("Allowed: No fault up to default/web-0")
 
 
-@pytest.mark.slow
 async def test_two_places_in_order_of_time(
     running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -101,7 +99,7 @@ async def test_two_places_in_order_of_time(
     assert not remote(running_lab)
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("elsewhere", [False, True])
 async def test_a_capture_that_breaks_off_says_why_below_its_packets(
     running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, elsewhere: bool

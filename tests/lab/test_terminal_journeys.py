@@ -39,7 +39,6 @@ def sshd(tmp_path: Path) -> ssh.Server:
     return ssh.serve(tmp_path / "ssh")
 
 
-@pytest.mark.slow
 @pytest.mark.lab
 def test_the_same_through_ssh(running_lab: RunningLab, sshd: ssh.Server, tmp_path: Path) -> None:
     with Terminal(sshd.argv(tmp_path, {"KUBECONFIG": str(running_lab.kubeconfig)}), tmp_path) as terminal:

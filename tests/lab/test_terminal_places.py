@@ -13,7 +13,6 @@ from tests.support.prerequisites import needs_tmux
 pytestmark = [pytest.mark.e2e, pytest.mark.lab, needs_tmux]
 
 
-@pytest.mark.slow
 def test_the_reply_is_traced_on_request(running_lab: RunningLab, tmp_path: Path) -> None:
     with Terminal(PROGRAM, tmp_path, width=160, height=48, environment=running_lab.environment()) as terminal:
         terminal.wait("Dropping now")
@@ -25,7 +24,6 @@ def test_the_reply_is_traced_on_request(running_lab: RunningLab, tmp_path: Path)
         terminal.wait("OVN forwards it to default/client", "reply")
 
 
-@pytest.mark.slow
 def test_the_console_refuses_what_changes_something(running_lab: RunningLab, tmp_path: Path) -> None:
     with Terminal(PROGRAM, tmp_path, environment=running_lab.environment()) as terminal:
         terminal.wait("Dropping now")
@@ -41,14 +39,12 @@ def test_the_console_refuses_what_changes_something(running_lab: RunningLab, tmp
         assert "evil" not in terminal.wait("(ovn-default)").split("Console", 1)[1].split("\n", 1)[1]
 
 
-@pytest.mark.slow
 def test_the_dashboard_shows_the_control_plane(running_lab: RunningLab, tmp_path: Path) -> None:
     command = [*PROGRAM, "--dashboard"]
     with Terminal(command, tmp_path, environment=running_lab.environment()) as terminal:
         terminal.wait("NB 3/3", "✔ northd", "Dropping now")
 
 
-@pytest.mark.slow
 def test_a_dashboard_takes_no_acting_keys(running_lab: RunningLab, tmp_path: Path) -> None:
     command = [*PROGRAM, "--dashboard"]
     with Terminal(command, tmp_path, width=120, height=40, environment=running_lab.environment()) as terminal:
@@ -57,7 +53,6 @@ def test_a_dashboard_takes_no_acting_keys(running_lab: RunningLab, tmp_path: Pat
         assert "Status" in terminal.wait("4 is turned off").splitlines()[0]
 
 
-@pytest.mark.slow
 def test_a_poor_terminal_gets_plain_signs(running_lab: RunningLab, tmp_path: Path) -> None:
     poor = {**running_lab.environment(), "LANG": "C", "LC_ALL": "C", "NO_COLOR": "1"}
     with Terminal(PROGRAM, tmp_path, environment=poor) as terminal:

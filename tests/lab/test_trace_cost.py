@@ -65,7 +65,6 @@ def keys(report: TraceReport) -> set[str]:
     return {finding.key for finding in report.findings}
 
 
-@pytest.mark.slow
 def test_a_dropped_trace_takes_few_round_trips_and_asks_only_its_nodes(running_lab: RunningLab) -> None:
     for _ in ("with a download", "with the cache"):
         with command(running_lab) as session:
@@ -102,7 +101,6 @@ def test_the_objects_of_flows_come_from_the_copy(running_lab: RunningLab) -> Non
         assert objects and objects == flow_objects(session, cookies)
 
 
-@pytest.mark.slow
 def test_why_takes_few_round_trips(running_lab: RunningLab) -> None:
     with command(running_lab) as session:
         findings = session.delayed.run(lambda: Why("default/client").run(session)).findings
@@ -112,7 +110,7 @@ def test_why_takes_few_round_trips(running_lab: RunningLab) -> None:
         assert session.delayed.round_trips <= 48, session.delayed.timeline()
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.usefixtures("large")
 @pytest.mark.parametrize(
     "line",
@@ -127,7 +125,6 @@ def test_a_trace_lists_neither_all_pods_nor_all_services(running_lab: RunningLab
         assert lists and not {PODS, SERVICES}.intersection(whole)
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("large")
 def test_a_large_cluster_gets_the_whole_answer_from_the_copy(running_lab: RunningLab) -> None:
     with command(running_lab) as session:
@@ -141,7 +138,6 @@ def test_a_large_cluster_gets_the_whole_answer_from_the_copy(running_lab: Runnin
         assert session.leader("sb").pod not in session.pods_that_ran("ovn-trace")
 
 
-@pytest.mark.slow
 def test_endpoints_that_cannot_be_traced_make_the_verdict_unknown(running_lab: RunningLab) -> None:
     with (
         running_lab.faults.active("cut_stream", command="gzip", after=10),
@@ -152,7 +148,6 @@ def test_endpoints_that_cannot_be_traced_make_the_verdict_unknown(running_lab: R
     assert report.ok is None and "endpoints_not_traced" in keys(report)
 
 
-@pytest.mark.slow
 def test_nodes_beyond_the_limit_make_the_verdict_unknown(
     running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -162,7 +157,6 @@ def test_nodes_beyond_the_limit_make_the_verdict_unknown(
     assert deciding.verdict is Effect.NOT_READ and deciding.facts["nodes"]
 
 
-@pytest.mark.slow
 def test_the_result_of_an_older_ovn_trace_is_not_used(
     running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -180,7 +174,6 @@ def test_the_result_of_an_older_ovn_trace_is_not_used(
     assert "old_ovn_trace" in keys(report)
 
 
-@pytest.mark.slow
 def test_a_trace_to_one_endpoint_does_not_enter_the_others(running_lab: RunningLab) -> None:
     with command(running_lab) as session:
         session.report(f"{TO_SERVICE} backend=default/web-1")

@@ -38,7 +38,7 @@ def trace(session: Cluster) -> Effect:
     return trace_request(session, parse_line(LINE)).explained.effect
 
 
-@pytest.mark.sample(every=6)
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("kind", "conditions", "error"),
     [
@@ -73,7 +73,6 @@ def test_one_cut_stream_is_asked_again(running_lab: RunningLab, session: Cluster
         assert fault.hits == 1
 
 
-@pytest.mark.slow
 def test_a_frozen_ovn_trace_is_ended(
     running_lab: RunningLab, session: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -88,7 +87,7 @@ def test_a_frozen_ovn_trace_is_ended(
     assert caught.value.next_step
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("fault", ["missing", "doubled", "moved"])
 def test_leader_labels_may_be_wrong(running_lab: RunningLab, session: Cluster, fault: str) -> None:
     real = session.leader("sb").pod.name
@@ -99,7 +98,7 @@ def test_leader_labels_may_be_wrong(running_lab: RunningLab, session: Cluster, f
     assert trace(session) is Effect.PASSES
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("fault", ["missing", "doubled", "moved"])
 def test_ovn_trace_spares_the_leader_whatever_the_labels(
     running_lab: RunningLab, session: Cluster, fault: str
@@ -117,7 +116,6 @@ def test_the_label_may_be_left_on_a_dead_pod(running_lab: RunningLab, session: C
     assert trace(session) is Effect.PASSES
 
 
-@pytest.mark.slow
 def test_errors_on_the_command_line_have_no_traceback(
     running_lab: RunningLab, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -132,7 +130,6 @@ def test_errors_on_the_command_line_have_no_traceback(
     assert main([*base, "default/client", "default/server"]) == 0
 
 
-@pytest.mark.slow
 def test_a_dead_leader_and_then_no_quorum() -> None:
     with RunningLab() as lab:
         session = open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), context="admin"))

@@ -74,8 +74,7 @@ JOURNEYS = [
 ]
 
 
-@pytest.mark.sample(every=3, rest="long")
-@pytest.mark.sample(every=9)
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(("line", "changes", "verdict", "end"), JOURNEYS, ids=lambda v: str(v)[:40])
 def test_journeys(
     session: Cluster, line: str, changes: dict[str, object], verdict: Effect | None, end: str
@@ -150,7 +149,7 @@ def test_the_reply_of_a_service_connection(session: Cluster) -> None:
     assert back.explained.trace.outputs == ["server.default"]
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(
     ("line", "why"),
     [

@@ -64,7 +64,7 @@ WAYS = [
 ]  # fmt: skip
 
 
-@pytest.mark.sample(every=6)
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(("line", "changes", "nodes", "end", "ends"), WAYS, ids=lambda v: str(v)[:40])
 def test_the_nodes_agree(
     session: Cluster, line: str, changes: dict[str, object], nodes: list[str], end: str, ends: str
@@ -140,7 +140,6 @@ def test_an_established_connection(session: Cluster) -> None:
     assert all(step.fit in ("same", "quiet", "") for part in found.passes for step in part.lookups)
 
 
-@pytest.mark.slow
 def test_on_the_command_line(running_lab: RunningLab, capsys: pytest.CaptureFixture[str]) -> None:
     words = ["--kubeconfig", str(running_lab.kubeconfig), "--context", "admin", "trace", "--ovs"]
     words += ["default/client", "default/web-0", "tcp", "8080"]
@@ -189,7 +188,6 @@ def test_a_saved_cluster_has_no_switch(capsys: pytest.CaptureFixture[str]) -> No
         saved.close()
 
 
-@pytest.mark.slow
 def test_a_node_that_does_not_do_what_the_southbound_says(running_lab: RunningLab) -> None:
     """A flow that drops, put there behind ovn-controller's back: the stage is named."""
     opened = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
@@ -217,7 +215,6 @@ def test_a_node_that_does_not_do_what_the_southbound_says(running_lab: RunningLa
         opened.close()
 
 
-@pytest.mark.slow
 def test_a_tunnel_whose_next_hop_must_be_asked_for() -> None:
     """A switch in userspace drops what it would send before ARP has told it the next hop's MAC address."""
     line, hop = "default/client default/web-0 icmp", "172.18.0.4 on br-phys"
@@ -247,7 +244,6 @@ def test_a_tunnel_whose_next_hop_must_be_asked_for() -> None:
             opened.close()
 
 
-@pytest.mark.slow
 def test_a_controller_that_stopped_and_an_interface_that_is_gone() -> None:
     """A lab of its own: the southbound moves on without a node, and a pod's interface loses its port."""
     line = "default/client default/server icmp"

@@ -60,7 +60,7 @@ def contradicted(lab: RunningLab, predicted: Mapping[Connection, bool]) -> list[
         return list(compress(predicted, pool.map(differs, predicted)))
 
 
-@pytest.mark.sample(every=5, rest="long")
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("source", SOURCES)
 def test_the_verdict_is_what_happens(running_lab: RunningLab, session: Cluster, source: str) -> None:
     targets = [
@@ -100,7 +100,7 @@ def test_another_pod_with_the_address_that_was_meant_is_told(session: Cluster) -
     assert not any("did not come" in note for note in well.explained.notes)
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.sample(cases=5)
 @pytest.mark.parametrize(
     ("source", "address", "arrives", "why"),
     [
@@ -123,7 +123,7 @@ def test_a_ping_does_what_the_trace_says_or_the_trace_says_why_not(
     assert why in told if why else explained.effect is Effect.PASSES
 
 
-@pytest.mark.sample(every=6)
+@pytest.mark.sample(cases=2)
 @pytest.mark.parametrize(
     "line",
     [
@@ -198,7 +198,7 @@ STATES: dict[str, tuple[list[str], list[str], str, bool]] = {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("state", STATES)
 def test_the_verdict_is_what_happens_in_a_rare_state(running_lab: RunningLab, state: str) -> None:
     there, back, destination, connects = STATES[state]
@@ -232,7 +232,6 @@ def test_a_service_of_the_overlay_called_from_the_underlay(running_lab: RunningL
     assert (diagnosis.verdict, diagnosis.deciding.key) == (Effect.MAY_STOP, "behind_nodes")
 
 
-@pytest.mark.slow
 def test_what_nodes_lose_is_told() -> None:
     with RunningLab() as lab:
         session = open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), context="admin"))

@@ -25,7 +25,6 @@ from tests.support.lab.topology import pod
 pytestmark = pytest.mark.lab
 
 
-@pytest.mark.slow
 def test_the_policy_is_named(running_lab: RunningLab, capsys: pytest.CaptureFixture[str]) -> None:
     words = ["--kubeconfig", str(running_lab.kubeconfig), "--context", "admin", "trace", "default/client"]
     assert main([*words, "prod/api-6b9f7", "tcp", "8080", "--why-not"]) == 1
@@ -41,7 +40,6 @@ def test_as_json(running_lab: RunningLab, capsys: pytest.CaptureFixture[str]) ->
     assert "NetworkPolicy prod/np1" in {near["object"] for near in drops[0]["nearest"]}
 
 
-@pytest.mark.slow
 def test_a_drop_at_one_endpoint_of_a_service_is_explained(running_lab: RunningLab, line: CommandLine) -> None:
     """``ovn-trace`` chooses an endpoint at random; the explanation is of the one that refuses."""
     cluster, service = running_lab.cluster, "one-endpoint-refuses"
@@ -58,7 +56,7 @@ def test_a_drop_at_one_endpoint_of_a_service_is_explained(running_lab: RunningLa
     assert "NetworkPolicy prod/np1" in done.out and "No flow drops this packet." not in done.out
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("mode", [READ_ONLY, STRICT])
 def test_the_search_for_a_rival_packet_runs_no_exec(
     running_lab: RunningLab, mode: Mode, monkeypatch: pytest.MonkeyPatch

@@ -1,6 +1,6 @@
 """The pods of Kube-OVN 1.17: with the node agent, halfway through the upgrade, and without the agent.
 
-``make test-release`` also runs the tests of connections, captures and ``follow`` on those pods.
+``make test-long`` also runs the tests of connections, captures and ``follow`` on those pods.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ pytestmark = pytest.mark.lab
 ENDS = ("default/client", f"node/{WORKER2}", "icmp")
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("cni", "agents"), [([WORKER], [WORKER]), (ALL_NODES, ALL_NODES), ([], []), ([WORKER2], ALL_NODES)]
 )
@@ -48,7 +48,7 @@ def test_traces_and_captures_work_at_each_step_of_an_upgrade(
         assert (process.returncode, len(stdout.splitlines())) == (0, 4), stderr
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     "words",
     [
@@ -69,14 +69,12 @@ def test_a_missing_agent_is_named(running_lab: RunningLab, line: CommandLine, wo
     assert NODE_AGENT in result.out + result.err
 
 
-@pytest.mark.slow
 def test_an_invalid_filter_fails_without_tcpdump(running_lab: RunningLab, line: CommandLine) -> None:
     with upgraded(running_lab):
         result = line(running_lab, "tcpdump", "default/client", "port", "and")
     assert result.status == 3 and "syntax error" in result.err
 
 
-@pytest.mark.slow
 def test_a_snapshot_replays_what_either_container_has_read(
     running_lab: RunningLab, line: CommandLine, tmp_path: Path
 ) -> None:
@@ -94,7 +92,7 @@ def test_a_snapshot_replays_what_either_container_has_read(
     assert outcome_apart_from_wire(json.loads(line.capsys.readouterr().out)) == "delivered"
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("node", [WORKER, WORKER2])
 def test_follow_counts_on_the_one_node_that_can_capture(running_lab: RunningLab, node: str) -> None:
     ping = Fault("", "default/client default/web-0 icmp")
@@ -109,7 +107,6 @@ def test_follow_counts_on_the_one_node_that_can_capture(running_lab: RunningLab,
     assert set(path.unwatched) == {WORKER, WORKER2} - {node}
 
 
-@pytest.mark.slow
 def test_a_snapshot_names_a_connection_that_it_could_not_read(
     running_lab: RunningLab, line: CommandLine, tmp_path: Path
 ) -> None:

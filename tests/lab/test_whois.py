@@ -24,7 +24,6 @@ def lists_of_all_pods(lab: RunningLab) -> int:
     )
 
 
-@pytest.mark.slow
 def test_every_address_and_name_has_the_same_answer(running_lab: RunningLab) -> None:
     options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin")
     with closing(open_session(options)) as whole, closing(open_session(options)) as small, small.question():

@@ -36,7 +36,7 @@ from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.lab_connections import CLIENT, DNS, NODE, POD, SERVER, UNDO_ACLS, changed, connects
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = pytest.mark.lab
 FLOW = "br-int table=0,priority=500,udp,tp_dst=53"
 MISDIRECT = f"{NODE}: ovs-ofctl add-flow {FLOW},actions=output:ovn0"  # no drop counter shows it
 REDIRECT = f"{NODE}: ovs-ofctl --strict del-flows {FLOW}"
@@ -115,6 +115,7 @@ def test_no_source_is_allowed_to_a_port_without_a_listener(lab: RunningLab) -> N
     assert set(source_outcomes(lab, f"{SERVER}:8080")[1].values()) <= {"allowed", "delivered"}
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("service", "server", "program", "port"),
     [
@@ -255,6 +256,7 @@ def test_a_mounted_resolv_conf_is_not_checked(lab: RunningLab) -> None:
     assert alarms(lab, "why", "default/web-1") == [("pod.resolver", None)]
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("engine", ["local", "ovn-trace"])
 @pytest.mark.parametrize("hops", [(3, 4), (4, 3)])
 def test_equal_priorities_are_no_fault_of_a_node(lab: RunningLab, engine: str, hops: tuple[int, int]) -> None:
@@ -268,6 +270,7 @@ def test_equal_priorities_are_no_fault_of_a_node(lab: RunningLab, engine: str, h
             assert "node_differs" not in keys
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("server", "outcomes"),
     [
@@ -309,6 +312,7 @@ def changed_before_openflow(lab: RunningLab, change: str, undo: str) -> Iterator
     assert not pending
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     "line", [f"why {CLIENT}", f"trace {CLIENT} {DNS}", f"trace {CLIENT} {DNS} --ovs", "status"]
 )
@@ -321,6 +325,7 @@ def test_a_change_during_the_trace_is_no_fault_of_a_node(lab: RunningLab, line: 
         assert answer.status == 3 and "changed in the SB database" in str(answer.document)
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     "line", [f"trace {CLIENT} {DNS}", f"follow {CLIENT} {SERVER} udp 53 --probe --allow-write --yes {CLIENT}"]
 )
@@ -368,6 +373,7 @@ def test_openflow_that_differs(lab: RunningLab) -> None:
         assert alarms(lab, "status") == [("unreachable.dns", "node_differs")]
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("place", "rule", "key"),
     [
@@ -420,6 +426,7 @@ def test_a_repeated_status_keeps_a_loss_until_it_ends(
         until(lambda: not has_loss(), "the cached outputs of the node to expire", 120)
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     "fault", [{"command": "nsenter", "code": 403}, {"path": "endpointslices", "code": 500}]
 )

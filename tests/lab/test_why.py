@@ -30,8 +30,7 @@ def pod(running_lab: RunningLab) -> Iterator[BrokenPod]:
     made.stop()
 
 
-@pytest.mark.sample(every=2, rest="long")
-@pytest.mark.sample(every=24)
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("undo", STATES, ids=lambda undo: undo.__name__)
 def test_the_first_missing_step_is_named(
     pod: BrokenPod, line: CommandLine, undo: Callable[[BrokenPod], None]
@@ -59,7 +58,7 @@ def test_the_first_missing_step_is_named(
         )
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("undo", "state"),
     [(missing_volume, "pod.not_started"), (lost_node, "node.not_ready"), (no_route, "pod.written")],
@@ -75,7 +74,6 @@ def test_pods_shows_the_cause_that_why_has(
     assert row["check"] == state
 
 
-@pytest.mark.slow
 def test_a_pod_without_its_default_route(pod: BrokenPod, line: CommandLine) -> None:
     netns = NETNS / pod.lab.cluster.netns(pod.key)
     run("nsenter", f"--net={netns}", "ip", "route", "del", "default")
@@ -89,7 +87,6 @@ def test_a_pod_without_its_default_route(pod: BrokenPod, line: CommandLine) -> N
     ]
 
 
-@pytest.mark.slow
 def test_a_policy_is_shown_as_in_pods(running_lab: RunningLab, line: CommandLine) -> None:
     why = json.loads(line(running_lab, "why", "prod/api-6b9f7", "--json").out)
     pods = json.loads(line(running_lab, "pods", "~^prod/api-6b9f7$", "--json").out)

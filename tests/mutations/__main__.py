@@ -15,11 +15,12 @@ from tests.mutations.sample import Mutant, draw
 
 WORKERS = 2
 FIRST_TESTS = 8  # that run by themselves: most mutations fail at once, and collecting all files takes seconds
-QUICK = Suite("tests/unit", "not slow and not sweep")
+QUICK = Suite("tests/unit")
 REST_OF_CI = (
-    Suite("tests/unit", "not slow and sweep"),
-    Suite("tests/integration", "not slow"),
-    Suite("tests/lab", "not slow"),
+    Suite("tests/unit", has_all_cases=True),
+    Suite("tests/thorough"),
+    Suite("tests/integration"),
+    Suite("tests/lab"),
 )
 
 

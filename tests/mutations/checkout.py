@@ -23,10 +23,10 @@ _PROBE = "ko_tui/_probe.py"
 
 
 class Suite(NamedTuple):
-    """Tests that run together: a folder, and an expression of markers."""
+    """Tests that run together: a folder, with a sample of its cases or with all."""
 
     folder: str
-    markers: str
+    has_all_cases: bool = False
 
 
 class Checkout:
@@ -65,7 +65,8 @@ class Checkout:
         log = self._folder / "reached.txt"
         log.write_text("")
         shutil.copy(Path(__file__).with_name("probe.py"), self._folder / _PROBE)
-        options = ("-n", "2", "--dist", "loadfile", "--cache-clear", "-m", suite.markers, suite.folder)
+        options = ("-n", "2", "--dist", "loadfile", "--cache-clear", suite.folder)
+        options += ("--all-cases=tests",) if suite.has_all_cases else ()
         with self._changed(_with_probes(mutants)):
             run = self._run(*_PYTEST, *options, KO_TUI_REACHED=str(log))
         (self._folder / _PROBE).unlink()
@@ -87,7 +88,7 @@ class Checkout:
         """Return the first of the tests that fails with a mutation, apart from the ``failing`` ones; "" if none."""
         selected = self._folder / "selected.txt"
         selected.write_text("\n".join(tests))
-        options = ["-x", "-p", "tests.mutations.selection", "--timeout", "90", "-m", suite.markers]
+        options = ["-x", "-p", "tests.mutations.selection", "--timeout", "90"]
         options += [f"--deselect={test}" for test in failing]
         files = sorted({test.partition("::")[0] for test in tests})
         with self._changed({mutant.path: mutant.source}):

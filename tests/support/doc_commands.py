@@ -20,7 +20,7 @@ from ko_tui.command_line.queries import QUERIES
 from ko_tui.ovn import DEMO
 from tests.support.folders import ROOT
 
-# tests/unit/cli/test_reference.py parses the examples of the generated reference.
+# tests/thorough/cli/test_reference.py parses the examples of the generated reference.
 PAGES = sorted({*ROOT.glob("README*.md"), *ROOT.glob("docs/**/*.md")} - {*ROOT.glob("docs/reference/*")})
 _BLOCK = re.compile(r"^```(sh|console)\n(.*?)^```", re.MULTILINE | re.DOTALL)
 _COMMAND = re.compile(r"(?:^|^\$ |<\(|\| )ko-tui( [^#|>)\n]*|$)", re.MULTILINE)

@@ -20,7 +20,6 @@ class Port(msgspec.Struct):
     number: int
 
 
-@pytest.mark.slow
 def test_no_other_module_gives_a_type_to_msgspec() -> None:
     modules = Path(ko_tui.__file__).parent.rglob("*.py")
     assert [path for path in modules if TYPED_USE.search(path.read_text())] == [Path(decoders.__file__)]

@@ -12,7 +12,6 @@ from ko_tui.errors import UsageError
 from tests.support.recorded_traces import member
 
 
-@pytest.mark.sweep
 def test_a_database_is_loaded_from_its_own_file_or_a_saved_cluster(tmp_path: Path) -> None:
     backup = tmp_path / "ovnsb_db.db"
     backup.write_bytes(member("25.03.3", "ovnsb.db"))

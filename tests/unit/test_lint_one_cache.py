@@ -9,7 +9,7 @@ import pytest
 from lint.one_cache import violations
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=2)
 @pytest.mark.parametrize(
     "code",
     [

@@ -35,7 +35,6 @@ def test_the_parts_of_a_change() -> None:
     assert in_each_language(parts) == [["egress", "ingress"]] * len(LANGUAGES)
 
 
-@pytest.mark.sweep
 def test_pods_with_problems(monkeypatch: pytest.MonkeyPatch) -> None:
     def port_states(*_: object, **__: object) -> dict[str, PodCells]:
         titles = zip(("default/client", "default/server"), directions(), strict=True)

@@ -19,7 +19,7 @@ def test_no_explanation_has_the_name_of_another_file() -> None:
     assert not areas & {key.partition(".")[0] for key in read_texts("explain")}
 
 
-@pytest.mark.sample(every=3, rest="sweep")
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(
     ("english", "chinese"),
     [

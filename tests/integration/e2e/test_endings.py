@@ -105,7 +105,6 @@ def test_suspended_and_brought_back(tmp_path: Path) -> None:
         terminal.wait("shell> ", "told")
 
 
-@pytest.mark.slow
 def test_the_start_is_interrupted_at_any_moment() -> None:
     """A sample; ``python -m tests.integration.e2e.interrupts 1000`` takes longer."""
     assert main(8, secrets.randbelow(1 << 32)) == 0

@@ -15,7 +15,7 @@ from tests.integration.e2e.terminal import PROGRAM
 pytestmark = pytest.mark.e2e
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("seed", [2, 8])
 def test_random_bytes(tmp_path: Path, seed: int) -> None:
     assert not defect(seed, tmp_path)
@@ -50,7 +50,6 @@ users: [{name: none, user: {token: none}}]
 """
 
 
-@pytest.mark.slow
 def test_a_key_after_another_context_waits_for_its_screens(tmp_path: Path) -> None:
     (tmp_path / "kubeconfig").write_text(KUBECONFIG)
     with Pseudoterminal(tmp_path, PROGRAM) as terminal:
@@ -59,7 +58,6 @@ def test_a_key_after_another_context_waits_for_its_screens(tmp_path: Path) -> No
         terminal.until(lambda text: "› Flows" in text)
 
 
-@pytest.mark.slow
 def test_what_another_program_has_written_is_redrawn(tmp_path: Path) -> None:
     with Pseudoterminal(tmp_path) as terminal:
         shown = terminal.until(lambda text: "Tour 1/7" in text and "cannot reach DNS" in text)
@@ -70,7 +68,6 @@ def test_what_another_program_has_written_is_redrawn(tmp_path: Path) -> None:
         terminal.until(lambda text: text.splitlines()[0].startswith(overwritten) and "Tour 1/7" in text)
 
 
-@pytest.mark.slow
 def test_sigcont_alone_does_not_set_up_the_terminal_again(tmp_path: Path) -> None:
     with Pseudoterminal(tmp_path) as terminal:
         terminal.until(lambda text: "Tour 1/7" in text)
@@ -80,7 +77,6 @@ def test_sigcont_alone_does_not_set_up_the_terminal_again(tmp_path: Path) -> Non
         assert terminal.written.count(b"\x1b[?1049h") == 1
 
 
-@pytest.mark.slow
 def test_a_resized_terminal_gets_every_cell_again(tmp_path: Path) -> None:
     with Pseudoterminal(tmp_path) as terminal:
         terminal.until(lambda text: "Tour 1/7" in text)
@@ -89,7 +85,6 @@ def test_a_resized_terminal_gets_every_cell_again(tmp_path: Path) -> None:
         terminal.until(lambda _: b"4 Flows" in terminal.written[before:])
 
 
-@pytest.mark.slow
 def test_mouse_reports_are_turned_off_and_on(tmp_path: Path) -> None:
     with Pseudoterminal(tmp_path) as terminal:
         terminal.until(lambda text: "Tour 1/7" in text)

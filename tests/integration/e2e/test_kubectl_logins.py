@@ -83,8 +83,7 @@ def expected_result(name: str, servers: Servers, folder: Path) -> dict[str, Any]
     return seen
 
 
-@pytest.mark.sample(every=10, rest="long")
-@pytest.mark.sample(every=20)
+@pytest.mark.sample(cases=5)
 @pytest.mark.parametrize("name", CASES)
 def test_each_kubeconfig_has_its_expected_result(name: str, tmp_path: Path) -> None:
     with running_servers(tmp_path) as servers:

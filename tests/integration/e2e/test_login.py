@@ -61,7 +61,6 @@ def test_the_ui_is_suspended_for_a_prompt_which_can_be_cancelled(lab: ApiOnlyLab
     assert (tmp_path / "runs").read_text() == "xxx"
 
 
-@pytest.mark.slow
 def test_a_silent_renewal_does_not_suspend_the_ui(lab: ApiOnlyLab, tmp_path: Path) -> None:
     with logged_in(lab, tmp_path) as terminal:
         (tmp_path / "cached").touch()
@@ -71,7 +70,6 @@ def test_a_silent_renewal_does_not_suspend_the_ui(lab: ApiOnlyLab, tmp_path: Pat
         assert terminal.written.count(ALTERNATE_SCREEN) == 1
 
 
-@pytest.mark.slow
 def test_sigterm_ends_the_ui_during_a_prompt(lab: ApiOnlyLab, tmp_path: Path) -> None:
     with logged_in(lab, tmp_path) as terminal:
         expire(lab, terminal)
@@ -82,7 +80,6 @@ def test_sigterm_ends_the_ui_during_a_prompt(lab: ApiOnlyLab, tmp_path: Path) ->
         assert terminal.status == 128 + signal.SIGTERM
 
 
-@pytest.mark.slow
 def test_the_dashboard_reports_an_expired_login_and_never_prompts(lab: ApiOnlyLab, tmp_path: Path) -> None:
     with logged_in(lab, tmp_path, "--dashboard") as terminal:
         expire(lab, terminal)

@@ -42,7 +42,6 @@ async def result_of(driven: Driven, line: str) -> str:
     return driven.text()
 
 
-@pytest.mark.slow
 async def test_a_stale_database_shows_on_each_screen(running: Running) -> None:
     cluster = open_model()
     async with running(
@@ -63,7 +62,6 @@ async def test_a_stale_database_shows_on_each_screen(running: Running) -> None:
         await driven.sees(DOUBT)
 
 
-@pytest.mark.slow
 async def test_refused_policies_are_not_reported_as_absent(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -75,7 +73,6 @@ async def test_refused_policies_are_not_reported_as_absent(
         await driven.sees(REFUSAL)
 
 
-@pytest.mark.slow
 async def test_screens_have_the_notes_and_errors_of_their_commands(running: Running) -> None:
     async with running(open_session=open_demo, settings=Settings(start="console"), settle=False) as driven:
         await result_of(driven, "why sts/web:80")
@@ -84,7 +81,6 @@ async def test_screens_have_the_notes_and_errors_of_their_commands(running: Runn
         await driven.until(lambda: isinstance(driven.app.screen.error_banner.error, UnknownNameError))
 
 
-@pytest.mark.slow
 async def test_the_trace_screen_has_the_dns_lookup(running: Running) -> None:
     async with running(open_session=open_demo, settings=Settings(start="console"), settle=False) as driven:
         await result_of(driven, "trace from default/web-0")

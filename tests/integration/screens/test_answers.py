@@ -2,12 +2,8 @@
 
 from __future__ import annotations
 
-import pytest
-
 from tests.integration.screens.conftest import Running, open_demo
 from tests.support.saved import open_model
-
-pytestmark = pytest.mark.slow
 
 
 async def test_options_are_honoured(running: Running) -> None:

@@ -26,7 +26,7 @@ def open_with_history() -> Cluster:
     return session
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("size", [(80, 24), (160, 48)])
 @drives("go.changes", "changes.unfold", "changes.filter", "changes.object")
 async def test_changes_with_their_details(running: Running, size: tuple[int, int]) -> None:
@@ -44,7 +44,6 @@ async def test_changes_with_their_details(running: Running, size: tuple[int, int
         await driven.sees("job-1")
 
 
-@pytest.mark.slow
 @drives("pods.since")
 async def test_the_history_of_a_pod_and_of_a_service(running: Running) -> None:
     async with running((80, 24), open_session=open_with_history) as driven:
@@ -59,7 +58,6 @@ async def test_the_history_of_a_pod_and_of_a_service(running: Running) -> None:
         await driven.sees("2 changes", "endpoints 10.16.0.101:8080 removed")
 
 
-@pytest.mark.slow
 async def test_a_large_log_is_read_after_a_question(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -86,7 +84,6 @@ async def test_the_question_about_a_large_log_ends_with_the_program(
     assert waiting and all(task.done.wait(20) for task in waiting)
 
 
-@pytest.mark.slow
 async def test_status_leads_from_the_last_change_to_all(running: Running) -> None:
     async with running((80, 24), open_session=open_with_history) as driven:
         await driven.press("1")
@@ -95,7 +92,6 @@ async def test_status_leads_from_the_last_change_to_all(running: Running) -> Non
         await driven.sees("ovn-cluster", "CHANGE")
 
 
-@pytest.mark.slow
 async def test_status_reads_the_last_change_again(running: Running, monkeypatch: pytest.MonkeyPatch) -> None:
     async with running((80, 24), open_session=open_with_history) as driven:
         await driven.press("1")

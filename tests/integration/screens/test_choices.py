@@ -2,12 +2,8 @@
 
 from __future__ import annotations
 
-import pytest
-
 from tests.integration.screens.conftest import Running
 from tests.support.saved import open_model
-
-pytestmark = pytest.mark.slow
 
 
 async def test_arrows_select_a_completion(running: Running) -> None:

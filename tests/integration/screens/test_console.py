@@ -56,7 +56,6 @@ async def console(
         yield driven, source
 
 
-@pytest.mark.slow
 async def test_a_reopened_prompt_keeps_the_focus_after_a_late_hide(running: Running) -> None:
     async with console(running) as (driven, _):
         field = driven.app.screen.query_one(PromptLine).field
@@ -66,7 +65,6 @@ async def test_a_reopened_prompt_keeps_the_focus_after_a_late_hide(running: Runn
         assert driven.app.focused is field
 
 
-@pytest.mark.slow
 async def test_the_next_command_is_typed_at_once(running: Running) -> None:
     said = "\n".join(f"line {n}" for n in range(60))
     async with console(running, said, "second\n") as (driven, source):
@@ -80,7 +78,6 @@ async def test_the_next_command_is_typed_at_once(running: Running) -> None:
         assert source.ran[-1][-2:] == ("list", "x")
 
 
-@pytest.mark.slow
 @drives("console.type", "console.filter", "list.next", "list.previous")
 async def test_a_line_is_run_searched_and_run_again(running: Running) -> None:
     said = "\n".join(f"line {n} {'here' if n in (3, 40) else ''}" for n in range(60))
@@ -115,14 +112,12 @@ async def test_a_line_is_run_searched_and_run_again(running: Running) -> None:
         await driven.sees("tab complete", "up history")
 
 
-@pytest.mark.slow
 async def test_a_command_line_is_taken_at_the_console_too(running: Running) -> None:
     async with console(running) as (driven, _):
         await give(driven, ":pods")
         await driven.until(lambda: driven.app.current_mode == "pods")
 
 
-@pytest.mark.slow
 async def test_who_comes_with_a_command_sees_its_output(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         await driven.command("run nbctl ls-list")
@@ -147,7 +142,6 @@ async def test_the_output_is_saved_and_its_command_shown(running: Running, tmp_p
         assert (tmp_path / "out.txt").read_text() == "switch [red]a\x1b[31m\n"
 
 
-@pytest.mark.slow
 async def test_what_was_typed_comes_back_in_the_next_run(running: Running) -> None:
     for _ in range(2):
         async with console(running, "x") as (driven, _source):
@@ -166,7 +160,7 @@ async def test_what_was_typed_comes_back_in_the_next_run(running: Running) -> No
                 await driven.settled()
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(
     ("line", "words"),
     [
@@ -274,7 +268,6 @@ async def test_tab_goes_through_what_is_offered(running: Running) -> None:
         assert field.value == "vsctl kube-ovn-worker"
 
 
-@pytest.mark.slow
 async def test_what_writes_is_run_once_after_its_target_was_typed(running: Running) -> None:
     source = Telling("made")
     session = Cluster(source, SessionOptions(kube_ovn_namespace="kube-system", mode="allow-write"))  # type: ignore[arg-type]

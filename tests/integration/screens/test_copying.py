@@ -81,7 +81,7 @@ async def test_y_tells_what_it_did(running: Running) -> None:
         await driven.until(lambda: "to the terminal; also in" in driven.text())
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("size", [(60, 15), (160, 48)])
 async def test_a_command_is_read_and_copied_whole(running: Running, size: tuple[int, int]) -> None:
     words = [f"--option-{number}" for number in range(12)]
@@ -102,7 +102,7 @@ async def test_keys_can_be_changed_and_help_shows_the_new_one(running: Running) 
         await driven.sees("› why ")
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("theme", ["ansi", "ko-day", "ko-night"])
 async def test_themes_are_chosen_by_name(running: Running, theme: str) -> None:
     async with running() as driven:
@@ -112,7 +112,6 @@ async def test_themes_are_chosen_by_name(running: Running, theme: str) -> None:
         await driven.until(lambda: "Unknown theme" in driven.text())
 
 
-@pytest.mark.slow
 async def test_a_chosen_theme_is_kept_until_the_configuration_names_another(running: Running) -> None:
     async with running() as driven:
         await driven.command("theme nord")
@@ -129,7 +128,6 @@ async def test_a_file_name_that_is_too_long_is_told(running: Running, tmp_path: 
         await driven.sees("File name too long")
 
 
-@pytest.mark.slow
 async def test_an_empty_form_is_not_saved(running: Running) -> None:
     async with running() as driven:
         await driven.command("trace")

@@ -27,7 +27,7 @@ async def test_the_first_rows_of_a_recorded_cluster_on_a_wide_terminal() -> None
     await assert_no_defects("recorded", WIDE, Limits(budget=0, rows=4), "status", "dns", "openflow")
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize("size", SIZES, ids=lambda size: f"{size[0]}x{size[1]}")
 @pytest.mark.parametrize("cluster", CLUSTERS)

@@ -21,7 +21,6 @@ from tests.support.saved import open_model
 STARTS = Settings(start="drops")
 
 
-@pytest.mark.slow
 @drives("go.drops", "drops.unfold", "drops.filter", "app.back")
 async def test_the_table_hides_routine_drops_until_asked(running: Running) -> None:
     async with running((160, 48), open_session=open_model) as driven:
@@ -52,7 +51,6 @@ async def test_a_rule_has_its_total_on_all_nodes(running: Running) -> None:
         await driven.sees("Total for this rule: 23 on kube-ovn-control-plane,")
 
 
-@pytest.mark.slow
 @drives("drops.pane", "drops.trace", "drops.object", "drops.logical", "drops.logs", "list.choose")
 async def test_the_rule_behind_a_drop_and_a_packet_for_it(running: Running) -> None:
     async with running((160, 48), open_session=open_model, settings=STARTS) as driven:
@@ -75,7 +73,6 @@ async def test_the_rule_behind_a_drop_and_a_packet_for_it(running: Running) -> N
         await driven.until(lambda: driven.app.screen.field("source").value.startswith("default/multi"))
 
 
-@pytest.mark.slow
 async def test_a_trace_from_a_drop_has_nothing_of_the_trace_before(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         await driven.traced("default/server prod/api-6b9f7 tcp 80")
@@ -127,7 +124,6 @@ def drops_read(driven: Driven) -> int:
     return len([m for m in driven.heard(TaskResult) if m.topic == "drops"])
 
 
-@pytest.mark.slow
 @drives("drops.pause")
 async def test_it_is_read_again_while_it_is_looked_at_and_no_longer(
     running: Running, counting: Counting

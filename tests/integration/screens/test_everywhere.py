@@ -32,7 +32,6 @@ def prompt(driven: Driven) -> PromptLine:
 # -- going --------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.slow
 @drives(*(place.command.id for place in SCREEN_MODES))
 async def test_every_place_is_reached_by_digit_function_key_and_name(running: Running) -> None:
     async with running(open_session=open_model, settings=Settings(start="status")) as driven:
@@ -47,7 +46,6 @@ async def test_every_place_is_reached_by_digit_function_key_and_name(running: Ru
                 await driven.until(lambda mode=place.mode: driven.app.current_mode == mode, name)
 
 
-@pytest.mark.slow
 async def test_crumbs_say_where_one_is(running: Running) -> None:
     async with running((120, 40), open_session=open_model) as driven:
         await driven.press("4")
@@ -66,7 +64,6 @@ async def test_crumbs_say_where_one_is(running: Running) -> None:
 # -- the command line ---------------------------------------------------------------------------------------------
 
 
-@pytest.mark.slow
 @drives("app.command")
 async def test_the_command_line_completes_names_arguments_and_remembers(running: Running) -> None:
     async with running(open_session=open_model) as driven:
@@ -96,7 +93,6 @@ async def test_the_command_line_completes_names_arguments_and_remembers(running:
         assert [m.sign for m in driven.heard(PromptLine.Closed)][-1] == ":"
 
 
-@pytest.mark.slow
 async def test_the_words_of_kubectl_ko_are_taken_on_the_command_line(running: Running) -> None:
     async with running((120, 40), open_session=open_model) as driven:
         await driven.press("colon")
@@ -111,7 +107,6 @@ async def test_the_words_of_kubectl_ko_are_taken_on_the_command_line(running: Ru
         await driven.sees("runs only in a shell")
 
 
-@pytest.mark.slow
 async def test_what_was_commanded_is_remembered_in_the_next_run(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         await driven.command("pods web")
@@ -121,7 +116,6 @@ async def test_what_was_commanded_is_remembered_in_the_next_run(running: Running
         assert prompt(driven).field.value == "pods web"
 
 
-@pytest.mark.slow
 async def test_endpoints_and_protocols_are_completed_for_a_trace(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         await driven.press("colon")
@@ -172,7 +166,6 @@ async def test_a_list_is_filtered_by_expression_inverted_and_let_go(running: Run
 # -- help, palette ------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.slow
 @drives("app.help")
 async def test_help_lists_the_current_keys(running: Running) -> None:
     async with running(
@@ -193,7 +186,6 @@ async def test_a_long_line_is_cut_with_a_mark_and_searched_to_its_end(running: R
         await driven.sees("1 line matches")
 
 
-@pytest.mark.slow
 async def test_the_palette_gives_every_command_of_the_place(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         await driven.press("ctrl+p")
@@ -207,7 +199,6 @@ async def test_the_palette_gives_every_command_of_the_place(running: Running) ->
 # -- copies, files, texts -----------------------------------------------------------------------------------------
 
 
-@pytest.mark.slow
 @drives("app.copy")
 async def test_y_copies_the_line_under_the_cursor(running: Running, tmp_path: Path) -> None:
     async with running(open_session=open_model) as driven:
@@ -221,7 +212,6 @@ async def test_y_copies_the_line_under_the_cursor(running: Running, tmp_path: Pa
         await driven.until(lambda: (tmp_path / "state" / "clip.txt").read_text() == "default/completed")
 
 
-@pytest.mark.slow
 async def test_a_long_error_can_be_copied_and_a_short_one_is_a_line(running: Running, tmp_path: Path) -> None:
     async with running(open_session=open_model, settings=Settings(start="pods", clipboard="file")) as driven:
         driven.app.screen.notices.show_error(UsageError("Nothing [/foo] fits.", "Name another."))
@@ -234,7 +224,6 @@ async def test_a_long_error_can_be_copied_and_a_short_one_is_a_line(running: Run
         assert command.strip() in (tmp_path / "state" / "clip.txt").read_text()
 
 
-@pytest.mark.slow
 @drives("app.save")
 async def test_s_offers_a_path_and_saves_all_that_the_list_holds(
     running: Running, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -266,7 +255,6 @@ async def test_s_offers_a_path_and_saves_all_that_the_list_holds(
         assert prompt(driven).field.value.startswith(f"save {here}/ko-tui-pods-"), "the folder used last"
 
 
-@pytest.mark.slow
 @drives("app.exact", "app.raw", "app.refresh")
 async def test_where_nothing_is_behind_it_that_is_said(running: Running) -> None:
     async with running(open_session=open_model) as driven:
@@ -285,7 +273,6 @@ async def test_where_nothing_is_behind_it_that_is_said(running: Running) -> None
 # -- themes, contexts, the mouse, leaving -------------------------------------------------------------------------
 
 
-@pytest.mark.slow
 @drives("app.theme", "app.context", "app.mouse", "app.quit")
 async def test_commands_without_a_key_are_given_by_name(running: Running) -> None:
     async with running(open_session=open_model) as driven:
@@ -332,7 +319,6 @@ def test_keys_get_the_names_of_textual() -> None:
     assert textual_keymap({"a": "?, B,ctrl+k"}) == {"a": "question_mark,B,ctrl+k"}
 
 
-@pytest.mark.slow
 @drives("pods.logical")
 async def test_a_clash_is_told_on_the_screen(running: Running) -> None:
     async with running(
@@ -346,7 +332,6 @@ async def test_a_clash_is_told_on_the_screen(running: Running) -> None:
 # -- moving in any list -------------------------------------------------------------------------------------------
 
 
-@pytest.mark.slow
 @drives("list.down", "list.up", "list.page-down", "list.page-up", "list.half-down", "list.half-up", "list.top",
         "list.bottom", "list.left", "list.right")  # fmt: skip
 async def test_lists_move_by_arrows_pages_and_as_in_vim(running: Running) -> None:
@@ -396,7 +381,6 @@ def test_the_mouse_is_left_to_the_terminal_when_that_is_wanted(tmp_path: Path) -
         until(lambda: terminal.flag("mouse_any_flag") == "0", "the mouse given")
 
 
-@pytest.mark.slow
 @drives("app.explain")
 async def test_text_of_several_lines_is_explained_where_it_is_pasted(
     running: Running, tmp_path: Path
@@ -411,7 +395,6 @@ async def test_text_of_several_lines_is_explained_where_it_is_pasted(
         await driven.sees("Log lines: 1", "This node has no tunnel address")
 
 
-@pytest.mark.slow
 @drives("explanation.object", "explanation.trace")
 async def test_an_explanation_leads_to_its_objects_and_its_packet(running: Running) -> None:
     line = (

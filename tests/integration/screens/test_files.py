@@ -19,7 +19,6 @@ from tests.support.saved import open_model
 PLUGINS = yaml.safe_load((ROOT / "deploy/k9s-plugins.yaml").read_text())["plugins"]
 
 
-@pytest.mark.slow
 async def test_tab_completes_file_names(
     running: Running, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -42,7 +41,6 @@ async def test_tab_completes_file_names(
         assert driven.app.screen.focused_field == "endpoint"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("plugin", "shown"), [("ko-tui-trace", "[prod/db-0"), ("ko-tui-why", "prod/db-0: traffic limited")]
 )

@@ -43,7 +43,6 @@ asyncio.run(start())
 """
 
 
-@pytest.mark.slow
 def test_nothing_of_the_cluster_is_imported_before_the_first_paint(tmp_path: Path) -> None:
     files = {"XDG_CONFIG_HOME": str(tmp_path), "KO_TUI_STATE": str(tmp_path), "PYTHONDONTWRITEBYTECODE": ""}
     for _ in range(2):  # the first start of an installation fills the cache of its data files
@@ -68,7 +67,6 @@ def test_nothing_of_the_cluster_is_imported_before_the_first_paint(tmp_path: Pat
     assert not later & imported
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("theme", ["ko-night", "ko-day", "ansi", "nord"])
 async def test_style_sheets_are_read_once(
     theme: str, running: Running, monkeypatch: pytest.MonkeyPatch
@@ -89,7 +87,6 @@ async def test_style_sheets_are_read_once(
         assert again == []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("width", "name"), [(80, "-narrow"), (160, "-wide")])
 async def test_the_first_layout_is_the_one_of_the_width(width: int, name: str, running: Running) -> None:
     async with running(size=(width, 40)) as driven:
@@ -102,7 +99,6 @@ async def test_the_first_layout_is_the_one_of_the_width(width: int, name: str, r
         )
 
 
-@pytest.mark.slow
 async def test_memory_is_looked_after_from_the_first_paint_on(running: Running) -> None:
     gc.disable()
     try:
@@ -123,7 +119,6 @@ class EarlyKeys(KoTuiApp):
             self.post_message(message)
 
 
-@pytest.mark.sample(every=3)
 @pytest.mark.parametrize("early", ["/client", ":pods client", "jj/cl\x7f\x7fclient"])
 async def test_keys_pressed_before_the_first_paint_are_not_lost(early: str) -> None:
     app = EarlyKeys(open_recorded)

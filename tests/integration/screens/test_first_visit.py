@@ -4,14 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import pytest
-
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.screens.trace.result import TraceScreen
 from tests.integration.screens.conftest import Running, open_demo
-
-pytestmark = pytest.mark.slow
 
 FIREWALLED = "client host-agent tcp 9100"
 

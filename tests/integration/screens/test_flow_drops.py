@@ -8,7 +8,7 @@ from tests.integration.screens.conftest import Running, open_demo
 from tests.integration.screens.driving import drives
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @drives("flows.drops")
 @pytest.mark.parametrize("line", ["flows ovn-default", "openflow kube-ovn-worker2"])
 async def test_acls_that_deny_are_drops_and_their_hints_are_not(running: Running, line: str) -> None:
@@ -41,7 +41,6 @@ async def test_the_drop_that_is_hit_leads_to_its_table_on_the_busiest_node(runni
         assert [table.stage for table in driven.app.screen.shown] == ["ls_out_acl_eval"]
 
 
-@pytest.mark.slow
 async def test_the_first_list_opens_a_node(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         await driven.command("flows")
@@ -50,7 +49,6 @@ async def test_the_first_list_opens_a_node(running: Running) -> None:
         await driven.until(lambda: getattr(driven.app.screen, "node", None) == "kube-ovn-worker2")
 
 
-@pytest.mark.slow
 @drives("flows.openflow", "openflow.node")
 async def test_a_traced_flow_has_its_packets_by_node_and_leads_to_every_node(running: Running) -> None:
     async with running((80, 24), open_session=open_demo) as driven:

@@ -47,7 +47,7 @@ async def test_enter_leads_from_the_list_to_the_rule_that_blocks(running: Runnin
         assert (screen.browser.is_open, screen.in_rules) == (False, True)
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("line", "stage"),
     [("flows ovn-cluster", "lr_in_policy"), ("openflow kube-ovn-worker2", "ls_out_acl_eval")],
@@ -82,7 +82,7 @@ async def test_shown_and_folded_rules_are_the_total_in_two_states(running: Runni
         assert not rules.contents.folded
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(("size", "text"), [((160, 48), ""), ((80, 24), " /outport")])
 async def test_rules_that_fit_or_match_a_filter_are_not_folded(
     running: Running, size: tuple[int, int], text: str
@@ -94,7 +94,7 @@ async def test_rules_that_fit_or_match_a_filter_are_not_folded(
         assert not rules.contents.folded
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(("nodes", "footer"), [(0, "packets not read"), (2, "packets on 2 of 3 nodes")])
 async def test_no_rule_is_folded_if_a_node_was_not_read(
     running: Running, monkeypatch: pytest.MonkeyPatch, nodes: int, footer: str
@@ -110,7 +110,6 @@ async def test_no_rule_is_folded_if_a_node_was_not_read(
         assert not driven.app.screen.browser.rules.contents.folded
 
 
-@pytest.mark.slow
 async def test_a_late_count_leaves_the_cursor_where_the_user_put_it(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -131,7 +130,6 @@ async def test_a_late_count_leaves_the_cursor_where_the_user_put_it(
         assert rules.current == chosen
 
 
-@pytest.mark.slow
 async def test_the_rows_of_an_earlier_filter_do_not_stay(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -152,14 +150,12 @@ async def test_the_rows_of_an_earlier_filter_do_not_stay(
         await driven.sees("TCP 80", "8 of")
 
 
-@pytest.mark.slow
 async def test_an_openflow_group_names_its_backends(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         await driven.command("openflow kube-ovn-worker nw_dst=10.96.0.100 stage=ls_in_lb")
         await driven.sees("group:14", "web-0:8080", "web-1:8080")
 
 
-@pytest.mark.slow
 async def test_the_tables_get_the_focus_back_after_a_filter_without_flows(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         await driven.command("flows ovn-default")

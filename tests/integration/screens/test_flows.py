@@ -13,7 +13,6 @@ from tests.integration.screens.recorded import open_recorded
 from tests.support.saved import open_model
 
 
-@pytest.mark.slow
 async def test_from_a_datapath_to_a_flow_explained(running: Running) -> None:
     async with running((160, 48), open_session=lambda: open_recorded(kind="snapshot")) as driven:
         assert "snapshot" in driven.text()
@@ -29,7 +28,6 @@ async def test_from_a_datapath_to_a_flow_explained(running: Running) -> None:
         await driven.sees("ls_in_acl_eval", "324 flows")
 
 
-@pytest.mark.slow
 async def test_a_pod_finds_flows_whose_sets_and_groups_have_it(running: Running) -> None:
     async with running((160, 48), open_session=open_model) as driven:
         driven.app.screen.run_line("lflow ovn-default ls_out_acl")
@@ -94,7 +92,7 @@ def test_flow_words(words: str, tables: list[int]) -> None:
     assert [r.flow.table for r in matches] == tables
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("size", "table", "texts"),
     [
@@ -110,7 +108,6 @@ async def test_owners_and_whole_addresses_fit(
         await driven.sees(*texts)
 
 
-@pytest.mark.slow
 async def test_a_search_needs_no_enter_and_selects_the_largest_of_equal_switches(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         await driven.command("flows")

@@ -29,8 +29,6 @@ from tests.integration.screens.recorded import NODES, OPTIONS, Recorded, _pod, k
 from tests.support.geometry import SMALL, fits
 from tests.support.saved import open_model
 
-pytestmark = pytest.mark.slow
-
 NAMES = {
     "markup": "[/foo]",
     "colour": "[red]x[/red]",
@@ -45,6 +43,7 @@ NAMES = {
 FORBIDDEN = "\x1b\x07\x9b\u202e\u200f\u2066\u200b"
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("age", ["now", "59 min ago", "47 h ago", "1234 d ago"])
 async def test_where_one_is_outlasts_what_the_connection_is(
     running: Running, monkeypatch: pytest.MonkeyPatch, age: str
@@ -117,6 +116,7 @@ def hostile() -> tuple[Hostile, Callable[[], Cluster]]:
     return source, lambda: Cluster(source, OPTIONS)  # type: ignore[arg-type]
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("size", [SMALL, (120, 40)], ids=lambda s: f"{s[0]}x{s[1]}")
 async def test_hostile_names_are_shown_and_not_obeyed(
     running: Running, hostile: tuple[Hostile, Callable[[], Cluster]], size: tuple[int, int]

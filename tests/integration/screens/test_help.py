@@ -11,12 +11,10 @@ from tests.integration.screens.conftest import Running, open_demo
 LINES = ("status", "why web-0", "drops", "changes", "netpol", "flows ovn-default", "openflow kube-ovn-worker")
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     "line",
-    [
-        "pods",
-        *(pytest.param(line, marks=pytest.mark.slow) for line in (*LINES, "trace server prod/api tcp 80")),
-    ],
+    ["pods", *LINES, "trace server prod/api tcp 80"],
 )
 async def test_help_fits_one_screen(running: Running, line: str) -> None:
     async with running((80, 24), open_session=open_demo) as driven:

@@ -41,7 +41,7 @@ async def builder(driven: Driven) -> BuilderScreen:
     return screen
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("typed", "left"),
     [
@@ -62,7 +62,6 @@ async def test_editing_in_one_piece(running: Running, typed: str, left: str) -> 
         await driven.until(lambda: field.value == left, f"{left!r} in the field")
 
 
-@pytest.mark.slow
 async def test_a_whole_form_in_one_piece(running: Running) -> None:
     async with running() as driven:
         screen = await builder(driven)
@@ -76,7 +75,7 @@ async def test_a_whole_form_in_one_piece(running: Running) -> None:
         )
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("enter", ["\r", "\n"])  # a newline before the terminal is raw
 async def test_a_command_and_the_keys_after_it(running: Running, enter: str) -> None:
     """The line is obeyed, and what was typed after it goes to the place it led to."""
@@ -87,7 +86,6 @@ async def test_a_command_and_the_keys_after_it(running: Running, enter: str) -> 
         await driven.until(lambda: driven.app.screen.field("source").value == "default/client")
 
 
-@pytest.mark.slow
 async def test_modes_in_one_piece(running: Running) -> None:
     async with running() as driven:
         await driven.settled()
@@ -97,7 +95,6 @@ async def test_modes_in_one_piece(running: Running) -> None:
         )
 
 
-@pytest.mark.slow
 async def test_what_is_typed_while_a_trace_runs_is_not_for_its_form(running: Running) -> None:
     async with running() as driven:
         await driven.settled()
@@ -109,7 +106,7 @@ async def test_what_is_typed_while_a_trace_runs_is_not_for_its_form(running: Run
         assert driven.app.focused is not None, "and the cursor is back where it was"
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("typed", "mode"),
     [("\x1b2", "pods"), ("\x1b\x1b4", "flows"), ("\x1b:status\r", "status"), ("\x1b1", "status")],
@@ -122,7 +119,7 @@ async def test_escape_and_what_follows_at_once_are_two_keys(running: Running, ty
         await driven.until(lambda: driven.app.current_mode == mode)
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize("letter", "jbfeR")
 async def test_escape_and_a_letter_at_once(running: Running, letter: str) -> None:
     async with running() as driven:
@@ -138,7 +135,6 @@ async def test_escape_and_a_letter_at_once(running: Running, letter: str) -> Non
         await driven.until(lambda: pressed == ["escape", letter], f"Esc and {letter}")
 
 
-@pytest.mark.slow
 async def test_alt_is_alt_where_it_is_bound_and_in_a_field(running: Running) -> None:
     async with running() as driven:
         screen = await builder(driven)
@@ -149,7 +145,6 @@ async def test_alt_is_alt_where_it_is_bound_and_in_a_field(running: Running) -> 
         await driven.until(lambda: field.value == "one Xtwo", "a word back")
 
 
-@pytest.mark.slow
 async def test_keys_typed_before_the_pods_are_there_wait_for_them(running: Running) -> None:
     timing = TIMING._replace(reaction=60.0)
     typed = threading.Event()
@@ -166,7 +161,6 @@ async def test_keys_typed_before_the_pods_are_there_wait_for_them(running: Runni
         assert driven.app.screen.field("destination").value == "web-1"
 
 
-@pytest.mark.slow
 async def test_esc_closes_a_command_line_that_has_lost_the_focus(running: Running) -> None:
     async with running() as driven:
         prompt = driven.app.screen.query_one(PromptLine)
@@ -179,7 +173,6 @@ async def test_esc_closes_a_command_line_that_has_lost_the_focus(running: Runnin
         assert not prompt.sign
 
 
-@pytest.mark.slow
 async def test_a_key_that_is_handled_after_the_screens_have_closed_is_dropped(running: Running) -> None:
     async def handle_late() -> None:
         while driven.app.screen_stack:
@@ -191,7 +184,6 @@ async def test_a_key_that_is_handled_after_the_screens_have_closed_is_dropped(ru
     assert driven.app.crash is None
 
 
-@pytest.mark.slow
 async def test_keys_that_wait_when_the_app_exits_are_dropped(running: Running) -> None:
     delivered: list[Event] = []
 
@@ -207,7 +199,6 @@ async def test_keys_that_wait_when_the_app_exits_are_dropped(running: Running) -
     assert not delivered
 
 
-@pytest.mark.slow
 async def test_only_a_closed_screen_may_lack_its_widgets(running: Running) -> None:
     async with running() as driven:
         screen = driven.app.screen

@@ -18,7 +18,6 @@ from tests.support.crash_check import recording_crashes
 from tests.support.saved import open_model
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("width", [60, 80])
 async def test_a_long_message_is_read_whole_and_gives_its_room_back(running: Running, width: int) -> None:
     async with running((width, 24)) as driven:
@@ -36,7 +35,6 @@ async def test_a_long_message_is_read_whole_and_gives_its_room_back(running: Run
         await driven.until(lambda: driven.app.screen.table.size.height == height, "one line to type in")
 
 
-@pytest.mark.slow
 async def test_a_crashed_check_is_reported_with_the_path_of_its_report(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -54,7 +52,6 @@ async def test_a_crashed_check_is_reported_with_the_path_of_its_report(
             await driven.sees(crash_log_path().name)
 
 
-@pytest.mark.slow
 async def test_an_error_goes_with_the_next_screen(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         await driven.command("nonsense")
@@ -64,7 +61,6 @@ async def test_an_error_goes_with_the_next_screen(running: Running) -> None:
         assert "Unknown command" not in driven.text()
 
 
-@pytest.mark.slow
 async def test_what_is_wrong_stands_whole_above_what_is_there(running: Running) -> None:
     async with running() as driven:
         driven.app.screen.error_banner.show(
@@ -75,7 +71,6 @@ async def test_what_is_wrong_stands_whole_above_what_is_there(running: Running) 
         await driven.sees("did not respond in time", "Check the network and the VPN.", "coredns")
 
 
-@pytest.mark.slow
 async def test_a_filter_that_is_not_understood_says_so_while_it_is_typed(running: Running) -> None:
     async with running() as driven:
         await driven.press("slash", "~", "[")
@@ -86,7 +81,7 @@ async def test_a_filter_that_is_not_understood_says_so_while_it_is_typed(running
         )
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=2)
 @pytest.mark.parametrize(
     ("line", "offered"),
     [
@@ -105,7 +100,6 @@ async def test_names_are_completed_before_their_place_was_seen(
         await driven.sees(offered)
 
 
-@pytest.mark.slow
 async def test_how_much_is_found_is_said_while_one_types(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         driven.app.screen.run_line("trace default/client svc/kube-system/kube-dns udp 53")
@@ -118,7 +112,6 @@ async def test_how_much_is_found_is_said_while_one_types(running: Running) -> No
         await driven.until(lambda: "2 lines match" in driven.text().splitlines()[-1])
 
 
-@pytest.mark.slow
 async def test_a_saved_cluster_is_as_old_as_its_file(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -141,7 +134,6 @@ def test_ages(seconds: float, words: str) -> None:
     assert age_text(1000.0, 1000.0 + seconds) == words
 
 
-@pytest.mark.slow
 async def test_a_filter_says_how_many_of_how_many(running: Running) -> None:
     async with running((100, 30), open_session=open_model) as driven:
         for line, typed, words in (
@@ -159,7 +151,6 @@ async def test_a_filter_says_how_many_of_how_many(running: Running) -> None:
             await driven.until(lambda: " of " not in driven.text().splitlines()[1], "no filter any more")
 
 
-@pytest.mark.slow
 async def test_a_text_that_is_cut_says_how_to_see_the_rest(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         driven.app.screen.run_line("trace default/client svc/kube-system/kube-dns udp 53")
@@ -174,7 +165,6 @@ async def test_a_text_that_is_cut_says_how_to_see_the_rest(running: Running) -> 
         assert "h l scroll" not in driven.text()
 
 
-@pytest.mark.slow
 async def test_shifting_to_the_right_stops_at_the_widest_line(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         for line, shown in (("pods", "client"), ("lflow", "TUNNEL KEY")):

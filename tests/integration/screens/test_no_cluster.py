@@ -44,7 +44,6 @@ async def test_the_whole_reason_is_on_the_screen(
             await driven.until(lambda: "Press r to retry." in shown(), "what asks again")
 
 
-@pytest.mark.slow
 async def test_every_place_says_why_there_is_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("KUBECONFIG", "/nonexistent/kubeconfig")
     app = KoTuiApp(nothing, settings=Settings(start="pods"), timing=TIMING)
@@ -58,7 +57,6 @@ async def test_every_place_says_why_there_is_nothing(monkeypatch: pytest.MonkeyP
             assert shown.count("--demo") == 1  # in the place of what is not there, and not in the banner too
 
 
-@pytest.mark.slow
 async def test_a_cluster_that_answers_after_all_gets_its_name() -> None:
     answers = iter((nothing, open_demo))
     app = KoTuiApp(lambda: next(answers)(), settings=Settings(start="pods"), timing=TIMING)

@@ -13,7 +13,6 @@ from tests.integration.screens.driving import drives
 from tests.support.saved import open_model
 
 
-@pytest.mark.slow
 @drives("pods.object", "datapaths.object")
 async def test_o_opens_any_object_as_yaml_and_esc_returns(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
@@ -48,7 +47,6 @@ async def test_the_logs_start_at_the_pod_wrap_and_explain_the_current_line(runni
         await driven.sees("harmless: Port tenant-b.vpc2 was released", "controller/binding.c")
 
 
-@pytest.mark.slow
 @drives("logs.explain-all", "pods.logs", "datapaths.logs", "trace.logs", "openflow.logs", "status.logs")
 async def test_the_logs_of_the_right_node_are_followed(
     running: Running, monkeypatch: pytest.MonkeyPatch
@@ -97,7 +95,6 @@ async def test_the_logs_of_the_right_node_are_followed(
         await driven.sees("› CRITICAL vpc2/tenant-b", "log of kube-ovn-cni-")
 
 
-@pytest.mark.slow
 @drives("object.unfold", "object.object", "object.pods", "object.trace")
 async def test_the_view_of_an_object_leads_to_its_yaml_its_pods_and_other_objects(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:

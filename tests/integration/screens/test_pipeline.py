@@ -6,7 +6,6 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Any
 
-import pytest
 from textual.events import Hide
 
 from ko_tui.config import Settings
@@ -35,7 +34,6 @@ async def pipeline(
         yield driven
 
 
-@pytest.mark.slow
 @drives("list.choose", "list.bottom", "app.back")
 async def test_from_the_datapaths_to_the_tables_and_the_flows(running: Running) -> None:
     async with pipeline(running) as driven:
@@ -62,7 +60,6 @@ async def test_from_the_datapaths_to_the_tables_and_the_flows(running: Running) 
         assert driven.app.screen.table.cursor == 8, "the line is kept"
 
 
-@pytest.mark.slow
 async def test_the_tables_keep_the_focus_if_esc_follows_enter_at_once(running: Running) -> None:
     async with pipeline(running, line="flows vpc2", screen=FlowsScreen) as driven:
         tables = driven.app.screen.browser.tables
@@ -72,7 +69,6 @@ async def test_the_tables_keep_the_focus_if_esc_follows_enter_at_once(running: R
         assert driven.app.focused is tables
 
 
-@pytest.mark.slow
 async def test_a_pane_keeps_the_focus_if_it_is_hidden_late(running: Running) -> None:
     async with pipeline(running, line="flows vpc2", screen=FlowsScreen) as driven:
         screen = driven.app.screen
@@ -92,7 +88,6 @@ async def test_the_key_bar_follows_the_card(running: Running) -> None:
             await driven.until(lambda wanted=is_open: ("close" in plain(bar.shown)) is wanted)
 
 
-@pytest.mark.slow
 @drives("datapaths.filter")
 async def test_an_address_is_found_in_the_flows_of_all_datapaths(running: Running) -> None:
     async with pipeline(running) as driven:
@@ -112,7 +107,6 @@ async def test_an_address_is_found_in_the_flows_of_all_datapaths(running: Runnin
         await driven.sees(f"{count} of 225 flows", "203.0.113.10")
 
 
-@pytest.mark.slow
 async def test_the_filter_looks_in_all_tables(running: Running) -> None:
     async with pipeline(running, line="lflow ovn-default", screen=FlowsScreen) as driven:
         screen = driven.app.screen
@@ -128,7 +122,6 @@ async def test_the_filter_looks_in_all_tables(running: Running) -> None:
         assert screen.browser.table.stage == "ls_in_lb", "the table stays selected"
 
 
-@pytest.mark.slow
 @drives("pods.logical", "pods.openflow")
 async def test_a_pod_opens_its_flows(running: Running) -> None:
     async with running(open_session=open_model) as driven:
@@ -142,7 +135,6 @@ async def test_a_pod_opens_its_flows(running: Running) -> None:
         await driven.sees("kube-ovn-worker2 › /prod/api-6b9f7")
 
 
-@pytest.mark.slow
 async def test_stages_are_completed(running: Running) -> None:
     async with pipeline(running) as driven:
         await driven.press("colon")
@@ -161,7 +153,6 @@ async def test_stages_are_completed(running: Running) -> None:
         assert "lr_in_policy" not in shown, "a switch that was opened has its own stages"
 
 
-@pytest.mark.slow
 @drives("flows.pane", "flows.filter", "list.down")
 async def test_a_rule_is_explained_below_the_lists(running: Running) -> None:
     async with pipeline(running, line="lflow ovn-default ls_in_acl", screen=FlowsScreen) as driven:
@@ -189,7 +180,6 @@ async def test_a_rule_is_explained_below_the_lists(running: Running) -> None:
         await driven.sees("Select a flow first")
 
 
-@pytest.mark.slow
 @drives("flows.filter")
 async def test_flows_are_found_by_field_and_by_priority(running: Running) -> None:
     async with pipeline(running, line="lflow ovn-default ls_in_acl", screen=FlowsScreen) as driven:
@@ -202,7 +192,6 @@ async def test_flows_are_found_by_field_and_by_priority(running: Running) -> Non
             assert (0 not in found and len(found) > 3) if priorities is None else found == priorities, typed
 
 
-@pytest.mark.slow
 @drives("flows.filter")
 async def test_flows_are_found_by_their_object(running: Running) -> None:
     async with pipeline(running, (160, 48), "lflow ovn-default ls_out_acl", FlowsScreen) as driven:
@@ -215,7 +204,6 @@ async def test_flows_are_found_by_their_object(running: Running) -> None:
         assert found and all(driven.app.screen.loaded.rules.owners.of(f).owner.name == "np1" for f in found)
 
 
-@pytest.mark.slow
 async def test_flows_of_a_load_balancer_name_their_service(running: Running) -> None:
     async with pipeline(running, (160, 48), "lflow ovn-default ls_in_lb", FlowsScreen) as driven:
         await driven.sees("svc/kube-system/kube-dns")
@@ -230,14 +218,12 @@ async def test_flows_of_a_load_balancer_name_their_service(running: Running) -> 
         await driven.sees("kind: Service", "name: kube-dns")
 
 
-@pytest.mark.slow
 async def test_registers_mean_what_they_do_in_the_release_that_made_the_flows(running: Running) -> None:
     async with pipeline(running, (160, 48), "lflow ovn-default ls_in_lb", FlowsScreen) as driven:
         await driven.press("g")
         await driven.sees("reg4=10.16.0.12 remembered backend")
 
 
-@pytest.mark.slow
 @drives("flows.object")
 async def test_the_object_behind_a_flow_is_found(running: Running) -> None:
     async with pipeline(running, (160, 48), "lflow ovn-default ls_in_acl", FlowsScreen) as driven:
@@ -252,7 +238,6 @@ async def test_the_object_behind_a_flow_is_found(running: Running) -> None:
         await driven.until(lambda: isinstance(driven.app.screen, FlowsScreen))
 
 
-@pytest.mark.slow
 @drives("app.exact", "app.raw", "app.save", "app.refresh", "app.copy")
 async def test_the_commands_behind_it_its_text_and_its_age(running: Running, tmp_path: Any) -> None:
     async with pipeline(running, (120, 40), "lflow ovn-cluster", FlowsScreen) as driven:
@@ -273,7 +258,6 @@ async def test_the_commands_behind_it_its_text_and_its_age(running: Running, tmp
         await driven.sees("to the terminal")
 
 
-@pytest.mark.slow
 @drives("table.sort", "table.reverse")
 async def test_tables_are_sorted_by_any_column(running: Running) -> None:
     async with pipeline(running) as driven:
@@ -291,7 +275,6 @@ async def test_tables_are_sorted_by_any_column(running: Running) -> None:
         assert counts == sorted(counts, reverse=True), "by number, not by text"
 
 
-@pytest.mark.slow
 @drives("go.flows")
 async def test_the_line_takes_datapath_stage_and_filter(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
@@ -317,7 +300,6 @@ async def opened(driven: Driven, *keys: str) -> FlowsScreen:
     return driven.app.screen
 
 
-@pytest.mark.slow
 async def test_from_a_trace_along_a_register_and_back(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         trace = await driven.traced("server prod/api tcp 80")
@@ -333,7 +315,6 @@ async def test_from_a_trace_along_a_register_and_back(running: Running) -> None:
         assert driven.app.screen is trace
 
 
-@pytest.mark.slow
 @drives("flows.unfold")
 async def test_a_group_unfolds_and_every_row_can_be_reached(running: Running) -> None:
     async with pipeline(running, line="lflow ovn-default ls_in_arp_rsp", screen=FlowsScreen) as driven:

@@ -17,7 +17,6 @@ from ko_tui.widgets.shortcuts import Shortcut
 from tests.integration.screens.conftest import TIMING, Running
 
 
-@pytest.mark.slow
 async def test_it_starts_on_the_pods_with_count_and_age(running: Running) -> None:
     async with running() as driven:
         shown = driven.text()
@@ -27,7 +26,7 @@ async def test_it_starts_on_the_pods_with_count_and_age(running: Running) -> Non
         assert [m for m in driven.heard(TaskResult) if m.topic == "inventory"]
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=2)
 @pytest.mark.parametrize("place", SCREEN_MODES, ids=lambda p: p.mode)
 async def test_every_place_opens_by_its_key_and_names_itself(running: Running, place) -> None:
     async with running() as driven:
@@ -40,7 +39,6 @@ async def test_every_place_opens_by_its_key_and_names_itself(running: Running, p
         assert place.title in driven.text().splitlines()[1]
 
 
-@pytest.mark.slow
 async def test_a_place_keeps_its_filter_and_its_line(running: Running) -> None:
     async with running() as driven:
         await driven.press("slash")
@@ -57,7 +55,6 @@ async def test_a_place_keeps_its_filter_and_its_line(running: Running) -> None:
         assert driven.heard(LineView.Moved)
 
 
-@pytest.mark.slow
 async def test_the_command_line_goes_to_a_place_with_its_arguments(running: Running) -> None:
     async with running() as driven:
         await driven.press("colon")
@@ -69,7 +66,6 @@ async def test_the_command_line_goes_to_a_place_with_its_arguments(running: Runn
         await driven.until(lambda: "pods web" in driven.text().splitlines()[-2])
 
 
-@pytest.mark.slow
 async def test_the_command_line_completes_names_and_endpoints(running: Running) -> None:
     async with running() as driven:
         await driven.press("colon")
@@ -81,7 +77,6 @@ async def test_the_command_line_completes_names_and_endpoints(running: Running) 
         assert ":trace default/web-" in driven.text()
 
 
-@pytest.mark.slow
 async def test_an_unknown_command_is_told(running: Running) -> None:
     async with running() as driven:
         await driven.press("colon")
@@ -90,7 +85,6 @@ async def test_an_unknown_command_is_told(running: Running) -> None:
         await driven.until(lambda: "Unknown command" in driven.text())
 
 
-@pytest.mark.slow
 async def test_the_palette_offers_the_commands_of_the_place(running: Running) -> None:
     async with running() as driven:
         await driven.press("ctrl+p")
@@ -99,7 +93,6 @@ async def test_the_palette_offers_the_commands_of_the_place(running: Running) ->
         await driven.press("escape")
 
 
-@pytest.mark.slow
 async def test_leaving_is_asked_about(running: Running) -> None:
     async with running() as driven:
         await driven.press("q")
@@ -143,7 +136,6 @@ def test_colon_names(typed: str, wanted: str | None) -> None:
     assert (found.id if found else None) == wanted
 
 
-@pytest.mark.slow
 async def test_another_context_starts_every_place_anew() -> None:
     from ko_tui.app import KoTuiApp
     from tests.integration.screens.conftest import Driven

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import pytest
-
 from ko_tui.backend.access.snapshot.source import demo_path
 from tests.integration.screens.conftest import ALL_POD_STATES, Driven, Running
 from tests.integration.screens.driving import drives
@@ -82,7 +80,6 @@ async def test_names_open_their_pods_and_escape_returns(running: Running) -> Non
         await driven.until(lambda: [row.key for row in driven.app.screen.table.shown()] == ["prod/db-0"])
 
 
-@pytest.mark.slow
 @drives("object.trace")
 async def test_why_on_a_healthy_pod_leads_to_a_trace(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
@@ -94,7 +91,6 @@ async def test_why_on_a_healthy_pod_leads_to_a_trace(running: Running) -> None:
         await driven.until(lambda: driven.app.screen.field("source").value == "vpc2/tenant-a")
 
 
-@pytest.mark.slow
 async def test_a_nic_that_the_guest_lacks_is_listed_as_that_of_its_pod(running: Running) -> None:
     cluster = ChangedCluster(str(demo_path()))
     make_vm(cluster, ATTACHED, network="net1")

@@ -59,7 +59,6 @@ class Slow(Recorded):
         return Listing(pods, "7")
 
 
-@pytest.mark.slow
 async def test_details_and_the_typed_filter_belong_to_the_row_in_sight(running: Running) -> None:
     async with running() as driven:
         await driven.press("enter", "/")
@@ -99,7 +98,6 @@ async def test_a_list_that_breaks_off_keeps_what_came(running: Running) -> None:
         assert "so far" not in driven.text()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("lang", "count"), [("en", "52 items"), ("zh", "52 项")])
 async def test_a_narrow_list_has_whole_states_and_counts_items(
     running: Running, lang: str, count: str
@@ -120,7 +118,6 @@ async def test_a_narrow_list_has_whole_states_and_counts_items(
 # -- every command ---------------------------------------------------------------------------------------------
 
 
-@pytest.mark.slow
 @drives("pods.trace-from", "pods.trace-to", "pods.capture")
 async def test_a_pod_is_traced_from_and_to_and_captured(running: Running) -> None:
     async with running((120, 40)) as driven:
@@ -139,7 +136,6 @@ async def test_a_pod_is_traced_from_and_to_and_captured(running: Running) -> Non
         await driven.until(lambda: driven.app.current_mode == "tcpdump")
 
 
-@pytest.mark.slow
 @drives("pods.trace-from")
 async def test_a_service_sends_nothing(running: Running) -> None:
     async with running() as driven:
@@ -149,7 +145,6 @@ async def test_a_service_sends_nothing(running: Running) -> None:
         assert driven.app.current_mode == "pods"
 
 
-@pytest.mark.slow
 async def test_the_view_of_a_pending_pod_tells_why_it_has_no_network(running: Running) -> None:
     async with running((160, 48), open_session=open_model) as driven:
         screen_of(driven).filter_changed("pending")
@@ -157,7 +152,6 @@ async def test_the_view_of_a_pending_pod_tells_why_it_has_no_network(running: Ru
         await driven.sees("pending is not scheduled", "3 Insufficient")
 
 
-@pytest.mark.slow
 @drives("pods.pane")
 async def test_details_come_part_by_part_and_errors_stand_in_their_place(running: Running) -> None:
     source = Recorded()
@@ -179,7 +173,6 @@ async def test_details_come_part_by_part_and_errors_stand_in_their_place(running
         await driven.until(lambda: not driven.app.screen.is_pane_open)
 
 
-@pytest.mark.slow
 @drives("pods.filter")
 async def test_the_filter_looks_into_all_columns_and_takes_words_in_any_order(running: Running) -> None:
     async with running() as driven:
@@ -195,7 +188,6 @@ async def test_the_filter_looks_into_all_columns_and_takes_words_in_any_order(ru
             assert "plane" in endpoint.node and endpoint.namespace == "batch"
 
 
-@pytest.mark.slow
 @drives("pods.why-not")
 async def test_a_pod_without_network_tells_the_missing_step(running: Running) -> None:
     async with running(open_session=open_model) as driven:
@@ -209,7 +201,6 @@ async def test_a_pod_without_network_tells_the_missing_step(running: Running) ->
         await driven.sees("Status › why", "why vpc2/tenant-b")
 
 
-@pytest.mark.slow
 async def test_the_answer_of_a_key_goes_with_the_next_move(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         screen = screen_of(driven)
@@ -230,7 +221,6 @@ async def test_ids_are_found_whole_and_not_by_a_part(running: Running) -> None:
         await driven.until(lambda: [end.uid for end in screen.table.shown()] == [uid])
 
 
-@pytest.mark.slow
 async def test_columns_are_chosen_in_the_configuration(running: Running) -> None:
     async with running(
         (100, 30), settings=Settings(start="pods", pod_columns="namespace, ip,name,lsp")
@@ -315,7 +305,6 @@ async def test_many_changes_are_painted_in_batches(running: Running, changing: C
         }
 
 
-@pytest.mark.slow
 async def test_a_lost_watch_counts_down_and_its_end_takes_the_banner_away(
     running: Running, changing: Changing
 ) -> None:
@@ -410,7 +399,6 @@ def test_selectors(selector: Any, fits: bool) -> None:
     assert selector_matches(selector, {"app": "web"}) is fits
 
 
-@pytest.mark.slow
 @drives("app.namespace", "go.pods")
 async def test_filters_by_namespace_labels_and_kind_as_kubectl_has_them(running: Running) -> None:
     aliases = {"clients": "pods -l role=client"}
@@ -438,7 +426,6 @@ async def test_filters_by_namespace_labels_and_kind_as_kubectl_has_them(running:
         assert [e.key for e in table.shown()] == unfiltered
 
 
-@pytest.mark.slow
 async def test_a_pod_of_another_cni_is_traced_when_it_has_a_nic_of_kube_ovn(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         table = screen_of(driven).table
@@ -452,7 +439,6 @@ async def test_a_pod_of_another_cni_is_traced_when_it_has_a_nic_of_kube_ovn(runn
         await driven.sees("default/multi")
 
 
-@pytest.mark.slow
 async def test_the_key_of_pods_keeps_the_namespace(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         await driven.sees("default")
@@ -467,7 +453,6 @@ async def test_the_key_of_pods_keeps_the_namespace(running: Running) -> None:
         await driven.until(lambda: len(screen_of(driven).table.matching) == every, "all again")
 
 
-@pytest.mark.slow
 async def test_a_message_of_another_screen_stays_when_the_list_arrives(running: Running) -> None:
     async with running() as driven:
         screen = driven.app.screen

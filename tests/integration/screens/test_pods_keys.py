@@ -9,8 +9,6 @@ from ko_tui.widgets.line_view import LineView
 from tests.integration.screens.conftest import ALL_POD_STATES, Running, open_demo
 from tests.integration.screens.driving import drives
 
-pytestmark = pytest.mark.slow
-
 
 @drives("pods.pane", "list.choose", "app.back")
 async def test_pods_details_open_get_the_focus_and_close(running: Running) -> None:
@@ -55,6 +53,7 @@ async def test_esc_returns_from_a_screen_that_is_still_empty(
         assert driven.app.screen is pods
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(("key", "mode"), [("P", "flows"), ("F", "openflow")])
 async def test_esc_returns_to_a_list_that_was_opened_above_the_flows(
     running: Running, key: str, mode: str

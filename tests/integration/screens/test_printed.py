@@ -13,7 +13,6 @@ from tests.support.folders import ROOT
 from tests.support.saved import open_model
 
 
-@pytest.mark.slow
 async def test_their_lines_are_shown(running: Running) -> None:
     async with running((100, 30), open_session=open_model) as driven:
         await driven.command("whois 10.16.0.250")
@@ -30,7 +29,6 @@ README_LINES = re.findall(
 ERROR = "dial tcp 10.16.0.20:80: i/o timeout"
 
 
-@pytest.mark.slow
 async def test_every_command_of_the_readme(running: Running, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(ROOT)
     monkeypatch.setattr(Notices, "show_error", lambda _, error: pytest.fail(str(error)))
@@ -70,7 +68,6 @@ async def test_enter_opens_what_a_line_names_and_escape_returns(running: Running
         await driven.until(lambda: driven.app.screen is output)
 
 
-@pytest.mark.slow
 @drives("output.all")
 async def test_a_key_shows_what_the_option_all_would(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
@@ -84,7 +81,6 @@ async def test_a_key_shows_what_the_option_all_would(running: Running) -> None:
         await driven.until(lambda: driven.app.screen is short)
 
 
-@pytest.mark.slow
 async def test_the_same_key_completes_a_result_of_why_without_panes(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         await driven.command("why prod/api:80")
@@ -102,7 +98,6 @@ async def test_an_error_leads_to_the_command_for_its_destination(running: Runnin
         assert driven.app.screen.prompt.field.value == "why 10.16.0.20 tcp 80"
 
 
-@pytest.mark.slow
 async def test_the_form_has_help_and_replaces_an_abandoned_value(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         await driven.command("trace from default/server")

@@ -40,7 +40,6 @@ async def open_unbuilt(driven: Driven, building: asyncio.Event) -> None:
     assert not driven.app.screen.is_mounted
 
 
-@pytest.mark.slow
 async def test_a_command_waits_until_its_screen_is_built(running: Running, building: asyncio.Event) -> None:
     building.set()
     async with running() as driven:
@@ -75,7 +74,6 @@ async def test_two_quick_keys_close_one_window(running: Running) -> None:
         await driven.until(lambda: driven.app.screen_stack == [driven.app.screen] != [palette])
 
 
-@pytest.mark.slow
 async def test_a_message_waits_until_its_screen_is_built(running: Running, building: asyncio.Event) -> None:
     building.set()
     async with running() as driven:
@@ -85,7 +83,6 @@ async def test_a_message_waits_until_its_screen_is_built(running: Running, build
         await driven.sees("Capture stopped.")
 
 
-@pytest.mark.slow
 async def test_a_page_key_before_the_palette_is_drawn(running: Running) -> None:
     async with running() as driven:
         await driven.press("ctrl+p")
@@ -97,7 +94,6 @@ async def test_a_page_key_before_the_palette_is_drawn(running: Running) -> None:
         await driven.press("pagedown")
 
 
-@pytest.mark.slow
 async def test_a_palette_that_opens_behind_another_mode(running: Running, building: asyncio.Event) -> None:
     building.set()
     async with running() as driven:
@@ -113,7 +109,6 @@ async def test_a_palette_that_opens_behind_another_mode(running: Running, buildi
         await driven.until(lambda: len(driven.app.screen_stack) == 1)
 
 
-@pytest.mark.slow
 async def test_random_keys(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOME", str(tmp_path))
     for seed in (8, 10, 12):

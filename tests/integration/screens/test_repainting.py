@@ -69,7 +69,6 @@ async def test_typing_repaints_only_the_prompt_and_its_completions(running: Runn
         assert set(work.rows(screen)) == {screen.prompt.region.y}
 
 
-@pytest.mark.slow
 async def test_a_step_repaints_two_rows_of_the_path(running: Running, work: Work) -> None:
     async with running(SIZE, open_session=open_demo) as driven:
         screen = await driven.traced(DNS)
@@ -81,7 +80,6 @@ async def test_a_step_repaints_two_rows_of_the_path(running: Running, work: Work
             assert len(work.rows(state)) < state.size.height
 
 
-@pytest.mark.slow
 async def test_the_form_is_built_only_when_it_is_shown(running: Running, work: Work) -> None:
     async with running(SIZE, open_session=open_demo, settings=Settings(start="flows")) as driven:
         await driven.traced(DNS)
@@ -95,7 +93,6 @@ async def test_the_form_is_built_only_when_it_is_shown(running: Running, work: W
         assert driven.app.focused is driven.app.screen.field("source").input
 
 
-@pytest.mark.slow
 async def test_a_theme_reaches_the_screens_that_were_hidden(running: Running) -> None:
     async with running(SIZE, open_session=open_demo) as driven:
         screen = await driven.traced(DNS)
@@ -110,7 +107,6 @@ async def test_a_theme_reaches_the_screens_that_were_hidden(running: Running) ->
             assert colour.triplet.hex == driven.app.current_theme.background.lower()
 
 
-@pytest.mark.slow
 async def test_a_snapshot_is_not_checked_again(running: Running) -> None:
     async with running(SIZE, open_session=open_demo, settings=Settings(start="status")) as driven:
         await driven.sees("tenant-b")

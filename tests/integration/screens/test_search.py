@@ -12,8 +12,6 @@ from tests.integration.screens.conftest import Driven, Running
 from tests.integration.screens.driving import drives
 from tests.support.saved import open_model
 
-pytestmark = pytest.mark.slow
-
 
 async def mode(driven: Driven, name: str) -> None:
     await driven.until(lambda: driven.app.current_mode == name, name)
@@ -85,6 +83,7 @@ async def test_a_number_opens_the_place_and_not_what_lay_over_it(running: Runnin
         await mode(driven, "status")
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("text", "told"),
     [

@@ -10,8 +10,6 @@ from ko_tui.screens.frame.tasks import TaskResult
 from tests.integration.screens.conftest import Running, open_recorded
 from tests.support.saved import open_model
 
-pytestmark = pytest.mark.slow
-
 
 def open_staging() -> Cluster:
     cluster = open_recorded()
@@ -73,6 +71,7 @@ async def test_names_and_tables_are_as_in_a_shell(running: Running) -> None:
         assert "is not running" not in driven.text()
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("typed", "shown"),
     [

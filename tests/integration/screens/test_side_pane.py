@@ -40,7 +40,7 @@ async def test_vim_keys_scroll_the_details(running: Running) -> None:
         assert "Switch between list and details" in (row.summary for row in driven.app.screen.rows)
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @drives("app.raw", "app.exact")
 @pytest.mark.parametrize("kind", ["Pod", "Node", "Service"])
 async def test_the_object_of_a_line_is_shown_as_yaml(running: Running, kind: str) -> None:

@@ -73,7 +73,7 @@ async def deeper(pictures: Pictures) -> None:
     await pictures.take("help", "help", "Signs")
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("size", SIZES, ids=lambda s: f"{s[0]}x{s[1]}")
 async def test_looks(running: Running, snapshot: SnapshotAssertion, size: tuple[int, int]) -> None:
     async with running(size, open_session=open_demo) as driven:
@@ -84,7 +84,6 @@ async def test_looks(running: Running, snapshot: SnapshotAssertion, size: tuple[
         assert not pictures.differ, f"look at them, then make record: {', '.join(pictures.differ)}"
 
 
-@pytest.mark.slow
 async def test_looks_without_colours(
     running: Running, snapshot: SnapshotAssertion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -96,7 +95,6 @@ async def test_looks_without_colours(
         assert not pictures.differ, f"look at them, then make record: {', '.join(pictures.differ)}"
 
 
-@pytest.mark.slow
 async def test_looks_in_chinese(running: Running, snapshot: SnapshotAssertion) -> None:
     """Characters of two cells: columns stand below their titles, and the key bar ends with a whole word."""
     async with running(
@@ -119,7 +117,6 @@ def colours(driven: Driven) -> set[str]:
     return {c.type.name.lower() for s in styles for c in (s.color, s.bgcolor) if c is not None}
 
 
-@pytest.mark.slow
 async def test_a_poor_terminal_gets_only_its_own_sixteen_colours(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -196,7 +196,6 @@ async def at_status(driven: Driven) -> StatusScreen:
     return driven.app.screen
 
 
-@pytest.mark.slow
 @drives("status.pause")
 async def test_findings_are_walked_found_and_the_looking_paused(running: Running) -> None:
     looked = Looked()
@@ -219,7 +218,6 @@ async def test_findings_are_walked_found_and_the_looking_paused(running: Running
         await driven.until(lambda: "paused" not in driven.text().splitlines()[1])
 
 
-@pytest.mark.slow
 async def test_the_control_plane_comes_first_and_a_hidden_check_loses_its_priority(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -266,7 +264,6 @@ async def test_y_copies_the_finding_whole(running: Running) -> None:
         assert f"next: {command}\n" in screen.copy_text() and "number 1" in screen.copy_text()
 
 
-@pytest.mark.slow
 async def test_a_new_look_leaves_the_cursor_and_a_failed_one_all_that_is_there(running: Running) -> None:
     looked = Looked()
     async with running((100, 30), open_session=looked.open) as driven:
@@ -289,7 +286,6 @@ async def test_a_new_look_leaves_the_cursor_and_a_failed_one_all_that_is_there(r
         await driven.until(lambda: "No new result" not in driven.text())
 
 
-@pytest.mark.slow
 @drives("app.raw", "app.exact", "app.save")
 async def test_what_is_behind_it(running: Running, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setenv("HOME", str(tmp_path))
@@ -307,7 +303,6 @@ async def test_what_is_behind_it(running: Running, monkeypatch: pytest.MonkeyPat
         await driven.sees("Saved to")
 
 
-@pytest.mark.slow
 async def test_a_dashboard_takes_no_keys_that_act(running: Running) -> None:
     looked = Looked()
     async with running((100, 30), open_session=looked.open, dashboard=True) as driven:
@@ -322,7 +317,6 @@ async def test_a_dashboard_takes_no_keys_that_act(running: Running) -> None:
         assert offered and not any(title.startswith(("Go to", "Copy")) for title in offered)
 
 
-@pytest.mark.slow
 async def test_the_dashboard_of_the_demo_suggests_no_key_that_it_refuses(running: Running) -> None:
     async with running(open_session=open_demo, dashboard=True) as driven:
         assert "Tour 1/7" not in driven.text()
@@ -330,7 +324,6 @@ async def test_the_dashboard_of_the_demo_suggests_no_key_that_it_refuses(running
         assert ":why" not in await driven.sees("Anywhere")
 
 
-@pytest.mark.slow
 async def test_another_look_sends_the_cells_that_changed_alone(running: Running) -> None:
     """Over SSH every byte is waited for, and the dashboard looks again every few seconds."""
     looked = Looked()
@@ -358,7 +351,6 @@ async def test_another_look_sends_the_cells_that_changed_alone(running: Running)
         assert len({*sent()}) == 1
 
 
-@pytest.mark.slow
 @drives("status.tables")
 async def test_a_small_terminal_shows_every_member_whole(running: Running) -> None:
     async with running((80, 30), open_session=open_model, settings=Settings(start="status")) as driven:
@@ -369,7 +361,6 @@ async def test_a_small_terminal_shows_every_member_whole(running: Running) -> No
         assert len(rows) == 3 and {row[-1] for row in rows} == {"active", "standby"}
 
 
-@pytest.mark.slow
 async def test_what_is_old_has_no_tick(running: Running) -> None:
     async with running((100, 30), open_session=Looked().open) as driven:
         screen = await at_status(driven)
@@ -387,7 +378,6 @@ async def test_what_is_old_has_no_tick(running: Running) -> None:
         await driven.sees("checked 3 min ago")
 
 
-@pytest.mark.slow
 async def test_the_changes_are_read_again_when_a_difference_appears(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -403,7 +393,6 @@ async def test_the_changes_are_read_again_when_a_difference_appears(
         await driven.until(lambda: len(reads) > count)
 
 
-@pytest.mark.slow
 async def test_the_cursor_stays_on_the_worst_problem_until_it_is_moved(running: Running) -> None:
     looked = Looked()
     async with running((80, 24), open_session=looked.open) as driven:

@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-import pytest
-
 from ko_tui.config import Settings
 from tests.integration.screens.conftest import ALL_POD_STATES, Running, open_demo
 from tests.integration.screens.driving import drives
 from tests.support.saved import MODEL_COMMAND, open_model
 
 
-@pytest.mark.slow
 @drives("status.object", "app.raw", "app.exact")
 async def test_the_dashboard_by_its_keys(running: Running) -> None:
     async with running(open_session=open_model, settings=Settings(start="status")) as driven:
@@ -46,7 +43,6 @@ async def test_drops_and_changes_open_from_the_first_screen(running: Running) ->
             assert driven.app.screen is status
 
 
-@pytest.mark.slow
 async def test_the_selected_problem_is_in_sight(running: Running) -> None:
     async with running(
         (60, 15), timing=ALL_POD_STATES, open_session=open_demo, settings=Settings()
@@ -58,7 +54,6 @@ async def test_the_selected_problem_is_in_sight(running: Running) -> None:
         await driven.sees(*(text.strip() for text in problems.texts[problems.cursor :]))
 
 
-@pytest.mark.slow
 async def test_a_snapshot_leads_to_its_recorded_failures(running: Running) -> None:
     async with running(open_session=open_demo, settings=Settings(demo_hints=False)) as driven:
         await driven.sees("Press 3")

@@ -12,7 +12,6 @@ from tests.integration.screens.driving import drives
 from tests.support.saved import open_model
 
 
-@pytest.mark.sample(every=2)
 @pytest.mark.parametrize(
     ("lang", "words"),
     [
@@ -35,7 +34,6 @@ async def test_a_snapshot_says_below_the_form_that_it_cannot_capture(
         assert "tcpdump" not in driven.app.screen.tasks
 
 
-@pytest.mark.slow
 @drives("capture.fields", "capture.filter", "app.back")
 async def test_capture_by_its_keys(running: Running) -> None:
     async with running(settings=Settings(start="tcpdump")) as driven:

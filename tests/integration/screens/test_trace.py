@@ -54,7 +54,6 @@ async def test_the_commonest_trace_takes_less_than_ten_keys(running: Running) ->
         assert [m for m in driven.heard(TaskResult) if m.topic == "trace"]
 
 
-@pytest.mark.slow
 async def test_a_service_that_was_typed_brings_its_port(running: Running) -> None:
     async with running() as driven:
         await driven.press("3")
@@ -67,7 +66,7 @@ async def test_a_service_that_was_typed_brings_its_port(running: Running) -> Non
         assert (screen.field("protocol").value, screen.field("port").value) == ("udp", "53")
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(("pod", "port"), [("web-0", "8080"), ("db-0", "5432")], ids=["served", "allowed"])
 async def test_the_first_trace_to_a_pod_brings_its_port(running: Running, pod: str, port: str) -> None:
     async with running(open_session=open_model) as driven:
@@ -76,7 +75,6 @@ async def test_the_first_trace_to_a_pod_brings_its_port(running: Running, pod: s
         await driven.until(lambda: driven.app.screen.field("port").value == port)
 
 
-@pytest.mark.slow
 async def test_a_port_that_was_typed_stays_when_the_name_is_completed(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         await driven.press("3")
@@ -95,7 +93,6 @@ async def test_a_port_that_was_typed_stays_when_the_name_is_completed(running: R
         assert (form.field("destination").value, form.field("port").value) == ("prod/api-6b9f7", "80")
 
 
-@pytest.mark.slow
 async def test_the_builder_shows_the_resolved_packet(running: Running) -> None:
     async with running((160, 48)) as driven:
         await driven.press("3")
@@ -108,7 +105,6 @@ async def test_the_builder_shows_the_resolved_packet(running: Running) -> None:
         await driven.sees("No preview", "ea:1c:e1:14:28:c8", "Another subnet")
 
 
-@pytest.mark.slow
 async def test_what_is_missing_is_said_while_one_types(running: Running) -> None:
     async with running() as driven:
         await driven.press("3")
@@ -134,7 +130,6 @@ async def in_builder(driven: Driven) -> BuilderScreen:
     return screen
 
 
-@pytest.mark.slow
 async def test_the_verdict_follows_the_form_and_esc_returns_to_the_trace(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         await in_builder(driven)
@@ -157,7 +152,6 @@ async def test_the_verdict_follows_the_form_and_esc_returns_to_the_trace(running
         assert driven.app.screen is trace
 
 
-@pytest.mark.slow
 async def test_a_part_of_a_name_that_fits_one_alone_is_that_one(running: Running) -> None:
     async with running() as driven:
         screen = await in_builder(driven)
@@ -171,7 +165,6 @@ async def test_a_part_of_a_name_that_fits_one_alone_is_that_one(running: Running
         await driven.sees("ls_in_lb", "coredns")
 
 
-@pytest.mark.slow
 async def test_a_part_of_a_name_that_fits_several_is_told_and_asked_for(running: Running) -> None:
     async with running() as driven:
         screen = await in_builder(driven)
@@ -188,7 +181,6 @@ async def test_a_part_of_a_name_that_fits_several_is_told_and_asked_for(running:
         assert driven.app.screen is screen and "trace" not in screen.tasks
 
 
-@pytest.mark.slow
 async def test_a_pod_is_found_by_its_address_too(running: Running) -> None:
     async with running() as driven:
         screen = await in_builder(driven)
@@ -199,7 +191,6 @@ async def test_a_pod_is_found_by_its_address_too(running: Running) -> None:
         assert screen.field("source").value == CLIENT
 
 
-@pytest.mark.slow
 async def test_the_whole_trace_may_be_typed_into_the_first_field(running: Running) -> None:
     async with running() as driven:
         await in_builder(driven)
@@ -209,7 +200,6 @@ async def test_the_whole_trace_may_be_typed_into_the_first_field(running: Runnin
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen), "traced")
 
 
-@pytest.mark.slow
 async def test_a_search_finds_a_folded_stage_and_explains_it(running: Running) -> None:
     async with running((160, 48)) as driven:
         screen = await driven.traced(DNS)
@@ -220,7 +210,6 @@ async def test_a_search_finds_a_folded_stage_and_explains_it(running: Running) -
         await driven.sees("ls_in_pre_hairpin · hairpin check", "Packet and registers")
 
 
-@pytest.mark.slow
 async def test_raw_and_exact_commands_are_one_key_away(running: Running) -> None:
     async with running((100, 40)) as driven:
         await driven.traced(DNS)
@@ -244,7 +233,6 @@ def test_copied_commands_are_lines_for_a_shell() -> None:
     assert first in as_text(result)
 
 
-@pytest.mark.slow
 async def test_packets_of_a_saved_cluster_cannot_be_followed(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         screen = await driven.traced("default/client default/server icmp")
@@ -253,7 +241,6 @@ async def test_packets_of_a_saved_cluster_cannot_be_followed(running: Running) -
         assert driven.app.screen is screen
 
 
-@pytest.mark.slow
 async def test_it_is_saved_in_every_form(running: Running, tmp_path: Path) -> None:
     async with running() as driven:
         await driven.traced(DNS)
@@ -272,7 +259,6 @@ async def test_it_is_saved_in_every_form(running: Running, tmp_path: Path) -> No
         await driven.until(lambda: [*tmp_path.glob("ko-tui-trace-*.json")], "saved as JSON")
 
 
-@pytest.mark.slow
 async def test_what_was_traced_is_offered_again(running: Running) -> None:
     async with running() as driven:
         await driven.traced(DNS)
@@ -284,7 +270,6 @@ async def test_what_was_traced_is_offered_again(running: Running) -> None:
         assert "stranger" not in driven.text()
 
 
-@pytest.mark.slow
 async def test_enter_traces_what_the_form_shows(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         await driven.traced("default/client svc/kube-system/kube-dns udp 53")
@@ -305,7 +290,6 @@ async def test_enter_traces_what_the_form_shows(running: Running) -> None:
         assert driven.app.screen.result.plan.request.destination == "svc/kube-system/kube-dns"
 
 
-@pytest.mark.slow
 async def test_traces_of_the_same_second_are_listed_newest_first(running: Running) -> None:
     async with running() as driven:
         driven.app.trace_history.add("a -> older", at=2)
@@ -314,7 +298,6 @@ async def test_traces_of_the_same_second_are_listed_newest_first(running: Runnin
         assert lines == ["a -> newer", "a -> older"]
 
 
-@pytest.mark.slow
 async def test_a_late_answer_to_an_old_question_is_dropped(running: Running) -> None:
     async with running() as driven:
         gate, answers = threading.Event(), []
@@ -328,7 +311,6 @@ async def test_a_late_answer_to_an_old_question_is_dropped(running: Running) -> 
         assert newer == max(m.request for m in driven.heard(TaskResult) if m.topic == "x")
 
 
-@pytest.mark.slow
 async def test_esc_stops_work_that_shows_its_progress(running: Running) -> None:
     def count(_session: object, cancel: Cancel) -> None:
         with progress.step("sheep number 7"):
@@ -341,7 +323,6 @@ async def test_esc_stops_work_that_shows_its_progress(running: Running) -> None:
         assert "x" not in driven.app.screen.tasks
 
 
-@pytest.mark.slow
 async def test_what_is_running_is_shown_and_can_be_stopped(running: Running) -> None:
     async with running() as driven:
         await driven.settled()
@@ -356,7 +337,6 @@ async def test_what_is_running_is_shown_and_can_be_stopped(running: Running) -> 
         assert not {"x", "unlabelled"} & {*screen.tasks}  # the timers of the screen start others
 
 
-@pytest.mark.slow
 async def test_a_lost_connection_is_a_banner_with_a_countdown(running: Running) -> None:
     session = open_recorded()
     source = session.source.uncached
@@ -380,7 +360,6 @@ async def test_an_error_of_a_trace_is_told_with_its_way_out(running: Running) ->
         assert len(driven.app.screen_stack) == 1, "a line has room for it"
 
 
-@pytest.mark.slow
 async def test_enter_shows_the_flow_in_place_and_esc_hides_it(running: Running) -> None:
     async with running() as driven:
         screen = await driven.traced(DNS)
@@ -392,7 +371,7 @@ async def test_enter_shows_the_flow_in_place_and_esc_hides_it(running: Running) 
         assert "Action" not in driven.text() and driven.app.screen is screen
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("field", "word", "said"),
     [
@@ -421,7 +400,6 @@ async def test_what_is_typed_wrong_is_told_where_one_types(
         await driven.sees("From is required")
 
 
-@pytest.mark.slow
 async def test_all_fields_leave_room_for_the_matches(running: Running) -> None:
     async with running((80, 24)) as driven:
         screen = await in_builder(driven)
@@ -433,7 +411,6 @@ async def test_all_fields_leave_room_for_the_matches(running: Running) -> None:
         assert "From: clie is not a complete name" in driven.text()
 
 
-@pytest.mark.slow
 async def test_a_stopped_trace_leaves_one_in_its_fields(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -457,7 +434,6 @@ async def test_a_stopped_trace_leaves_one_in_its_fields(
         assert driven.app.focused is screen.field("source").input
 
 
-@pytest.mark.slow
 async def test_a_mistake_in_the_command_does_not_show_the_earlier_packet(running: Running) -> None:
     async with running((100, 40), open_session=open_model) as driven:
         await driven.command("trace default/server prod/api-6b9f7 tcp 80")
@@ -469,7 +445,6 @@ async def test_a_mistake_in_the_command_does_not_show_the_earlier_packet(running
         assert driven.app.screen.previewer.current is None and "Enter traces this packet" not in shown
 
 
-@pytest.mark.slow
 async def test_a_stage_is_explained_in_one_language(running: Running) -> None:
     chinese = Settings(start="pods", lang="zh")
     async with running((100, 40), open_session=open_model, settings=chinese) as driven:
@@ -490,7 +465,6 @@ async def tracing(driven: Driven) -> tuple[BuilderScreen, threading.Event]:
     return driven.app.screen, source.hold
 
 
-@pytest.mark.slow
 async def test_a_result_does_not_come_between_what_is_typed(running: Running) -> None:
     """The rest of the line would be keys there; the result is where it belongs when one comes back."""
     async with running() as driven:
@@ -505,7 +479,6 @@ async def test_a_result_does_not_come_between_what_is_typed(running: Running) ->
         await driven.sees("ls_in_lb", "coredns")
 
 
-@pytest.mark.slow
 async def test_a_result_does_not_open_over_another_place(running: Running) -> None:
     async with running() as driven:
         builder, hold = await tracing(driven)
@@ -517,7 +490,6 @@ async def test_a_result_does_not_open_over_another_place(running: Running) -> No
         await driven.sees("ls_in_lb", "coredns")
 
 
-@pytest.mark.slow
 async def test_a_line_that_is_given_up_lets_the_result_come(running: Running) -> None:
     async with running() as driven:
         builder, hold = await tracing(driven)
@@ -528,7 +500,6 @@ async def test_a_line_that_is_given_up_lets_the_result_come(running: Running) ->
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
 
 
-@pytest.mark.slow
 async def test_whether_the_answer_comes_back_is_told_unasked(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         first = await driven.traced("default/client default/server icmp")
@@ -540,14 +511,12 @@ async def test_whether_the_answer_comes_back_is_told_unasked(running: Running) -
         assert [m.topic for m in driven.heard(TaskResult)].count("trace") == 1  # it was there already
 
 
-@pytest.mark.slow
 async def test_a_lost_reply_is_told_beside_the_verdict(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         await driven.traced("default/dhcp-pod default/web-0 icmp")
         await driven.sees("Fails: Reply lost", "203.0.113.1")
 
 
-@pytest.mark.slow
 async def test_a_command_typed_into_a_field_is_one(running: Running) -> None:
     """The cursor stands in a field from the start, where a colon is a letter: of an IPv6 address."""
     async with running(open_session=open_model) as driven:
@@ -560,7 +529,6 @@ async def test_a_command_typed_into_a_field_is_one(running: Running) -> None:
         await driven.sees("OVN forwards it to default/server")
 
 
-@pytest.mark.slow
 async def test_an_answer_belongs_to_the_trace_that_it_was_asked_for(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         screen = await driven.traced("default/client default/server icmp")
@@ -572,7 +540,6 @@ async def test_an_answer_belongs_to_the_trace_that_it_was_asked_for(running: Run
         assert screen.result.path.reply_leg is not asked.path.reply_leg
 
 
-@pytest.mark.slow
 async def test_the_demo_guide_follows_the_first_problem_through_all_screens(running: Running) -> None:
     async with running(open_session=open_demo, settings=Settings(start="status")) as driven:
         await driven.sees("Tour 1/7", "tenant-b has no network")
@@ -596,7 +563,6 @@ async def test_the_demo_guide_follows_the_first_problem_through_all_screens(runn
         await driven.sees("Tour 7/7", "check_out_port_sec")
 
 
-@pytest.mark.slow
 async def test_the_demo_guide_is_silent_on_other_traces(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         await driven.traced("default/server prod/api tcp 80")
@@ -607,7 +573,6 @@ async def test_the_demo_guide_is_silent_on_other_traces(running: Running) -> Non
         assert "Tour" not in driven.text()
 
 
-@pytest.mark.slow
 async def test_the_first_pod_and_diagnose_have_results_in_the_demo(running: Running) -> None:
     async with running((100, 80), open_session=open_demo) as driven:
         await driven.press("enter")
@@ -619,7 +584,6 @@ async def test_the_first_pod_and_diagnose_have_results_in_the_demo(running: Runn
         assert "UNKNOWN" not in driven.text() and "Partial" not in driven.text()
 
 
-@pytest.mark.slow
 async def test_traces_that_were_left_do_not_pile_up_in_memory(running: Running) -> None:
     """The form may keep the first and the last: Textual runs its deferred calls in the context of the top screen."""
     timing = TIMING._replace(
@@ -645,7 +609,6 @@ async def test_traces_that_were_left_do_not_pile_up_in_memory(running: Running) 
         await driven.until(lambda: kept() <= 2)
 
 
-@pytest.mark.slow
 async def test_what_the_ends_decide_stays_on_top(running: Running) -> None:
     """The flows that came near are compared meanwhile, and tell only where the packet ended."""
     async with running(open_session=open_model) as driven:
@@ -655,7 +618,6 @@ async def test_what_the_ends_decide_stays_on_top(running: Running) -> None:
         assert "default/completed has ended (Succeeded)" in driven.text()
 
 
-@pytest.mark.slow
 async def test_the_command_line_has_the_names_and_defaults_of_the_shell(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         await in_builder(driven)  # which then has several matches for "web"
@@ -668,7 +630,6 @@ async def test_the_command_line_has_the_names_and_defaults_of_the_shell(running:
         )
 
 
-@pytest.mark.slow
 async def test_the_stages_of_a_packet_that_bypasses_ovn_are_hypothetical(running: Running) -> None:
     options = SessionOptions(snapshot=str(FIXTURES / "clusters" / "ipv4-underlay.kosnap"))
     async with running(

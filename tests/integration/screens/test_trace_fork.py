@@ -2,13 +2,9 @@
 
 from __future__ import annotations
 
-import pytest
-
 from ko_tui.screens.trace.fork import ForkScreen
 from tests.integration.screens.conftest import Running, open_demo
 from tests.integration.screens.driving import drives
-
-pytestmark = pytest.mark.slow
 
 BLOCKED = "server prod/api tcp 80"
 

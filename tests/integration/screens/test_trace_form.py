@@ -6,8 +6,6 @@ import pytest
 
 from tests.integration.screens.conftest import Running, open_demo
 
-pytestmark = pytest.mark.slow
-
 
 async def test_a_new_source_clears_the_settings_of_the_last_packet(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
@@ -19,6 +17,7 @@ async def test_a_new_source_clears_the_settings_of_the_last_packet(running: Runn
         assert (form.field("destination").value, form.field("ttl").value) == ("web-1", "")
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("line", "error"), [("nobody web-1", "'nobody' not found"), ("client web-1 tpc", "tpc")]
 )

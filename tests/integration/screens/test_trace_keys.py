@@ -5,8 +5,6 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-import pytest
-
 from ko_tui.config import Settings
 from ko_tui.screens.frame.tasks import TaskResult
 from ko_tui.screens.frame.text import TextScreen
@@ -22,7 +20,6 @@ def answered(driven: Driven, topic: str) -> int:
     return len({id(m) for m in driven.heard(TaskResult) if m.topic == topic})
 
 
-@pytest.mark.slow
 @drives("builder.more", "builder.swap", "builder.clear", "builder.field", "builder.run", "app.back")
 async def test_the_builder_by_its_keys(running: Running) -> None:
     async with running(open_session=open_model, settings=Settings(start="trace"), size=(120, 40)) as driven:
@@ -54,7 +51,6 @@ async def test_the_builder_by_its_keys(running: Running) -> None:
         assert driven.app.focused is screen.field("source").input
 
 
-@pytest.mark.slow
 async def test_a_pod_is_traced_to_what_is_typed_next(running: Running) -> None:
     """The form keeps the ends of the trace before."""
     async with running((120, 40), open_session=open_model) as driven:
@@ -102,7 +98,6 @@ async def test_a_register_is_followed_through_a_trace(running: Running) -> None:
         assert stages.rows == rows and stages.folded_count
 
 
-@pytest.mark.slow
 @drives("trace.next", "trace.previous")
 async def test_brackets_pick_the_endpoint_of_a_service(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
@@ -113,7 +108,6 @@ async def test_brackets_pick_the_endpoint_of_a_service(running: Running) -> None
         assert len(screen.result.endpoints) == 3
 
 
-@pytest.mark.slow
 @drives("trace.filter")
 async def test_a_result_by_its_keys(running: Running, tmp_path: Path) -> None:
     async with running((120, 40), open_session=open_model) as driven:
@@ -132,7 +126,6 @@ async def test_a_result_by_its_keys(running: Running, tmp_path: Path) -> None:
         await driven.sees("Cannot write (Not a directory)")
 
 
-@pytest.mark.slow
 @drives("trace.reply", "trace.edit", "trace.object", "app.exact", "app.raw")
 async def test_a_result_leads_on(running: Running) -> None:
     async with running((120, 40), open_session=open_model) as driven:

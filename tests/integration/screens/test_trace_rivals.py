@@ -13,7 +13,7 @@ BLOCKED = "server prod/api tcp 80"
 DNS = "client svc/kube-system/kube-dns udp 53"
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("size", [(80, 24), (160, 48)], ids=str)
 @drives("trace.why-not")
 async def test_enter_on_a_rival_traces_its_packet_and_marks_the_fork(
@@ -35,7 +35,6 @@ async def test_enter_on_a_rival_traces_its_packet_and_marks_the_fork(
         assert driven.app.screen is screen and not screen.rivals.current
 
 
-@pytest.mark.slow
 async def test_keys_apply_to_the_selected_rival(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         await driven.traced("client prod/db-0 tcp 3306")
@@ -45,7 +44,7 @@ async def test_keys_apply_to_the_selected_rival(running: Running) -> None:
         await driven.sees("Flows", "19482")
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("line", [BLOCKED, DNS, "dhcp-pod web-0 tcp 8080"])
 async def test_each_stage_opens_with_its_explanation_and_registers(running: Running, line: str) -> None:
     async with running(open_session=open_demo) as driven:
@@ -67,7 +66,6 @@ async def test_each_stage_opens_with_its_explanation_and_registers(running: Runn
         assert len(seen) == view.stage_count
 
 
-@pytest.mark.slow
 async def test_rivals_of_other_stages_appear_on_request(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         screen = await driven.traced(DNS)
@@ -82,7 +80,7 @@ async def test_rivals_of_other_stages_appear_on_request(running: Running) -> Non
         assert "Won" not in driven.text()
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     "line",
     [

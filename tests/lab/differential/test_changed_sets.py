@@ -216,7 +216,6 @@ def _run(copy: OvnCopy, commands: Commands) -> None:
     copy.nbctl([word for command in commands for word in ("--", *command)][1:])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("seed", "size", "changes"),
     [(1, 5, 1), *(pytest.param(seed, 10, 3, marks=pytest.mark.long) for seed in (2, 3, 4))],

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import pytest
-
 from tests.lab.differential.runs import run
 from tests.support.prerequisites import needs_ovn
 
@@ -11,10 +9,7 @@ SEED = 20260
 PACKETS = 360
 SECONDS = 40  # a slow machine compares fewer packets, not for longer
 
-pytestmark = [
-    needs_ovn,
-    pytest.mark.slow,
-]
+pytestmark = needs_ovn
 
 
 def test_random_clusters_give_the_text_of_ovn_trace() -> None:

@@ -58,7 +58,6 @@ def orders(pair: tuple[str, str], uuids: list[str]) -> set[tuple[str, ...]]:
     }
 
 
-@pytest.mark.sample(every=2)
 @needs_ovn
 @pytest.mark.parametrize("count", [120, 513])
 def test_of_equal_flows_the_one_that_ovn_trace_meets_first_is_hit(count: int) -> None:
@@ -111,7 +110,6 @@ def test_a_routing_loop_goes_on_until_the_ttl_ends() -> None:
         assert text.count("lr_in_ip_routing ") >= 28
 
 
-@pytest.mark.slow
 @needs_ovn
 def test_a_loop_that_multiplies_the_packet_has_an_end() -> None:
     """ovn-trace routes its own neighbour solicitation: two routers on a switch send it to each other."""
@@ -154,7 +152,6 @@ def test_murmur_hash() -> None:
     assert hash_bytes(b"test") == 0xBA6BD213
 
 
-@pytest.mark.slow
 @needs_ovn
 def test_many_dice_on_one_way_are_found() -> None:
     """A loop between two routers, each with two equal ways to the other: some twenty throws."""

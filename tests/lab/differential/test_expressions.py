@@ -6,8 +6,6 @@ import json
 import re
 from random import Random
 
-import pytest
-
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.simulate.simulator import Simulator
 from tests.lab.differential.ovn import ScratchOvn
@@ -72,7 +70,6 @@ def _term(random: Random) -> str:
     return f"{field} {random.choice(('==',) * 8 + ('!=', '<', '>='))} {value}"
 
 
-@pytest.mark.slow
 def test_random_microflows_are_read_alike() -> None:
     random = Random(7)
     with ScratchOvn() as ovn:

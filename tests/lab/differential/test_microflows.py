@@ -149,7 +149,7 @@ TAKEN = {
 }
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(cases=75)
 @pytest.mark.parametrize(
     ("datapath", "microflow"),
     [*product(["s", None], MICROFLOWS), (None, 'inport == "nobody" && ip4'), (None, "ip4")],

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from random import Random
 
-import pytest
-
 from ko_tui.ovn.output.trace_model import recirculations
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.simulate.conntrack import Tracker
@@ -24,7 +22,6 @@ SECONDS = 40  # a slow machine judges fewer packets, not for longer
 pytestmark = needs_dataplane
 
 
-@pytest.mark.slow
 def test_sent_packets_fare_as_the_verdict_says() -> None:
     judgement = judge(PACKETS, SEED, seconds=SECONDS)
     assert not judgement.wrong, "\n\n".join(map(str, judgement.wrong[:3]))
@@ -154,7 +151,6 @@ def test_the_datapath_drops_what_recirculates_too_often() -> None:
         assert lost == {count: count > allowed for count in lost} and any(lost.values()), lost
 
 
-@pytest.mark.slow
 def test_known_faults_of_ovn_trace_are_none_of_the_verdict() -> None:
     with DataPlane() as ovn:
         refused = lay_out(ovn, KNOWN.strip().splitlines(), Random(1))

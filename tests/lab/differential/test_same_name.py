@@ -16,7 +16,6 @@ from tests.support.prerequisites import needs_ovn
 pytestmark = needs_ovn
 
 
-@pytest.mark.slow
 def test_the_port_tells_the_switch(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     names = [f"net{number}" for number in range(12)]
     with ScratchOvn() as ovn:

@@ -13,7 +13,7 @@ from tests.support.set_check import Tally
 pytestmark = needs_dataplane
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(("run", "count"), [(sets.run, 60), (real_sets.run, 15)], ids=["ovn-trace", "real"])
 def test_members_end_as_their_sets(run: Callable[[int, int], dict[str, Tally]], count: int) -> None:
     for tally in run(count, 8).values():

@@ -22,8 +22,6 @@ from ko_tui.ovn.simulate.simulator import Simulator
 from tests.lab.differential.random_pods import OUTSIDE, RandomPods
 from tests.support.folders import FIXTURES
 
-pytestmark = pytest.mark.slow
-
 SMALL = 12  # pods
 LARGE = 24
 RECORDED = (
@@ -97,7 +95,7 @@ def test_random_clusters(seed: int, count: int, tmp_path: Path) -> None:
     check(path, others)
 
 
-@pytest.mark.sample(every=3, rest="long")
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("name", RECORDED)
 def test_recorded_clusters_with_faults_and_proxies(name: str) -> None:
     check(FIXTURES / f"{name}.kosnap", [f"{OUTSIDE} tcp 80"])

@@ -47,7 +47,7 @@ def rows(remote: str, schema: str, *prefix: str) -> dict[str, int]:
     return {t: len(result["rows"]) for t, result in zip(tables, said, strict=True) if result["rows"]}
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("database", ["nb", "sb"])
 def test_a_server_opens_it(database: str, running_lab: RunningLab, line: CommandLine, tmp_path: Path) -> None:
     file = tmp_path / "saved.db"
@@ -62,7 +62,6 @@ def test_a_server_opens_it(database: str, running_lab: RunningLab, line: Command
     assert f"sha256 {run('sha256sum', str(file)).stdout.split()[0]}" in done.out
 
 
-@pytest.mark.slow
 def test_a_file_that_is_there_stays(running_lab: RunningLab, line: CommandLine, tmp_path: Path) -> None:
     file = tmp_path / "saved.db"
     file.write_text("mine\n")
@@ -72,7 +71,6 @@ def test_a_file_that_is_there_stays(running_lab: RunningLab, line: CommandLine, 
     assert file.read_bytes().startswith(b"OVSDB JSON ")
 
 
-@pytest.mark.slow
 def test_a_name_is_found_for_it(
     running_lab: RunningLab, line: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -84,7 +82,6 @@ def test_a_name_is_found_for_it(
     assert re.fullmatch(r"ovnsb_db\.\d{8}-\d{6}\.backup", file.name)
 
 
-@pytest.mark.slow
 def test_a_directory_is_where_it_goes(running_lab: RunningLab, line: CommandLine, tmp_path: Path) -> None:
     where = tmp_path / "here"
     where.mkdir()
@@ -96,13 +93,11 @@ def test_a_directory_is_where_it_goes(running_lab: RunningLab, line: CommandLine
     assert file.name.startswith("ovnnb_db.") and file.name.endswith(".backup")
 
 
-@pytest.mark.slow
 def test_words_that_mean_nothing(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["nb", "status", "extra"]) == 2
     assert "takes no argument" in capsys.readouterr().err
 
 
-@pytest.mark.slow
 def test_a_cut_leaves_nothing(running_lab: RunningLab, line: CommandLine, tmp_path: Path) -> None:
     where = tmp_path / "here"
     where.mkdir()
@@ -116,7 +111,6 @@ def test_a_cut_leaves_nothing(running_lab: RunningLab, line: CommandLine, tmp_pa
     assert [f.name for f in where.iterdir()] == ["saved.db"] and file.read_text() == "mine\n"
 
 
-@pytest.mark.slow
 def test_no_room(running_lab: RunningLab, line: CommandLine, tmp_path: Path) -> None:
     where = tmp_path / "here"
     where.mkdir()
@@ -131,7 +125,6 @@ def test_no_room(running_lab: RunningLab, line: CommandLine, tmp_path: Path) -> 
     assert "Traceback" not in said and list(where.iterdir()) == []
 
 
-@pytest.mark.slow
 def test_a_full_disk(running_lab: RunningLab, line: CommandLine, tmp_path: Path) -> None:
     where = tmp_path / "disk"
     where.mkdir()
@@ -144,13 +137,12 @@ def test_a_full_disk(running_lab: RunningLab, line: CommandLine, tmp_path: Path)
         run("umount", "--lazy", str(where))
 
 
-@pytest.mark.slow
 def test_no_such_directory(running_lab: RunningLab, line: CommandLine, tmp_path: Path) -> None:
     done = line(running_lab, "nb", "backup", str(tmp_path / "none" / "saved.db"))
     assert done.status == 2 and "No such file or directory" in done.err
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=2)
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
 def test_told_to_stop(
     number: signal.Signals, running_lab: RunningLab, line: CommandLine, tmp_path: Path

@@ -67,7 +67,6 @@ def rejoin(lab: RunningLab, index: int) -> None:
     lab.server.controllers.delete(lab.server.controllers.pods, pod, None)
 
 
-@pytest.mark.slow
 def test_a_dead_member_is_removed(dead: tuple[RunningLab, int], line: CommandLine) -> None:
     lab, victim = dead
     nick = known(lab)[victim]
@@ -85,7 +84,6 @@ def test_a_dead_member_is_removed(dead: tuple[RunningLab, int], line: CommandLin
     assert again.status == 2 and f"has no server '{nick}'" in again.err
 
 
-@pytest.mark.slow
 def test_what_would_do_harm_is_refused(dead: tuple[RunningLab, int], line: CommandLine) -> None:
     lab, victim = dead
     members = known(lab)
@@ -127,7 +125,6 @@ def asked(line: CommandLine, lab: RunningLab, *words: str) -> Iterator[tuple[Pro
         os.close(ours)
 
 
-@pytest.mark.slow
 def test_the_name_is_typed(dead: tuple[RunningLab, int], line: CommandLine) -> None:
     lab, victim = dead
     nick = known(lab)[victim]
@@ -139,7 +136,6 @@ def test_the_name_is_typed(dead: tuple[RunningLab, int], line: CommandLine) -> N
     assert victim not in known(lab)
 
 
-@pytest.mark.slow
 def test_what_changes_while_it_asks(changed_lab: RunningLab, line: CommandLine) -> None:
     """Another member dies before the name is typed: what was safe is not any more."""
     lab = changed_lab
@@ -170,7 +166,6 @@ def removed(changed_lab: RunningLab, line: CommandLine) -> Iterator[tuple[Runnin
     until(lambda: whole(lab), "the northbound to be whole")
 
 
-@pytest.mark.slow
 def test_one_that_was_removed_is_not_asked(removed: tuple[RunningLab, int], line: CommandLine) -> None:
     """It runs on without its database: it is told as what it is, and taken for no leader whatever its label says."""
     lab, victim = removed
@@ -195,7 +190,6 @@ def test_one_that_was_removed_is_not_asked(removed: tuple[RunningLab, int], line
         lab.labels.follow()
 
 
-@pytest.mark.slow
 def test_a_whole_id_names_one_member_only(changed_lab: RunningLab, line: CommandLine) -> None:
     until(lambda: whole(changed_lab), "the northbound to be whole")
     said = json.loads(line(changed_lab, "nb", "status", "--json").out)["OVN_Northbound"]

@@ -143,7 +143,6 @@ def test_a_node_without_its_pod(words: tuple[str, ...], running_lab: RunningLab,
 # -- diagnose ---------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.slow
 def test_a_well_cluster(running_lab: RunningLab, line: CommandLine) -> None:
     scopes = {("all",): [MISROUTED], ("node", WORKER): [], ("subnet", "ovn-default"): [MISROUTED]}
     for words, expected in scopes.items():
@@ -154,21 +153,18 @@ def test_a_well_cluster(running_lab: RunningLab, line: CommandLine) -> None:
         assert [c["evidence"] for c in bad if group(c) == "pinger"] == ["no packets are sent in this mode"]
 
 
-@pytest.mark.slow
 def test_diagnose_includes_the_node_settings(running_lab: RunningLab, line: CommandLine) -> None:
     found = json.loads(line(running_lab, "diagnose", "node", WORKER, "--no-probes", "--json").out)["checks"]
     for key in ("geneve.port", "cpu.governor"):
         assert [check["object"] for check in found if check["key"] == key] == [WORKER]
 
 
-@pytest.mark.slow
 def test_a_service_without_endpoints_is_no_difference(running_lab: RunningLab, line: CommandLine) -> None:
     """Only where OVN differs from Kubernetes may kube-ovn-controller still be at work, and be waited for."""
     status = line(running_lab, "status", "--json").out
     assert "service.empty" in status and "drift.service" not in status
 
 
-@pytest.mark.slow
 def test_dns_and_who_serves_services(
     own_api: ApiOnlyLab, line: CommandLine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -206,7 +202,6 @@ def test_strict_sends_nothing(running_lab: RunningLab, line: CommandLine) -> Non
     assert not execs, execs
 
 
-@pytest.mark.slow
 def test_what_is_wrong_is_found(running_lab: RunningLab, line: CommandLine) -> None:
     cluster = running_lab.cluster
     words = ("diagnose", "node", WORKER, "--no-probes")
@@ -229,7 +224,6 @@ def test_what_is_wrong_is_found(running_lab: RunningLab, line: CommandLine) -> N
         place.run("ovs-vsctl", "del-port", "br-int", "left-over")
 
 
-@pytest.mark.slow
 def test_a_dead_controller_of_a_node(running_lab: RunningLab, line: CommandLine) -> None:
     running_lab.cluster.stop_controller(WORKER)
     try:
@@ -240,7 +234,6 @@ def test_a_dead_controller_of_a_node(running_lab: RunningLab, line: CommandLine)
         running_lab.cluster.start_controller(WORKER)
 
 
-@pytest.mark.slow
 def test_a_full_subnet(own_api: ApiOnlyLab, line: CommandLine) -> None:
     def full(subnet: Object) -> None:
         subnet.setdefault("status", {}).update(v4availableIPs=0, v4usingIPs=253)

@@ -31,7 +31,6 @@ def contents(file: Path) -> dict[str, bytes]:
         return found
 
 
-@pytest.mark.slow
 def test_all_of_every_node(running_lab: RunningLab, line: CommandLine, tmp_path: Path) -> None:
     file = tmp_path / "logs.tar.gz"
     (running_lab.cluster.node_place(WORKER).path("/var/log/kube-ovn") / "kube-ovn-cni.log").write_text(
@@ -61,7 +60,6 @@ def test_all_of_every_node(running_lab: RunningLab, line: CommandLine, tmp_path:
     assert len(told) * len(NAMES) == len(listed) and all("(3 nodes)" in text for text in told)
 
 
-@pytest.mark.slow
 def test_what_one_node_does_not_give(running_lab: RunningLab, line: CommandLine, tmp_path: Path) -> None:
     """A stream that is cut, and a program that fails: the other nodes' files are all there."""
     file = tmp_path / "logs.tar.gz"
@@ -79,7 +77,6 @@ def test_what_one_node_does_not_give(running_lab: RunningLab, line: CommandLine,
     assert re.search(rf"not collected: ovs: .* \({WORKER}\)", done.err), done.err
 
 
-@pytest.mark.slow
 def test_a_node_whose_pods_are_not_ready(own_api: ApiOnlyLab, line: CommandLine, tmp_path: Path) -> None:
     pods = own_api.server.store.all(own_api.server.controllers.pods, "kube-system")[0]
 
@@ -96,7 +93,6 @@ def test_a_node_whose_pods_are_not_ready(own_api: ApiOnlyLab, line: CommandLine,
     assert f"{WORKER}: its pods are not ready" in contents(file)["FAILED.txt"].decode()
 
 
-@pytest.mark.slow
 def test_a_file_that_is_there_stays(running_lab: RunningLab, line: CommandLine, tmp_path: Path) -> None:
     file = tmp_path / "mine"
     file.write_text("mine\n")
@@ -106,7 +102,6 @@ def test_a_file_that_is_there_stays(running_lab: RunningLab, line: CommandLine, 
     assert tarfile.open(file).getnames()  # noqa: SIM115
 
 
-@pytest.mark.slow
 def test_a_directory_is_where_it_goes(running_lab: RunningLab, line: CommandLine, tmp_path: Path) -> None:
     where = tmp_path / "here"
     where.mkdir()
@@ -115,7 +110,6 @@ def test_a_directory_is_where_it_goes(running_lab: RunningLab, line: CommandLine
     assert re.fullmatch(r"kubectl-ko-log-\d{8}-\d{6}\.tar\.gz", file.name)
 
 
-@pytest.mark.slow
 def test_a_full_disk(running_lab: RunningLab, line: CommandLine, tmp_path: Path) -> None:
     where = tmp_path / "disk"
     where.mkdir()
@@ -131,7 +125,6 @@ def test_a_full_disk(running_lab: RunningLab, line: CommandLine, tmp_path: Path)
         run("umount", "--lazy", str(where))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_stopped_at_once(
     number: signal.Signals, running_lab: RunningLab, line: CommandLine, tmp_path: Path
@@ -148,7 +141,6 @@ def test_stopped_at_once(
     assert list(where.iterdir()) == []
 
 
-@pytest.mark.slow
 def test_hostile_names_stay_in_the_archive(
     running_lab: RunningLab, line: CommandLine, tmp_path: Path
 ) -> None:
@@ -168,7 +160,6 @@ def test_hostile_names_stay_in_the_archive(
         (directory / "link").unlink()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("size", [700, 1536])
 def test_an_archive_that_is_cut_short_with_exit_status_0(
     own_api: ApiOnlyLab, line: CommandLine, tmp_path: Path, size: int

@@ -55,7 +55,6 @@ def stuck(changed_lab: RunningLab, monkeypatch: pytest.MonkeyPatch) -> Iterator[
     )
 
 
-@pytest.mark.slow
 def test_the_first_that_fails_ends_it(changed_lab: RunningLab, line: CommandLine) -> None:
     failing = "kube-ovn-controller"
     before = {name: names(changed_lab, name) for name in NAMES}
@@ -73,7 +72,6 @@ def test_the_first_that_fails_ends_it(changed_lab: RunningLab, line: CommandLine
     assert changed == set(NAMES[:at])
 
 
-@pytest.mark.slow
 def test_one_that_does_not_come_back(changed_lab: RunningLab, stuck: str) -> None:
     options = SessionOptions(kubeconfig=str(changed_lab.kubeconfig), context="admin", mode="allow-write")
     session = open_session(options)
@@ -89,7 +87,6 @@ def test_one_that_does_not_come_back(changed_lab: RunningLab, stuck: str) -> Non
         session.close()
 
 
-@pytest.mark.slow
 def test_a_pod_that_was_down_before_is_not_waited_for(
     changed_lab: RunningLab, stuck: str, monkeypatch: pytest.MonkeyPatch, line: CommandLine
 ) -> None:
@@ -114,7 +111,6 @@ def test_a_pod_that_was_down_before_is_not_waited_for(
     assert done.status == 0 and "2 of 3 available" in done.out, done
 
 
-@pytest.mark.slow
 def test_everything_comes_back(changed_lab: RunningLab, line: CommandLine) -> None:
     before = {name: names(changed_lab, name) for name in NAMES}
     done = line(changed_lab, "reload", "--allow-write", "--yes", "kube-ovn")
@@ -126,7 +122,6 @@ def test_everything_comes_back(changed_lab: RunningLab, line: CommandLine) -> No
     until(lambda: changed_lab.cluster.ping("default/client", "10.16.0.12", 1), "pings to arrive again")
 
 
-@pytest.mark.slow
 def test_nothing_without_its_name(changed_lab: RunningLab, line: CommandLine) -> None:
     before = {name: names(changed_lab, name) for name in NAMES}
     for words in (("--allow-write",), ("--allow-write", "--yes", "admin")):
@@ -142,7 +137,6 @@ def test_read_only_needs_no_cluster(more: list[str], capsys: pytest.CaptureFixtu
     assert "read-only" in capsys.readouterr().err
 
 
-@pytest.mark.slow
 def test_stopped_on_the_way(changed_lab: RunningLab, stuck: str, line: CommandLine) -> None:
     """It says how far it came, and that what was begun goes on in the cluster."""
     process = line.start(changed_lab, "reload", "--allow-write", "--yes", "kube-ovn", "--seconds", "120")

@@ -89,7 +89,7 @@ def test_pods_of_several_nodes_by_time(running_lab: RunningLab, line: CommandLin
     assert at == ["default/client:", "default/web-0:", "default/web-0:", "default/client:"] * 3, out
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(
     ("endpoint", "filter_", "source", "target"),
     [
@@ -112,7 +112,7 @@ def test_endpoints_of_all_kinds(
     assert process.returncode == 0, err
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGHUP, signal.SIGTERM, signal.SIGKILL])
 def test_nothing_goes_on_in_the_cluster(
     number: signal.Signals, running_lab: RunningLab, line: CommandLine
@@ -136,7 +136,6 @@ def test_a_pod_that_keeps_what_was_run(running_lab: RunningLab, line: CommandLin
         assert fault.hits
 
 
-@pytest.mark.slow
 def test_the_time_is_up_in_the_cluster_too(running_lab: RunningLab, line: CommandLine) -> None:
     """Killed for good, where programs outlive their streams: the command's own limit ends it."""
     words = ("default/client", "icmp", "--seconds", "3")
@@ -161,7 +160,6 @@ def test_a_connection_that_is_cut(running_lab: RunningLab, line: CommandLine) ->
     until(lambda: not remote(running_lab), "the capture to end")
 
 
-@pytest.mark.slow
 def test_the_api_goes_away(running_lab: RunningLab, line: CommandLine, tmp_path: Path) -> None:
     """The stream is cut and nothing answers: what was captured is kept, and the limit ends it in the cluster."""
     file = tmp_path / "pings.pcap"

@@ -78,7 +78,6 @@ def relay(running_lab: RunningLab) -> Iterator[Relay]:
     until(lambda: not remote(running_lab), "nothing to go on in the cluster")
 
 
-@pytest.mark.slow
 def test_it_comes_back(running_lab: RunningLab, relay: Relay, tmp_path: Path) -> None:
     file = tmp_path / "pings.pcap"
     # The pod keeps what was run, as the kubelet may when its stream has gone (kubernetes/kubernetes#89031).
@@ -94,7 +93,6 @@ def test_it_comes_back(running_lab: RunningLab, relay: Relay, tmp_path: Path) ->
         until(lambda: not remote(running_lab), "the capture to end in the cluster")
 
 
-@pytest.mark.slow
 def test_nobody_has_to_wait_for_it(running_lab: RunningLab, relay: Relay, tmp_path: Path) -> None:
     """Ctrl-C while it is away: ko-tui ends, and says what ends the rest. The pod that lost its stream ends it here."""
     file = tmp_path / "pings.pcap"

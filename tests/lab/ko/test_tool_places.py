@@ -15,7 +15,7 @@ from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NAMESPACE, NODES, WORKER
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = pytest.mark.lab
 Change = Callable[[dict[str, Any]], None]
 
 

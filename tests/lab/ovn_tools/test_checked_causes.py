@@ -19,7 +19,7 @@ from tests.support.prerequisites import needs_ovn
 from tests.support.problem_examples import patched
 from tests.support.saved import DIGIT_FILE, PEERING_FILE
 
-pytestmark = [needs_ovn, pytest.mark.slow]
+pytestmark = needs_ovn
 DEMO = str(demo_path())
 TO_PEER = "default/client tenant-b/b1 icmp"
 FROM_PEER = "tenant-b/b1 default/client icmp"
@@ -200,6 +200,7 @@ STATES = {
 }
 
 
+@pytest.mark.sample(cases=5)
 @pytest.mark.parametrize("name", STATES)
 def test_trace_names_the_real_cause(name: str) -> None:
     state = STATES[name]

@@ -16,7 +16,7 @@ from tests.support.made_faults import Fault, model_with
 from tests.support.prerequisites import needs_ovn
 from tests.support.suggested_commands import CommandRunner
 
-pytestmark = [needs_ovn, pytest.mark.slow]
+pytestmark = needs_ovn
 OUTSIDE = "vpc2/tenant-a 198.51.100.7 icmp"
 OTHER_ROUTE = ("192.0.2.0/24", "10.16.0.99")
 DEFAULT_ROUTE = ("0.0.0.0/0", "10.16.0.99")
@@ -100,6 +100,7 @@ CASES = {
 }
 
 
+@pytest.mark.sample(cases=5)
 @pytest.mark.parametrize("case", CASES)
 def test_field_and_its_command(case: str, tmp_path: Path) -> None:
     fault, connection, expected = CASES[case]

@@ -141,7 +141,7 @@ def test_every_column_has_an_example() -> None:
     assert {example.case for example in EXAMPLES} == {column.case for column in ADDRESS_COLUMNS}
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=2)
 @pytest.mark.parametrize("example", EXAMPLES, ids=lambda example: example.case)
 def test_a_value_is_reported_if_it_gives_no_valid_flow(northd: Northd, example: Example) -> None:
     for value in (*example.valid, *example.invalid):
@@ -155,7 +155,6 @@ def test_a_value_is_reported_if_it_gives_no_valid_flow(northd: Northd, example: 
         assert example.kept in flows, value
 
 
-@pytest.mark.slow
 def test_only_later_releases_use_the_other_next_hops_of_a_policy(northd: Northd) -> None:
     assert write_row(northd, "policy_hop", POLICY + "10.0.0.7,10.0.0.9/24") == ["policy_hop"]
     is_old = " 23.03." in subprocess.check_output(["ovn-northd", "--version"], text=True)

@@ -130,7 +130,7 @@ def pairs(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, Pair]]
         pair.stop()
 
 
-@pytest.mark.sample(every=6)
+@pytest.mark.sample(cases=2)
 @pytest.mark.parametrize(("database", "table", "column", "values"), VALUES)
 def test_every_operator_selects_the_same_rows(
     pairs: dict[str, Pair], database: str, table: str, column: str, values: list[str]

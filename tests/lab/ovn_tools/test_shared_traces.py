@@ -49,7 +49,7 @@ def results(
     return found
 
 
-@pytest.mark.sample(every=4)
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("seed", range(STATES))
 def test_a_shared_trace_has_the_result_of_each_pod(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     cluster = ChangedCluster(str(FIXTURES / "features/fields.kosnap"))
@@ -77,7 +77,6 @@ def test_a_shared_trace_has_the_result_of_each_pod(seed: int, monkeypatch: pytes
     assert shared == results(cluster.session, pods)
 
 
-@pytest.mark.slow
 def test_a_pod_that_reaches_itself_stands_for_no_other() -> None:
     cluster = ChangedCluster(str(FIXTURES / "features/fields.kosnap"))
     pods = [

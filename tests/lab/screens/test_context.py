@@ -16,7 +16,6 @@ from tests.integration.screens.driving import drives
 from tests.support.lab.running import RunningLab
 
 
-@pytest.mark.slow
 @pytest.mark.lab
 @drives("app.context")
 async def test_another_context_is_completed_checked_and_opened(running_lab: RunningLab) -> None:

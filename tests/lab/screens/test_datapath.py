@@ -23,8 +23,6 @@ from tests.integration.screens.driving import drives
 from tests.support.lab.release import ingress_table
 from tests.support.lab.running import RunningLab
 
-pytestmark = pytest.mark.slow
-
 START = Settings(start="trace")
 
 lab = pytest.mark.lab

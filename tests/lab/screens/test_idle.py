@@ -70,7 +70,6 @@ def screen_on_lab(running: Running, running_lab: RunningLab, clock: ScreenClock)
     return start
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("mode", "line"),
     [
@@ -109,7 +108,6 @@ async def test_an_idle_screen_keeps_to_its_budget(
     assert len(requests) <= 2 * max_requests
 
 
-@pytest.mark.slow
 async def test_a_screen_pauses_after_429(
     screen_on_lab: Opener, running_lab: RunningLab, clock: ScreenClock
 ) -> None:
@@ -125,7 +123,6 @@ async def test_a_screen_pauses_after_429(
         assert await clock.pass_time(driven, 30, lambda: driven.app.screen.taken_at > read_at)
 
 
-@pytest.mark.slow
 async def test_an_acl_that_drops_all_dns_is_critical_within_a_refresh(
     screen_on_lab: Opener, running_lab: RunningLab, clock: ScreenClock
 ) -> None:
@@ -150,7 +147,6 @@ async def test_an_acl_that_drops_all_dns_is_critical_within_a_refresh(
             running_lab.cluster.nbctl("--wait=hv", "acl-del", *acl)
 
 
-@pytest.mark.slow
 async def test_an_idle_status_screen_shows_a_break_within_15_seconds(
     screen_on_lab: Opener, running_lab: RunningLab, clock: ScreenClock
 ) -> None:
@@ -170,7 +166,6 @@ async def test_an_idle_status_screen_shows_a_break_within_15_seconds(
             running_lab.cluster.nbctl("clear", "Logical_Switch_Port", "server.default", "enabled")
 
 
-@pytest.mark.slow
 async def test_an_idle_pods_screen_shows_a_difference_soon_after_its_delay(
     screen_on_lab: Opener, running_lab: RunningLab, clock: ScreenClock
 ) -> None:
@@ -197,7 +192,6 @@ async def test_an_idle_pods_screen_shows_a_difference_soon_after_its_delay(
                 nbctl("add", "Port_Group", group, "ports", port)
 
 
-@pytest.mark.slow
 async def test_status_watches_behind_another_tab(
     screen_on_lab: Opener, running_lab: RunningLab, clock: ScreenClock
 ) -> None:

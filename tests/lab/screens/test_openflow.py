@@ -13,7 +13,6 @@ from tests.integration.screens.driving import drives
 from tests.support.lab.running import RunningLab
 
 
-@pytest.mark.slow
 @pytest.mark.lab
 @drives("datapaths.filter", "app.raw")
 async def test_the_flows_of_a_real_node_by_their_keys(running: Running, running_lab: RunningLab) -> None:

@@ -16,7 +16,7 @@ from tests.support.lab.running import RunningLab
 NODE = "/pods/ovs-ovn-.*/exec"
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.lab
 @pytest.mark.parametrize(
     ("slow", "keys"),

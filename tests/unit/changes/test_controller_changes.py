@@ -24,7 +24,7 @@ def changes() -> Sequence[ObjectChange]:
         return Changes(all=True).run(session).change_set.listed
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("index", range(len(BREAKS)), ids=lambda index: f"{index}-{BREAKS[index].cause}")
 def test_each_break_is_listed_under_its_object(changes: Sequence[ObjectChange], index: int) -> None:
     (record,) = read_records(RECORD)

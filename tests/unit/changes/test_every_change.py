@@ -26,8 +26,6 @@ from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.ovsdb.schema import ColumnType
 from tests.support.recordings import FOLDER
 
-pytestmark = pytest.mark.sweep
-
 NONE: list[Any] = ["set", []]
 NEW = "11111111-1111-4111-8111-111111111111"
 NEW_PORT = {

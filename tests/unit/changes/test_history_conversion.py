@@ -53,7 +53,6 @@ def appended(content: bytes, record: dict[str, Any]) -> bytes:
     return content + f"OVSDB CLUSTER {len(text)} {hashlib.sha1(text).hexdigest()}\n".encode() + text
 
 
-@pytest.mark.sweep
 def test_a_converted_file_holds_what_its_server_held() -> None:
     read = loads(recorded("converted"), "nb")
     backup = loads(recorded("converted-backup"), "nb")
@@ -65,7 +64,6 @@ def count_to(known: History, number: int) -> int:
     return sum(transaction.number <= number for transaction in known.transactions)
 
 
-@pytest.mark.sweep
 def test_each_time_has_the_schema_of_then() -> None:
     known = history(recorded("converted"))
     versions = [known.at(count_to(known, number)).version for number in (5, 6, 9, 10)]
@@ -102,12 +100,10 @@ def test_an_entry_without_data_cuts_the_log_back() -> None:
     assert known.transactions[-1].number == 11
 
 
-@pytest.mark.sweep
 def test_a_history_that_ends_with_the_saved_database_is_verified(session: Cluster) -> None:
     assert not read_database_log(session, "nb").unverified
 
 
-@pytest.mark.sweep
 def test_the_log_of_another_database_is_refused(session: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     log = gzip.compress(recorded("converted"))
     monkeypatch.setattr(
@@ -128,7 +124,6 @@ def test_a_history_that_cannot_be_compared_has_a_note(
     assert "could not be compared" in origin_notes(read_database_log(session, "nb"), 0.0)[-1]
 
 
-@pytest.mark.slow
 def test_a_row_with_the_same_uuid_and_other_contents_differs(session: Cluster) -> None:
     logged = read_database_log(session, "nb").history
     assert not differing_rows(session, "nb", logged)

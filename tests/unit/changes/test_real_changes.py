@@ -30,7 +30,7 @@ def lines(changes: Sequence[ObjectChange], first: int, last: int) -> list[str]:
     ]
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("first", "last", "expected"),
     [
@@ -78,7 +78,6 @@ def test_a_change_is_one_line(
     assert lines(changes, first, last) == expected
 
 
-@pytest.mark.sweep
 def test_rows_are_listed_under_their_kubernetes_objects(changes: Sequence[ObjectChange]) -> None:
     objects = {(change.object.kind, change.object.name) for change in changes}
     assert {kind for kind, _ in objects if "_" in kind} == {"NB_Global"}
@@ -91,13 +90,11 @@ def test_rows_are_listed_under_their_kubernetes_objects(changes: Sequence[Object
     }
 
 
-@pytest.mark.sweep
 def test_each_node_is_created_once(changes: Sequence[ObjectChange]) -> None:
     nodes = [change for change in changes if change.object.kind == "Node" and change.number]
     assert [change.existence > 0 for change in nodes] == [True] * 3
 
 
-@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("match", "words"),
     [

@@ -50,7 +50,6 @@ def test_tool_warns_of_pending_entry(
     assert bool(capsys.readouterr().err) is is_pending
 
 
-@pytest.mark.sweep
 def test_history_of_cluster_omits_pending_entry(monkeypatch: pytest.MonkeyPatch) -> None:
     with closing(open_model()) as session:
         saved = fetch_log(session, "nb")

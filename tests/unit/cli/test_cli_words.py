@@ -20,7 +20,7 @@ def ended(*words: str) -> int:
         return int(end.code or 0)
 
 
-@pytest.mark.sample(every=15, rest="sweep")
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize("word", QUERIES)
 def test_help_of_a_command_has_only_its_own_options(word: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert ended("help", word) == 0
@@ -40,7 +40,6 @@ def test_help_of_a_tool_names_what_runs_read_only(words: str, capsys: pytest.Cap
     assert "lr-route-list" in capsys.readouterr().out
 
 
-@pytest.mark.sweep
 def test_a_saved_cluster_has_no_output_for_other_options(capsys: pytest.CaptureFixture[str]) -> None:
     assert ended("--demo", "sbctl", "--version") == 3
     assert "Not in this snapshot" in capsys.readouterr().err
@@ -58,7 +57,7 @@ def test_help_without_a_word_lists_them(capsys: pytest.CaptureFixture[str]) -> N
     assert ended("help", "nosuch") == 2
 
 
-@pytest.mark.sample(every=3, rest="sweep")
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(
     ("words", "told"),
     [
@@ -101,7 +100,6 @@ def test_what_a_saved_cluster_cannot_answer(words: str, capsys: pytest.CaptureFi
     assert "needs a live cluster" in capsys.readouterr().err
 
 
-@pytest.mark.sweep
 def test_what_is_kept_of_defects_stays_small(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     for number in range(3):

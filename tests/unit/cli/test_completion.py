@@ -14,7 +14,7 @@ from ko_tui.cli import completion_names
 from ko_tui.cli.completion import complete_for_kubectl
 
 
-@pytest.mark.sample(every=6, rest="sweep")
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(
     ("line", "expected"),
     [
@@ -46,7 +46,6 @@ def test_only_plain_names_reach_the_shell() -> None:
     assert completion_names.read_names(lambda *_: names, SessionOptions(), "") == ["web"]
 
 
-@pytest.mark.sweep
 def test_a_silent_cluster_does_not_block_the_shell() -> None:
     responds = threading.Event()
 

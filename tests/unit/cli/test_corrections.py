@@ -10,7 +10,7 @@ from ko_tui.cli.command_parser import CommandParser
 from ko_tui.cli.entry import main
 
 
-@pytest.mark.sample(every=3, rest="sweep")
+@pytest.mark.sample(cases=7)
 @pytest.mark.parametrize(
     ("typed", "suggested"),
     [
@@ -56,7 +56,7 @@ def test_only_nb_has_the_options_of_restore() -> None:
     assert main(["--demo", "nb", "status", "--abort"]) == 2
 
 
-@pytest.mark.sample(every=3, rest="sweep")
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(
     ("typed", "advice"),
     [

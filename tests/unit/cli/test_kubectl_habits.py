@@ -67,7 +67,6 @@ def test_a_path_that_ovn_does_not_decide_is_not_ok() -> None:
     assert {pod: state.severity for pod, state in states.items()} == {"a/b": "info"}
 
 
-@pytest.mark.sweep
 def test_a_port_name_names_a_pod_but_not_a_destination(demo: Cluster) -> None:
     assert find_subject(demo, "web-0.default", "default").key == "default/web-0"
     with pytest.raises(UnknownNameError, match="Did you mean default/web-0"):

@@ -22,7 +22,6 @@ from tests.support.mcp_arguments import API
 from tests.support.saved import MODEL_FILE
 
 
-@pytest.mark.sample(every=3, rest="sweep")
 @pytest.mark.parametrize(
     ("wrong", "named"),
     [
@@ -124,7 +123,7 @@ def test_a_nested_list_is_counted_by_itself() -> None:
     assert short["incomplete"] == {"entries": f"{len(short['entries'][0]['entries'])} of 20"}
 
 
-@pytest.mark.sample(every=3, rest="sweep")
+@pytest.mark.sample(cases=4)
 @pytest.mark.parametrize("name", TOOLS)
 def test_the_keys_that_are_cut_last_are_in_the_result(name: str) -> None:
     tool = TOOLS[name]

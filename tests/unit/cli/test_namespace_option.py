@@ -27,7 +27,7 @@ def answer(capsys: pytest.CaptureFixture[str], line: str) -> tuple[int, Any]:
     return status, json.loads(capsys.readouterr().out)
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("short", "qualified"),
     [
@@ -45,25 +45,22 @@ def test_n_qualifies_both_ends_of_a_trace(capsys: pytest.CaptureFixture[str]) ->
     assert "db-0.prod" in capsys.readouterr().out
 
 
-@pytest.mark.slow
 def test_pods_lists_one_namespace(capsys: pytest.CaptureFixture[str]) -> None:
     rows = answer(capsys, "pods -n prod")[1]["pods"]
     assert {row["namespace"] for row in rows} == {"prod"}
 
 
-@pytest.mark.sweep
 def test_a_namespace_without_pods_is_not_healthy() -> None:
     assert main([ON_MODEL, "pods", "-n", "nosuch"]) == 2
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("word", ["rbac", "drops"])
 def test_n_is_not_ignored_silently(capsys: pytest.CaptureFixture[str], word: str) -> None:
     main([ON_MODEL, word, "-n", "prod"])
     assert "--kube-ovn-namespace" in capsys.readouterr().err
 
 
-@pytest.mark.sweep
 def test_changes_keeps_objects_without_a_namespace(capsys: pytest.CaptureFixture[str]) -> None:
     main([ON_MODEL, "changes", "-n", "prod"])
     printed = capsys.readouterr().out
@@ -86,7 +83,6 @@ def test_offered_commands_keep_both_namespaces() -> None:
     assert options.add_cluster_flags("kubectl get nodes") == "kubectl get nodes"
 
 
-@pytest.mark.sweep
 @pytest.mark.parametrize("error", [ComponentNotFoundError, OvsNotReadyError, ClusterError])
 def test_a_running_pod_whose_steps_cannot_be_read_is_unknown(
     monkeypatch: pytest.MonkeyPatch, error: type[ClusterError]
@@ -100,7 +96,6 @@ def test_a_running_pod_whose_steps_cannot_be_read_is_unknown(
     assert pod_network(session, pod).worst is Severity.UNKNOWN
 
 
-@pytest.mark.slow
 def test_pods_whose_connections_cannot_be_traced_are_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
     def fail(*_: object, **__: object) -> NoReturn:
         raise ClusterError("No answer.")
@@ -110,7 +105,6 @@ def test_pods_whose_connections_cannot_be_traced_are_unknown(monkeypatch: pytest
     assert states["prod/api-6b9f7"].key == "network.unread"
 
 
-@pytest.mark.sweep
 def test_an_acl_that_cannot_be_read_is_not_called_removed(monkeypatch: pytest.MonkeyPatch) -> None:
     session = changed_model()
     read_rows = session.rows
@@ -128,7 +122,6 @@ def test_an_acl_that_cannot_be_read_is_not_called_removed(monkeypatch: pytest.Mo
         flow_objects(session, [uuid], required="ACL")
 
 
-@pytest.mark.sweep
 @pytest.mark.parametrize(
     "row", [RowState.CHECKING, RowState.UNTRACED, RowState.UNRECORDED, RowState.NODE_UNQUERIED]
 )

@@ -16,7 +16,7 @@ def parse(words: list[str]) -> ParsedCommand:
     return CommandLineParser(words[position]).parse_command(words[:position], words[position + 1 :])
 
 
-@pytest.mark.sample(every=6, rest="sweep")
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(
     ("alias", "own"),
     [

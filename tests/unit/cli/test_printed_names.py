@@ -51,7 +51,7 @@ ERRORS = {
 }
 
 
-@pytest.mark.sample(every=3, rest="sweep")
+@pytest.mark.sample(cases=9)
 @pytest.mark.parametrize("text", ERRORS)
 def test_the_destination_in_an_error(text: str) -> None:
     assert as_destination(text) == ERRORS[text]
@@ -73,7 +73,7 @@ def test_no_destination_is_guessed(text: str) -> None:
     assert error_target(text) is None
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("command", ["whois", "trace client"])
 @pytest.mark.parametrize("quote", ["'", ""])
 def test_commands_take_an_error(command: str, quote: str, capsys: pytest.CaptureFixture[str]) -> None:
@@ -84,14 +84,12 @@ def test_commands_take_an_error(command: str, quote: str, capsys: pytest.Capture
     assert "prod/api-6b9f7" in json.dumps(json.loads(capsys.readouterr().out))
 
 
-@pytest.mark.sweep
 def test_explain_suggests_a_check_of_the_destination() -> None:
     query = Explain(text="Error: connect ETIMEDOUT 10.16.0.20:80")
     assert query.run().findings[0].next_step.endswith("why 10.16.0.20 tcp 80")
 
 
-@pytest.mark.sweep
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(cases=2)
 @pytest.mark.parametrize(
     ("text", "key"),
     [
@@ -116,7 +114,7 @@ def test_a_host_without_its_domain() -> None:
     ]
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("line", ["why web-…", "why api-6b9f7 -n default", "--allow-write why worker2"])
 def test_no_name_is_guessed(line: str) -> None:
     assert main([ON_MODEL, *line.split()]) == 2
@@ -131,7 +129,6 @@ def test_a_tool_that_writes_needs_the_whole_name() -> None:
         container_of(cluster, prepare_call(["vsctl", "worker2", "add-br", "a"], "allow-write"))
 
 
-@pytest.mark.sweep
 def test_the_error_of_a_listener_is_not_traced(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([ON_MODEL, "trace", "client", "listen tcp 10.16.0.12:80: bind: cannot assign"]) == 2
     assert "exactly one destination" in capsys.readouterr().err

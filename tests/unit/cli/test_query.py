@@ -111,7 +111,6 @@ class PingResult(Result, frozen=True):
     note: str | UnsetType = UNSET
 
 
-@pytest.mark.sweep
 def test_json_is_english_and_has_only_what_is_declared() -> None:
     result = PingResult([Reply(Phrase("stopping", {}, language="zh"), b"abc")], ok=None)
     replies = [{"size": 3, "text": "stopping"}]
@@ -119,7 +118,7 @@ def test_json_is_english_and_has_only_what_is_declared() -> None:
     assert result.exit_status == 3
 
 
-@pytest.mark.sample(every=15, rest="sweep")
+@pytest.mark.sample(cases=4)
 @pytest.mark.parametrize("name", QUERIES)
 def test_every_command_can_be_loaded(name: str) -> None:
     command = QUERIES[name]
@@ -143,7 +142,6 @@ def test_a_command_on_the_screen_keeps_its_colours(model: Cluster) -> None:
     assert ("default/web-0", "strong") in inline("whois 10.16.0.12", model)[0]
 
 
-@pytest.mark.sweep
 def test_a_command_on_the_screen_takes_a_namespace(model: Cluster) -> None:
     assert inline("why -n vpc2 tenant-b", model) == inline("why vpc2/tenant-b", model)
     assert model.options.namespace == ""
@@ -157,7 +155,6 @@ def test_a_command_on_the_screen_never_writes(model: Cluster) -> None:
         inline("reload --allow-write", model)
 
 
-@pytest.mark.sweep
 @pytest.mark.parametrize("line", ["whois", "why", "nb", "tcpdump default/client --nonsense"])
 def test_a_mistake_on_the_screen_is_one_line(model: Cluster, line: str) -> None:
     with pytest.raises(UsageError) as raised:
@@ -165,7 +162,6 @@ def test_a_mistake_on_the_screen_is_one_line(model: Cluster, line: str) -> None:
     assert "\n" not in raised.value.what
 
 
-@pytest.mark.sweep
 @pytest.mark.parametrize(("lang", "start"), [("en", "usage: :why"), ("zh", "用法：:why")])
 def test_help_on_the_screen_is_translated(model: Cluster, lang: str, start: str) -> None:
     assert plain(help_lines("why", 100)[0]).startswith(start)

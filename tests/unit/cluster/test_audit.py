@@ -73,7 +73,6 @@ def test_it_rotates_and_keeps_a_few(tmp_path: Path) -> None:
     assert newest["argv"] == ["19"]
 
 
-@pytest.mark.slow
 def test_lines_of_many_threads_stay_whole(tmp_path: Path) -> None:
     path = tmp_path / "audit.jsonl"
     audits = [log(path) for _ in range(4)]
@@ -121,7 +120,7 @@ def test_it_lies_in_the_state_directory(tmp_path: Path, monkeypatch: pytest.Monk
     assert audit_path() == tmp_path / "ko-tui" / "audit.jsonl"
 
 
-@pytest.mark.sample(every=3, rest="sweep")
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(
     "line",
     [

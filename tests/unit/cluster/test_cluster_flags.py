@@ -44,7 +44,6 @@ def test_every_command_is_recognized_in_a_sentence() -> None:
         assert sentence == f"Run ko-tui --demo {name}."
 
 
-@pytest.mark.sweep
 def test_a_phrase_stays_translatable() -> None:
     """Status shows its next steps in Chinese too."""
     said = tr("See kubectl describe and the events in {namespace}.", namespace="kube-system")

@@ -41,7 +41,6 @@ def traced(cluster: Cluster, line: str) -> Connection:
     return trace_whole_path(cluster, make_plan(cluster, parse_line(line, namespace="shop")))
 
 
-@pytest.mark.sweep
 def test_flags_and_release_are_saved(clusters: Clusters) -> None:
     flags = controller_flags(clusters["cilium"])
     assert (flags.enable_lb, flags.enable_np, flags.cluster_router) == (False, False, "main")
@@ -49,7 +48,7 @@ def test_flags_and_release_are_saved(clusters: Clusters) -> None:
     assert controller_release(clusters["cilium"]) == (1, 16)
 
 
-@pytest.mark.sample(every=6, rest="sweep")
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(
     ("install", "line", "works", "key"),
     [
@@ -116,7 +115,7 @@ def test_reach_is_the_same_with_grouped_sources(
     assert results() == singly
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("install", "states"),
     [
@@ -130,13 +129,11 @@ def test_pods(clusters: Clusters, install: str, states: dict[str, str]) -> None:
     assert not [key for key, state in found.items() if state.severity == "critical"]
 
 
-@pytest.mark.sweep
 def test_images_with_digests_have_their_tags_as_versions(clusters: Clusters) -> None:
     components = collect_health(clusters["cilium"], StatusScope(queried="none")).plane.components
     assert {version for component in components for version in component.versions} == {"v1.16.2"}
 
 
-@pytest.mark.slow
 def test_a_hosted_central_and_the_nodes_are_both_found(clusters: Clusters) -> None:
     cluster = clusters["kube-proxy"]
     assert {pod.namespace for pod in cluster.app_pods(CENTRAL, CNI)} == {"hcp", "kube-system"}
@@ -153,7 +150,6 @@ def test_a_hosted_central_and_the_nodes_are_both_found(clusters: Clusters) -> No
     )
 
 
-@pytest.mark.slow
 def test_the_role_for_a_hosted_central_only_runs_commands_and_reads_logs() -> None:
     objects = rbac_objects("read-only", central_namespace="hcp")
     role, binding = (item for item in objects if item["metadata"].get("namespace") == "hcp")

@@ -56,7 +56,7 @@ def test_the_containers_with_the_rights(pods: list[KubeObject], command: str, co
     assert chosen(pods, command) == containers.split()
 
 
-@pytest.mark.sample(every=6, rest="sweep")
+@pytest.mark.sample(cases=4)
 @pytest.mark.parametrize("command", ["", "nsenter", "ip xfrm policy", "iptables-nft-save"])
 @pytest.mark.parametrize(
     "pods",

@@ -76,13 +76,11 @@ def test_lines(frame: bytes, line: str) -> None:
     assert got.split() == line.replace("?   >", "?  >").split()
 
 
-@pytest.mark.slow
 @given(st.binary(max_size=200), st.sampled_from([1, 113, 276, 999]))
 def test_no_bytes_are_too_strange(content: bytes, linktype: int) -> None:
     assert isinstance(decode(CapturedPacket(0.0, len(content), content, linktype)).line(), str)
 
 
-@pytest.mark.slow
 @given(st.lists(st.tuples(st.integers(0, 10**9), st.binary(max_size=60)), max_size=8), st.integers(1, 50))
 def test_a_stream_reads_back_whatever_its_pieces(packets: list[tuple[int, bytes]], size: int) -> None:
     parts: list[bytes] = []

@@ -41,7 +41,6 @@ def cluster() -> Iterator[Cluster]:
         yield session
 
 
-@pytest.mark.sweep
 def test_names_in_flows_lead_to_the_objects(cluster: Cluster) -> None:
     names = with_lookups(cluster, trace_names(cluster.inventory().endpoints))
     assert {group: names.port_group(group) for group in OWNERS} == OWNERS
@@ -49,7 +48,6 @@ def test_names_in_flows_lead_to_the_objects(cluster: Cluster) -> None:
     assert owner == ObjectRef("ClusterNetworkPolicy", "canary-guard", detail="ingress")
 
 
-@pytest.mark.sweep
 def test_rows_lead_to_the_objects(cluster: Cluster) -> None:
     rows = NorthboundRows(cluster)
     groups = {group: rows.by_text("Port_Group", "name", group)[0] for group in OWNERS}
@@ -67,7 +65,7 @@ def test_the_rows_decide_if_policies_cannot_be_listed(
     assert port_group_owner(cluster, ["shop"], "gone.long.ago.shop") is None
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("source", "destination", "culprit"),
     [
@@ -87,7 +85,6 @@ def test_a_logged_policy_can_have_dots() -> None:
     assert policy == ObjectRef("NetworkPolicy", "allow.v1", namespace="shop", detail="ingress")
 
 
-@pytest.mark.sweep
 def test_a_pod_can_be_named_like_the_port_of_a_node(cluster: Cluster) -> None:
     pod = Endpoint("pod", "node-exporter-x", "monitoring", lsp="node-exporter-x.monitoring")
     cluster.cache.put("inventory", Inventory((pod,), 0.0))

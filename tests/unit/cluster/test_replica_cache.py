@@ -50,7 +50,6 @@ def test_each_cluster_user_and_database_has_its_own_file(path: Path) -> None:
     assert len(others - {path}) == 5
 
 
-@pytest.mark.slow
 def test_a_changed_or_missing_byte_removes_the_file(path: Path) -> None:
     content = path.read_bytes()
     for at in (*range(0, len(content), 9), content.rindex(b"OVSDB JSON")):

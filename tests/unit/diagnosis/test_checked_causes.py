@@ -42,7 +42,6 @@ def test_policy_that_overrides_a_peering_is_named_in_both_directions() -> None:
     assert reply.facts["reason"] == request.title
 
 
-@pytest.mark.slow
 def test_subnet_name_with_a_digit_is_one_problem_in_all_commands() -> None:
     session = ChangedCluster(DIGIT_FILE).session
     for query in (TraceQuery(("shop/saver", "198.51.100.7", "icmp")), Why("shop/saver"), Status()):

@@ -67,7 +67,6 @@ def change_gets(session: Cluster, resource: object, change: Any) -> None:
     session.source.get = changed  # type: ignore[method-assign,assignment]
 
 
-@pytest.mark.slow
 def test_a_flow_to_the_routers_own_address_without_such_a_policy() -> None:
     flows = changed_model().rows("sb", "Logical_Flow", ("_uuid", "match", "actions")).value
     (flow,) = (row for row in flows if row["match"] == f"ip4.src == ${NODE_GROUP}")
@@ -131,7 +130,6 @@ def test_an_exception_is_the_cause_only_if_ovn_applies_it_to_all_peers(is_in_ovn
     assert ("except 10.16.0.0/16" in cause.title) is is_in_ovn
 
 
-@pytest.mark.sweep
 def test_a_subnet_on_its_former_router_explains_its_shared_address(real: ChangedCluster) -> None:
     real.edit_object("Subnet", "ten-b-net", lambda subnet: subnet["spec"].update(vpc="ten-a"))
     real.set_south(
@@ -146,7 +144,7 @@ def test_a_subnet_on_its_former_router_explains_its_shared_address(real: Changed
     assert [item.facts["caused_by"] for item in findings if item.key == SharedAddress.key] == [finding.key]
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("flag", "missing"), [(True, {"ovn-cluster-external", "external-ovn-cluster"}), (None, set())]
 )
@@ -167,7 +165,7 @@ def missing_switch(real: ChangedCluster, monkeypatch: pytest.MonkeyPatch, error:
     return next(item for item in findings if item.object == "net2")
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("error", "advises_restart"),
     [
@@ -194,7 +192,7 @@ def test_the_fields_that_the_groups_of_a_service_hash() -> None:
     assert not hashed_fields(groups, endpoints[1:])
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("method", "note"),
     [

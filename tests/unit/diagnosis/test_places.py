@@ -178,7 +178,6 @@ def test_backend_that_is_in_no_slice_is_stale() -> None:
     assert service_rules.stale_endpoint(trace, Model(changed_model())).key == "stale_endpoint"
 
 
-@pytest.mark.sweep
 def test_unreadable_port_bindings_give_no_good_verdict(monkeypatch: pytest.MonkeyPatch) -> None:
     session = changed_model()
     allowed = prepare_trace(session, parse_line("default/client default/server tcp 80"))
@@ -190,7 +189,6 @@ def test_unreadable_port_bindings_give_no_good_verdict(monkeypatch: pytest.Monke
     assert trace_whole_path(session, refused).diagnosis.reason_key == "acl"
 
 
-@pytest.mark.slow
 def test_the_note_on_a_gateway_has_its_key() -> None:
     session = changed_model()
     result = trace_request(session, parse_line("default/dhcp-pod 8.8.8.8 icmp"))
@@ -198,7 +196,7 @@ def test_the_note_on_a_gateway_has_its_key() -> None:
     assert result.diagnosis.find({TUNNEL_NOT_SHOWN}) is None
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     "ends",
     [

@@ -149,7 +149,7 @@ def test_a_flow_of_several_subnets_belongs_to_the_one_that_dropped() -> None:
     assert (found.where, owner_label(found.owner)) == ("attach-net ls_out_acl", "Subnet attach-net")
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("prefix", "status"), [("0.0.0.0/0", "down"), ("0.0.0.0/0", "up"), ("8.8.0.0/16", "down")]
 )
@@ -181,7 +181,6 @@ def test_a_default_route_whose_bfd_session_is_down_is_named_as_a_trace_does(pref
     assert rule.reason == result.diagnosis.reason_key == "no_route"
 
 
-@pytest.mark.sweep
 def test_a_shared_flow_has_no_object_of_one_subnet() -> None:
     session = open_model()
     rows = session.rows("sb", "Logical_Flow", ("_uuid", "external_ids", "logical_datapath")).value
@@ -227,7 +226,6 @@ def test_a_flow_that_was_replaced_counts_from_zero() -> None:
     assert new_packets(flow, NodeCounters(0.0, {}), 1) == 7
 
 
-@pytest.mark.slow
 def test_a_saved_cluster_without_flows_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
     from ko_tui.backend.access.source import NotInSnapshotError
 
@@ -242,7 +240,6 @@ def test_a_saved_cluster_without_flows_says_so(monkeypatch: pytest.MonkeyPatch) 
     session.close()
 
 
-@pytest.mark.slow
 def test_on_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([ON_MODEL, "drops"]) == 1
     shown = capsys.readouterr().out
@@ -276,7 +273,6 @@ def test_a_span_counts_from_the_first_reading(monkeypatch: pytest.MonkeyPatch) -
     assert waited[0] == 4
 
 
-@pytest.mark.sweep
 def test_the_table_fits_a_narrow_terminal() -> None:
     with closing(open_model()) as session:
         report = read_drop_counters(session)
@@ -286,7 +282,6 @@ def test_the_table_fits_a_narrow_terminal() -> None:
     assert len(folded(narrow, 80)) < 24
 
 
-@pytest.mark.slow
 def test_the_owner_of_a_rule_is_looked_up_until_it_is_found() -> None:
     lookup = f"{RuleResolver.__module__}.find_owner"
     with closing(open_model()) as cluster:

@@ -86,7 +86,6 @@ def test_clashes_are_routine_until_they_grow(model: Cluster) -> None:
     assert faults(read(model, old, new, new)) == {"conntrack_clash": 0}
 
 
-@pytest.mark.sweep
 @pytest.mark.parametrize(("per_second", "routine"), [(None, True), (2.0, True), (5000.0, False)])
 def test_a_nic_that_drops_quickly_is_a_fault(model: Cluster, per_second: float | None, routine: bool) -> None:
     row = replace(read(model, recorded("drops-healthy")).rows[0], reason="device_rx_unwanted")

@@ -16,7 +16,7 @@ from ko_tui.ovn.versions import DEFAULT
 TCP = 'inport == "a" && eth.src == 0a:00:00:00:00:01 && ip4.src == 10.0.0.1 && ip4.dst == 10.0.0.2 && tcp.dst == 80'
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(
     ("match", "value"),
     [
@@ -103,7 +103,6 @@ def test_lines_go_on_after_an_error() -> None:
     assert "contradicts" in answers[5]["error"]
 
 
-@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("match", "said"),
     [

@@ -43,8 +43,7 @@ def test_a_text_is_explained_without_a_file():
     assert [section.kind for section in result.sections] == ["state"]
 
 
-@pytest.mark.sweep
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(cases=2)
 @pytest.mark.parametrize(
     ("option", "text"),
     [("--match", "reg0[2] == 1 && ip4 && tcp"), ("--match", "ip4&&tcp"), ("--action", "reg0=1;next;")],
@@ -54,7 +53,6 @@ def test_a_match_or_action_needs_no_option(explain, option, text, stage):
     assert explain(text, *stage) == explain(*stage, given=text) == explain(option, text, *stage)
 
 
-@pytest.mark.sweep
 def test_unreadable_text_beside_an_output_is_a_finding():
     result = Explain(text="$ one\nhello\n$ two\n+est+trk\n").run()
     assert [(finding.key, finding.facts) for finding in result.findings] == [
@@ -62,7 +60,6 @@ def test_unreadable_text_beside_an_output_is_a_finding():
     ]
 
 
-@pytest.mark.slow
 def test_a_trace_is_explained(explain):
     status, out, _ = explain(given=traces("25.03.3")["trace-svc-dns-udp"])
     assert status == 0
@@ -72,7 +69,6 @@ def test_a_trace_is_explained(explain):
     assert not any(line != line.rstrip() for line in out.splitlines())
 
 
-@pytest.mark.sweep
 def test_a_file_is_read_and_json_printed(explain, tmp_path):
     path = tmp_path / "trace.txt"
     path.write_text(traces("22.03.8")["trace-acl-np-ingress-drop"])
@@ -83,13 +79,11 @@ def test_a_file_is_read_and_json_printed(explain, tmp_path):
     assert form["stages"][-1]["explanation"]["use"].startswith("NetworkPolicy")
 
 
-@pytest.mark.slow
 def test_chinese_on_request(explain):
     _, out, _ = explain("--lang", "zh", given=traces("25.03.3")["trace-svc-dns-udp"])
     assert out.startswith("▷ OVN 将其转发")
 
 
-@pytest.mark.slow
 def test_logical_flows_are_explained(explain):
     lines = [line for line in lflow_lists()["25.03.3-uuid"].splitlines() if "ls_in_lb " in line]
     status, out, _ = explain(given="\n".join(lines))
@@ -100,7 +94,6 @@ def test_logical_flows_are_explained(explain):
     assert [flow["stage"] for flow in explanation(out)] == ["ls_in_lb"] * len(lines)
 
 
-@pytest.mark.slow
 def test_openflow_is_explained(explain):
     status, out, _ = explain(given=openflow()["ofproto-trace-svc-dns-udp"])
     assert status == 0
@@ -110,7 +103,6 @@ def test_openflow_is_explained(explain):
     assert status == 0 and len(explanation(out)) > 50
 
 
-@pytest.mark.slow
 def test_a_switch_trace_tells_its_verdict(explain):
     status, out, _ = explain(given=openflow()["ofproto-trace-acl-np-ingress-drop"])
     assert status == 0
@@ -138,7 +130,7 @@ def test_flows_of_the_datapath_are_explained(explain):
     assert rows[0]["words"] == ["send it out of port 7"] and rows[0]["packets"] == 43
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=2)
 @pytest.mark.parametrize(
     ("line", "table", "cookie"),
     [
@@ -162,7 +154,6 @@ def test_every_form_of_dump_flows_is_read(explain, line, table, cookie):
     assert "00000000" not in out
 
 
-@pytest.mark.sweep
 def test_one_match_and_one_action(explain):
     status, out, _ = explain("--match", "ip4 && tcp.dst == 80")
     assert (status, out) == (0, "It is IPv4 and the TCP destination port is 80 (HTTP)\n")
@@ -214,21 +205,19 @@ def test_lines_that_were_cut_off_are_told(explain):
     assert (status, out) == (1, "") and "1 lines" in err
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=2)
 @pytest.mark.parametrize("command", [c for c in flow_lists() if "list Logical_Flow" in c or "lflow" in c])
 def test_nothing_is_left_out_of_a_whole_list(explain, command):
     status, _, err = explain("--json", given=flow_lists()[command])
     assert (status, err) == (0, "")
 
 
-@pytest.mark.sweep
 def test_text_that_is_nothing_known(explain):
     status, out, err = explain(given="hello\n")
     assert (status, out) == (1, "")
     assert "The input format was not recognized. ko-tui explain reads" in err
 
 
-@pytest.mark.slow
 def test_control_characters_are_shown_and_markup_is_text(explain):
     name = "client-7c6f9d5b8-k2m4n.default"
     text = traces("25.03.3")["trace-svc-dns-udp"].replace(name, "[red]x\x1b[2J".ljust(len(name), "y"))
@@ -237,7 +226,6 @@ def test_control_characters_are_shown_and_markup_is_text(explain):
     assert "[red]x\\x1b[2J" in out
 
 
-@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("text", "kind"),
     [

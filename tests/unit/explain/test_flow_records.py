@@ -80,7 +80,6 @@ def test_json_that_breaks_off_is_refused(cut: int, capsys: pytest.CaptureFixture
     assert "cannot be read" in capsys.readouterr().err
 
 
-@pytest.mark.slow
 def test_explained_like_lines(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
     def explained(text: str, *words: str) -> str:
         monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(text.encode()), encoding="utf-8"))
@@ -103,7 +102,6 @@ def test_explained_like_lines(capsys: pytest.CaptureFixture[str], monkeypatch: p
         assert "then drop it" in explained(flow_lists()[command])
 
 
-@pytest.mark.sweep
 def test_lists_and_lines_are_told_apart() -> None:
     for text in lflow_lists().values():
         assert not holds_records(text)
@@ -112,7 +110,6 @@ def test_lists_and_lines_are_told_apart() -> None:
         assert not holds_records(flow_lists()[f"ovn-sbctl --format=json list {table}"])
 
 
-@pytest.mark.slow
 @given(
     st.lists(
         st.sampled_from([*flow_lists()[LIST].splitlines(), "", "match : ", "{", '"']) | st.text(), max_size=30

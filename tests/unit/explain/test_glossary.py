@@ -12,7 +12,6 @@ from ko_tui.ovn.versions import DEFAULT
 from tests.support.folders import FIXTURES
 
 
-@pytest.mark.slow
 def test_every_term_has_an_answer() -> None:
     terms = [*(FIXTURES / "flows" / "terms.txt").read_text("utf-8").split(), *term_names()]
     assert [term for term in terms if not look_up(term, DEFAULT)] == []

@@ -22,7 +22,6 @@ def explained(text: str) -> list[ExplainedState]:
     return [section.content for section in result.sections]
 
 
-@pytest.mark.sweep
 @pytest.mark.parametrize("with_time", [True, False])
 def test_lines_of_the_kernel(with_time: bool) -> None:
     lines = [

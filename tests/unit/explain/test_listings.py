@@ -20,8 +20,7 @@ TRACE = (FIXTURES / "pasted" / "interconnect-remote.txt").read_text()
 each_listing = pytest.mark.parametrize("path", LISTINGS, ids=lambda path: path.stem)
 
 
-@pytest.mark.sweep
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(cases=2)
 @each_listing
 @pytest.mark.parametrize("width", [80, 120, 1000])
 def test_a_listing_gets_one_line(
@@ -35,7 +34,7 @@ def test_a_listing_gets_one_line(
     assert not out and "ko-tui status" in line
 
 
-@pytest.mark.sample(every=15, rest="sweep")
+@pytest.mark.sample(cases=3)
 @each_listing
 def test_a_trace_beside_a_listing_keeps_its_verdict(path: Path) -> None:
     (alone,) = explain_text(TRACE).sections

@@ -35,7 +35,7 @@ def folder(tmp_path: Path) -> Path:
     return tmp_path / "kubectl-ko-log"
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("form", ["", "tar", "gztar", "xztar", "bztar", "zip"])
 def test_the_first_failure_of_all_files_is_on_top(
     folder: Path, form: str, capsys: pytest.CaptureFixture[str]
@@ -60,7 +60,6 @@ def test_a_truncated_log_is_read_up_to_the_damage(tmp_path: Path) -> None:
     ]
 
 
-@pytest.mark.sweep
 @pytest.mark.parametrize("suffix", ["xz", "bz2"])
 def test_a_compressed_log_is_read(tmp_path: Path, suffix: str, capsys: pytest.CaptureFixture[str]) -> None:
     path = tmp_path / f"controller.{suffix}"
@@ -98,7 +97,6 @@ def test_logs_without_problems_differ_from_no_logs(
     assert capsys.readouterr().out not in ("", without_logs)
 
 
-@pytest.mark.slow
 def test_a_line_without_an_end_is_not_held_in_memory(tmp_path: Path) -> None:
     path = tmp_path / "a.log.gz"
     path.write_bytes(gzip.compress(b"a" * 3 * PART_BYTES, 1))
@@ -112,7 +110,7 @@ def test_an_oversized_header_is_refused(tmp_path: Path) -> None:
         explain_log_bundle(tmp_path / "a.tar")
 
 
-@pytest.mark.sample(every=3, rest="sweep")
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(
     ("lines", "first"),
     [

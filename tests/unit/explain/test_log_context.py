@@ -28,7 +28,7 @@ def of_other_peer(line: str) -> str:
     return line.replace(":a:", ":b:")
 
 
-@pytest.mark.sample(every=3, rest="sweep")
+@pytest.mark.sample(cases=4)
 @pytest.mark.parametrize(
     ("lines", "problems"),
     [

@@ -34,7 +34,7 @@ FILE = FIXTURES / "logs.txt"  # words of the explanation, and a line of a report
 REPORTS = [line.split("\t") for line in FILE.read_text().splitlines()]
 
 
-@pytest.mark.sample(every=15, rest="sweep")
+@pytest.mark.sample(cases=4)
 @pytest.mark.parametrize(("words", "line"), REPORTS)
 def test_a_quoted_message_is_explained(words: str, line: str) -> None:
     state = explain_state(line)
@@ -42,7 +42,6 @@ def test_a_quoted_message_is_explained(words: str, line: str) -> None:
     assert words in " ".join([*state.problems, *state.rows])
 
 
-@pytest.mark.sweep
 def test_equal_messages_are_one_line_and_the_weightiest_is_first() -> None:
     state = explain_log("\n".join(line for _, line in REPORTS for _ in range(3)))
     assert "3x" in state.problems[0] and "harmless:" not in " ".join(state.problems)
@@ -74,7 +73,6 @@ def test_an_archive_is_explained_log_by_log(tmp_path: Path, capsys: pytest.Captu
     assert "node-1/ovn/ovn-controller.log" in out and "no tunnel address" in out and "northd" not in out
 
 
-@pytest.mark.sweep
 def test_excerpts_of_forty_reports() -> None:
     """Not read: a message without any head, and one that a mail program broke in two."""
     reports = re.findall(r"=== (.*)\n((?:(?!===).*\n)*)", FILE.with_name("log_reports.txt").read_text())
@@ -96,7 +94,7 @@ def test_each_entry_has_its_texts_and_its_source() -> None:
     assert all(re.fullmatch(r"\D+\d+\.\d+(\+| to [\d.]+)?, .+", source) for source in own)
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("language", LANGUAGES)
 def test_no_message_is_hidden_by_another_and_each_fills_its_texts(language: str) -> None:
     set_language(language)
@@ -128,7 +126,6 @@ def test_failures_of_kube_ovn_are_grouped_by_their_cause() -> None:
     assert [problem.split()[0] for problem in problems] == ["2x", "1x"]
 
 
-@pytest.mark.sweep
 def test_a_long_log_is_read_in_parts_with_the_same_result(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -189,7 +186,6 @@ def test_the_messages_that_stop_a_start_are_in_the_catalogue() -> None:
     assert {*rules["causes"], *rules["waits"]} <= set(ENTRIES)
 
 
-@pytest.mark.slow
 def test_each_clue_has_a_text_with_the_values_of_its_pattern() -> None:
     patterns, texts = catalogue.read_data("clues"), read_texts("clues")
     for table in {*patterns, *texts}:

@@ -19,7 +19,7 @@ def recorded(name: str) -> str:
     return (FIXTURES / "mixed_versions" / f"{name}.txt").read_text()
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("name", ["vip", "default"])
 def test_a_switch_trace_to_a_service_needs_the_fields_of_conntrack(name: str) -> None:
     """Since 26.03, load balancers match conntrack's protocol and port, which ofproto/trace leaves at 0.
@@ -31,7 +31,7 @@ def test_a_switch_trace_to_a_service_needs_the_fields_of_conntrack(name: str) ->
     assert "ct_nw_proto=6,ct_tp_dst=80" in section.content.next_step
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("name", "verdict"),
     [("noroute", OfVerdict.DROPPED), ("pod", OfVerdict.OUTPUT), ("again", OfVerdict.UNFINISHED)],

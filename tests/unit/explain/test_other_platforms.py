@@ -62,7 +62,6 @@ def test_a_verdict_names_the_owner_of_its_acl(folder: str, capsys: pytest.Captur
     assert "OVN-Kubernetes NetpolNamespace shop" in capsys.readouterr().out
 
 
-@pytest.mark.sweep
 def test_flows_have_their_owners(folder: str) -> None:
     with closing(open_session(SessionOptions(snapshot=folder))) as cluster:
         cookies = [cookie_of(row) for row in cluster.rows("sb", "Logical_Flow").value]

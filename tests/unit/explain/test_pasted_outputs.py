@@ -43,7 +43,7 @@ def explain(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str])
     return run
 
 
-@pytest.mark.sample(every=6, rest="sweep")
+@pytest.mark.sample(cases=4)
 @pytest.mark.parametrize(
     ("name", "first"),
     [
@@ -81,7 +81,7 @@ def test_the_first_line_is_the_verdict(explain: Explain, name: str, first: str) 
     assert first in explain(name).splitlines()[0]
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=2)
 @pytest.mark.parametrize(
     ("name", "note"),
     [
@@ -135,7 +135,6 @@ ROUTES = "IPv4 Routes\n  0.0.0.0/0  100.64.0.1 dst-ip\n"
 FLOW = " cookie=0x0, duration=1s, table=0, n_packets=0, n_bytes=0, priority=0 actions=drop\n"
 
 
-@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("text", "told", "untold"),
     [
@@ -153,7 +152,6 @@ def test_a_drop_at_the_sender_that_its_switch_does_not_make_is_told() -> None:
     assert "out of date" in words(text.replace(" 4. ls_out_acl", " 8. ls_in_acl"))
 
 
-@pytest.mark.sweep
 def test_a_cluster_gives_its_names_and_its_release(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -175,7 +173,7 @@ PROMPTS = (
 )  # fmt: skip
 
 
-@pytest.mark.sample(every=6, rest="sweep")
+@pytest.mark.sample(cases=4)
 @pytest.mark.parametrize("prompt", PROMPTS)
 def test_any_prompt_begins_a_command(prompt: str) -> None:
     assert shell_command(f"{prompt}kubectl ko nbctl show") == "kubectl ko nbctl show"
@@ -185,7 +183,6 @@ def test_raw_warnings_are_not_repeated(explain: Explain) -> None:
     assert "|ovntrace|WARN|" not in explain("left-out-nodeport")
 
 
-@pytest.mark.slow
 def test_each_trace_of_a_text_has_its_verdict(explain: Explain) -> None:
     head = explain("before-and-after").partition("\n\n")[0]
     assert "tcp 10.55.0.10:10000 -> 10.55.0.20:8080\n" in head
@@ -193,7 +190,6 @@ def test_each_trace_of_a_text_has_its_verdict(explain: Explain) -> None:
     assert "OVN forwards it to cart-5.shop" in head
 
 
-@pytest.mark.slow
 def test_json_holds_every_output(explain: Explain) -> None:
     document = json.loads(explain("ko-trace-ovs-drops", "--json"))
     assert [section["kind"] for section in document["sections"]] == ["trace", "ofproto"]
@@ -221,7 +217,7 @@ def test_a_sampled_drop_is_a_drop() -> None:
     assert "port security" in explain_trace(trace).headline
 
 
-@pytest.mark.sample(every=3, rest="sweep")
+@pytest.mark.sample(cases=4)
 @pytest.mark.parametrize(
     ("line", "command"),
     [
@@ -245,7 +241,6 @@ def test_a_text_without_prompts_is_one_section() -> None:
     assert [section.text for section in sections(text)] == [text]
 
 
-@pytest.mark.sweep
 def test_an_error_in_place_of_a_trace_is_told(explain: Explain) -> None:
     head = explain("ko-trace-switch-error").partition("\n\n")[0]
     assert "OVN forwards it to c.d" in head
@@ -258,7 +253,6 @@ def test_each_command_has_its_output(explain: Explain) -> None:
     assert "Bridge br-ex is not OVN's integration bridge" in head
 
 
-@pytest.mark.sweep
 def test_another_bridge_on_the_way_has_no_tables_of_ovn(explain: Explain) -> None:
     out = explain("through-another-bridge")
     assert out.count("from the physical port") == 1
@@ -328,7 +322,7 @@ def test_a_node_with_a_dot_in_its_name_is_not_guessed() -> None:
     assert port_group_object("node.worker") == ObjectRef("Node", "worker")
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("version", ["22.03.8", "25.03.3"])
 def test_a_recorded_trace_is_one_section(version: str) -> None:
     recorded = traces(version)
@@ -342,7 +336,6 @@ def test_traces_without_their_packets_are_told_apart() -> None:
     assert [parse(section.text).verdict for section in sections(text)] == [Verdict.DROPPED, Verdict.DELIVERED]
 
 
-@pytest.mark.sweep
 @pytest.mark.parametrize(("tier", "kind"), [(1, "AdminNetworkPolicy"), (3, "BaselineAdminNetworkPolicy")])
 def test_a_tier_names_the_kind_of_policy_and_its_port_group(tier: int, kind: str) -> None:
     trace = parse(

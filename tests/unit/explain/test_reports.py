@@ -28,7 +28,7 @@ def check(patterns: str, text: str) -> None:
     assert not unwanted or not re.search(unwanted, explanation)
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(("patterns", "text"), REPORTS, ids=[patterns[:30] for patterns, _ in REPORTS])
 def test_an_excerpt_is_explained(patterns: str, text: str) -> None:
     check(patterns, text)
@@ -44,7 +44,6 @@ def test_a_whole_output_is_explained(name: str, patterns: str) -> None:
     check(patterns, (FIXTURES / "pasted" / f"{name}.txt").read_text())
 
 
-@pytest.mark.slow
 def test_the_end_of_a_long_error_is_read() -> None:
     check(
         "/run/a: permission denied.*lacks permission",
@@ -74,7 +73,7 @@ UNSUPPORTED = {
 HEALTHY_LOG = "I0101 10:00:00.000000 7 controller.go:9] Started workers\n"
 
 
-@pytest.mark.sample(every=15, rest="sweep")
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize("kind", UNSUPPORTED)
 @pytest.mark.parametrize(("above", "below"), [("", ""), (HEALTHY_LOG, ""), ("", HEALTHY_LOG)], ids=range(3))
 def test_an_unsupported_output_is_reported(kind: str, above: str, below: str) -> None:
@@ -85,7 +84,6 @@ def test_an_unsupported_output_is_reported(kind: str, above: str, below: str) ->
     assert "ko-tui status" in skipped_notes(result)[-1]
 
 
-@pytest.mark.sweep
 def test_unsupported_outputs_in_a_log_bundle_are_reported(tmp_path: Path) -> None:
     for name, text in {**UNSUPPORTED, "controller": HEALTHY_LOG}.items():
         (tmp_path / f"{name}.log").write_text(text)

@@ -93,7 +93,7 @@ def test_a_counter_whose_first_read_failed_is_not_a_cause() -> None:
     assert diagnose(table(UNKNOWN_MATCH, 300), fails_first=True) == (None, {FAILED_READ, NO_NFT})
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=2)
 @pytest.mark.parametrize(
     ("rule", "is_named"),
     [
@@ -109,7 +109,7 @@ def test_of_real_traffic_only_a_trace_excludes_a_rule(rule: str, is_named: bool)
     assert (finding and finding.facts["rule"]) == (rule if is_named else None)
 
 
-@pytest.mark.sample(every=6, rest="sweep")
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize("rule", [OTHER_PORT, "-P INPUT DROP", UNKNOWN_MATCH])
 @pytest.mark.parametrize(
     ("counts", "is_named"),
@@ -133,7 +133,7 @@ def test_a_rule_that_counts_only_during_a_probe_is_named_whatever_it_matches(
     )
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("rule", "is_lost", "is_doubted"),
     [("-A INPUT -p udp -j DROP", True, False), (OTHER_PORT, False, False), (UNKNOWN_MATCH, False, True)],
@@ -189,7 +189,7 @@ def test_a_rule_of_nftables_may_have_no_counter(port: int, counted: int | None, 
     assert (finding and finding.key) == ("kernel.firewall" if is_named else None)
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(("replies", "is_lost"), [(16, True), (11, False)])
 def test_undelivered_datagrams_are_a_loss_or_a_doubt(replies: int, is_lost: bool) -> None:
     with closing(open_model()) as session:

@@ -80,7 +80,6 @@ def no_status(monkeypatch: pytest.MonkeyPatch) -> None:
     )
 
 
-@pytest.mark.slow
 def test_other_clients_do_not_fill_the_captures(session: Cluster) -> None:
     packet = "default/client default/web-0 tcp 8080"
     inside = " ".join(capture_filter([way(session, packet, CapturePoint("pod", "n", "web-0"))]))
@@ -92,7 +91,7 @@ def test_other_clients_do_not_fill_the_captures(session: Cluster) -> None:
     assert "10.16.0.10" not in outside  # a translation may have changed it
 
 
-@pytest.mark.sample(every=3, rest="sweep")
+@pytest.mark.sample(cases=2)
 @pytest.mark.parametrize(
     ("packet", "filtered"),
     [
@@ -110,7 +109,7 @@ def test_of_many_packets_some_are_watched(session: Cluster, packet: str, filtere
     assert filtered in " ".join(capture_filter([path], rate=choose_sample_rate(busy)))
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("header", "sequence", "refused"),
     [
@@ -151,7 +150,6 @@ def test_a_pod_that_is_the_endpoint_of_its_service(session: Cluster) -> None:
     assert loss_of(path) is None
 
 
-@pytest.mark.slow
 def test_a_packet_belongs_to_the_endpoint_that_conntrack_has(session: Cluster) -> None:
     """OVN drops those to an address that no port has before any capture sees that address."""
     path, other = (
@@ -165,7 +163,6 @@ def test_a_packet_belongs_to_the_endpoint_that_conntrack_has(session: Cluster) -
     assert not path.sent and other.sent
 
 
-@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("packet", "ports", "headers"),
     [
@@ -191,7 +188,6 @@ def test_connections_of_the_destination_are_left_out(
     assert path.requests == [{(0, 0): 84}] and path.replies == [{}]
 
 
-@pytest.mark.sweep
 def test_answers_to_other_pods_behind_the_same_address_are_left_out(session: Cluster) -> None:
     def passed(interface: str, source: str, target: str, echo: int, number: int) -> ObservedPacket:
         icmp = IcmpHeader(4, 8 if target == server else 0, echo_id=echo)
@@ -256,7 +252,7 @@ def test_a_pod_that_sends_to_an_old_mac_address(session: Cluster, monkeypatch: p
     assert lost is not None and "for 10.16.0.12 to the MAC address 0a:00:00:00:00:77" in lost.title
 
 
-@pytest.mark.sample(every=3, rest="sweep")
+@pytest.mark.sample(cases=2)
 @pytest.mark.parametrize(("where", "new", "named"), [
     ("ovn-default ls_out_acl_eval", 3, True),
     ("ovn-default ls_out_acl_eval", 500, False),  # of other connections
@@ -276,7 +272,6 @@ def test_only_a_rule_that_may_have_dropped_them_is_the_cause(
     assert named or lost.title == "Open vSwitch on b receives them but does not forward them."
 
 
-@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("here", "outside", "enter", "name"),
     [
@@ -299,7 +294,6 @@ def test_the_next_hop_does_not_answer(
     assert (lost.key, lost.facts["place"], lost.facts["address"]) == ("kernel.silent_hop", name, "172.18.0.1")
 
 
-@pytest.mark.sweep
 def test_two_interfaces_of_a_node_have_the_same_logical_port(
     session: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -370,7 +364,6 @@ def test_packets_without_identification_are_known_again(protocol: str) -> None:
     assert first == again != second
 
 
-@pytest.mark.sweep
 @pytest.mark.parametrize(("used", "is_full"), [("65536", True), ("65000", False)])
 def test_a_full_conntrack_table_of_the_kernel(session: Cluster, used: str, is_full: bool) -> None:
     files = "cat /proc/sys/net/netfilter/nf_conntrack_"
@@ -389,7 +382,6 @@ def test_a_gateway_that_brings_no_answer(session: Cluster, monkeypatch: pytest.M
     assert found(followed, (3, 3), node).title.startswith("The gateway default/server receives them")
 
 
-@pytest.mark.sweep
 def test_few_packets_of_a_client_tell_no_cause(session: Cluster) -> None:
     path = way(session, "default/client default/web-0", CLIENT, SERVER)
     path.requests, path.replies = [{(n, n): 84 for n in range(4)}, {}], [{}, {}]
@@ -400,7 +392,6 @@ def test_few_packets_of_a_client_tell_no_cause(session: Cluster) -> None:
     assert loss_of(path) is None  # a single one may have been missed
 
 
-@pytest.mark.sweep
 def test_a_made_up_mac_address_is_not_shown(session: Cluster) -> None:
     traced = trace_to_follow(session, parse_line("default/underlay 192.168.100.1 icmp"), Cancel())
     assert PathCapture(traced, []).line == "default/underlay -> 192.168.100.1 icmp"
@@ -422,7 +413,6 @@ def test_no_node_was_watched(session: Cluster) -> None:
     assert "No node on the path could be watched." in plain(follow_lines([path])[0])
 
 
-@pytest.mark.sweep
 def test_a_node_that_was_not_watched_lost_nothing(session: Cluster) -> None:
     followed = way(session, "default/client default/web-0", CLIENT, SENT, RECEIVED, SERVER)
     followed.unwatched = {"b": "No exec there."}
@@ -435,7 +425,6 @@ def test_a_node_that_was_not_watched_lost_nothing(session: Cluster) -> None:
     assert doubt is not None and doubt.key == "follow.target_not_watched"
 
 
-@pytest.mark.sweep
 def test_replies_are_not_known_to_arrive_if_the_source_was_not_watched(session: Cluster) -> None:
     followed = way(session, "default/client default/web-0", CLIENT, SENT, RECEIVED, SERVER)
     followed.unwatched = {"a": "No exec there."}
@@ -445,7 +434,6 @@ def test_replies_are_not_known_to_arrive_if_the_source_was_not_watched(session: 
     assert doubt is not None and doubt.key == "follow.source_not_watched"
 
 
-@pytest.mark.sweep
 @pytest.mark.parametrize(("replies", "key"), [(30, None), (3, "follow.entry_not_watched")])
 def test_replies_that_return_by_another_node(session: Cluster, replies: int, key: str | None) -> None:
     followed = way(session, "default/client 203.0.113.1 udp 53", CLIENT, CapturePoint("outside", "a", ""))
@@ -456,7 +444,6 @@ def test_replies_that_return_by_another_node(session: Cluster, replies: int, key
     assert (doubt and doubt.key) == key
 
 
-@pytest.mark.sweep
 def test_segments_that_a_network_card_joined_are_no_loss(session: Cluster) -> None:
     followed = way(session, "default/client default/web-0 tcp 80", CLIENT, SERVER)
     segments = {(1, 5000): 1400, (2, 6360): 1400, (3, 7720): 1400}
@@ -515,7 +502,6 @@ def test_only_a_firewall_rule_that_dropped_about_as_many(packets: int, named: st
     assert named in found.title if found else not named
 
 
-@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("address", "name"),
     [("10.16.0.12", "ipv4.icmp_echo_ignore_all"), ("fd00:10:16::c", "ipv6.icmp.echo_ignore_all")],
@@ -528,7 +514,6 @@ def test_a_pod_that_ignores_pings(session: Cluster, address: str, name: str) -> 
     assert found and (found.key, found.facts["setting"]) == ("kernel.ignores_pings", f"net.{name}")
 
 
-@pytest.mark.sweep
 @pytest.mark.parametrize(("address", "named"), [("10.16.0.99", True), ("10.16.0.12", False)])
 def test_a_node_that_translates_the_address_itself(session: Cluster, address: str, named: bool) -> None:
     """As kube-proxy lets it."""
@@ -553,7 +538,6 @@ def test_a_pod_that_sends_larger_packets_than_its_node_takes(mtu: int, lost: int
     assert (found is not None) == (mtu > 1400 and lost > 2)
 
 
-@pytest.mark.slow
 def test_evidence_that_cannot_be_read_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.undo()
     cluster = ChangedCluster(str(demo_path()))
@@ -563,7 +547,7 @@ def test_evidence_that_cannot_be_read_is_reported(monkeypatch: pytest.MonkeyPatc
     assert [(finding.severity, finding.facts["node"]) for finding in path.unread] == [("unknown", NODE)]
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("problem", "node", "key"),
     [
@@ -600,7 +584,7 @@ def test_the_result_has_the_loss_as_a_finding(session: Cluster, monkeypatch: pyt
     assert [point["requests"] for point in result["paths"][0]["points"]] == [3, 3]
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(("replies_received", "is_lost"), [(30, True), (33, False)])
 def test_a_capture_that_ends_early_is_not_a_loss(
     session: Cluster, replies_received: int, is_lost: bool

@@ -85,13 +85,12 @@ def headline(path: PathCapture) -> str:
     return plain(verdict_lines(path)[0])
 
 
-@pytest.mark.slow
 def test_a_syn_holds_no_data(session: Cluster) -> None:
     path = followed(session, [*HANDSHAKE, (3, FIRST, MSS), (4, FIRST, MSS)], HANDSHAKE)
     assert "2 of 4 packets" in headline(path)
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("burst", [0, 40])
 def test_retransmissions_show_an_mtu_black_hole(session: Cluster, burst: int) -> None:
     """Few packets are enough, and a fast start does not hide it."""
@@ -102,14 +101,12 @@ def test_retransmissions_show_an_mtu_black_hole(session: Cluster, burst: int) ->
     assert "loses packets of 1400 bytes but carries those of 60" in path.loss.title
 
 
-@pytest.mark.sweep
 def test_retransmissions_alone_do_not_tell_size_from_a_dead_tunnel(session: Cluster) -> None:
     path = followed(session, [(20 + n, FIRST, MSS) for n in range(4)], [])
     assert path.loss is not None
     assert "Too few packets" in path.loss.title
 
 
-@pytest.mark.sweep
 def test_small_segments_are_not_lost_for_their_size(session: Cluster) -> None:
     path = followed(session, [*HANDSHAKE, *((20 + n, FIRST, 80) for n in range(4))], HANDSHAKE)
     assert path.loss is not None
@@ -121,14 +118,12 @@ def test_the_segment_behind_one_that_arrived_is_not_joined_to_it(session: Cluste
     assert "1 of 2 packets" in headline(path)
 
 
-@pytest.mark.sweep
 def test_a_larger_retransmission_does_not_hide_a_loss(session: Cluster) -> None:
     again = (20, FIRST, 3 * MSS)
     path = followed(session, [*stream(3), again], [again])
     assert "3 of 4 packets" in headline(path)
 
 
-@pytest.mark.sweep
 @pytest.mark.parametrize("first", [FIRST, (1 << 32) - MSS - 1])
 def test_joined_segments_arrive_and_the_counts_are_explained(session: Cluster, first: int) -> None:
     sent = [(10 + n, (first + n * MSS) % (1 << 32), MSS) for n in range(4)]
@@ -143,7 +138,7 @@ def test_pieces_of_a_split_segment_arrive(session: Cluster) -> None:
     assert [len(packets) for packets in path.requests] == [1, 1, 4, 4]
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("lost", range(4))
 def test_a_segment_is_lost_with_any_of_its_pieces(session: Cluster, lost: int) -> None:
     pieces = stream(4)
@@ -153,7 +148,6 @@ def test_a_segment_is_lost_with_any_of_its_pieces(session: Cluster, lost: int) -
     assert (Gap.of(path.loss).lost, path.points[Gap.of(path.loss).point].kind) == (1, "tunnel")
 
 
-@pytest.mark.sweep
 def test_a_bond_and_its_nic_show_the_same_data(session: Cluster) -> None:
     path = way(session, "default/client default/web-0 tcp 80", CLIENT, SERVER)
     whole = (10, FIRST, 4 * MSS)
@@ -183,7 +177,6 @@ def test_a_piece_selects_those_that_it_was_joined_to(selected: int) -> None:
     assert with_pieces({pieces[selected].id}, seen) == {piece.id for piece in pieces}
 
 
-@pytest.mark.sweep
 def test_only_a_lasting_stall_ends_a_round(session: Cluster) -> None:
     sent = [*HANDSHAKE, *((20 + n, FIRST, MSS) for n in range(3))]
     stalled = followed(session, sent, HANDSHAKE)
@@ -205,27 +198,25 @@ def test_every_fifth_segment_is_a_loss_at_full_speed(session: Cluster) -> None:
     assert path.loss is not None and Gap.of(path.loss).lost == 12
 
 
-@pytest.mark.sweep
 def test_lost_replies_at_full_speed_are_no_success(session: Cluster) -> None:
     path = followed(session, stream(40), stream(40))
     path.replies[-1] |= {(number, 5000 + number * MSS): 1400 for number in range(20)}
     assert follow_result([path]).ok is None
 
 
-@pytest.mark.sweep
 def test_data_that_the_receiver_never_acknowledges_is_lost(session: Cluster) -> None:
     attempts = [*HANDSHAKE, *((20 + n, FIRST, MSS) for n in range(4))]
     path = followed(session, attempts, attempts)
     assert path.loss is not None and path.loss.key == "follow.ignored"
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(("arrived", "shown"), [(39, "✔ Delivered"), (39, "39 of 40"), (10, "Only 10 of 40")])
 def test_the_headline_has_the_counts_of_the_table(session: Cluster, arrived: int, shown: str) -> None:
     assert shown in headline(followed(session, stream(40), stream(arrived)))
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(("arrived", "status", "keys"), [(39, 0, []), (10, 3, ["follow.partly_seen"])])
 def test_missing_packets_decide_the_exit_status(
     session: Cluster, arrived: int, status: int, keys: list[str]

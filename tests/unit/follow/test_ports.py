@@ -60,8 +60,7 @@ def leg_of(
     return Span(path, int(is_reply), V1 if is_reply else V2, is_reply, missing, [])
 
 
-@pytest.mark.sweep
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(("fixture", "before", "lost", "is_reply", "facts"), [
     ("police", 0, 10, False, {"interface": "v1", "rate": "100Kbit"}),
     ("police", 0, 10, True, None),  # an ingress qdisc lists its filters for egress too
@@ -84,7 +83,6 @@ def test_a_qdisc_or_filter_is_the_cause_only_if_it_counted_the_packets(
     assert (finding and {name: finding.facts[name] for name in facts or ()}) == facts
 
 
-@pytest.mark.sweep
 def test_the_userspace_datapath_takes_packets_before_the_ingress_filters(session: Cluster) -> None:
     assert check_ports(leg_of(session, 20), evidence_of("u32", master="")) is None
 
@@ -94,7 +92,7 @@ def test_open_vswitch_is_not_blamed_behind_a_redirect(session: Cluster) -> None:
     assert finding is not None and finding.key == "follow.filter_or_switch"
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("fixture", "is_lost", "is_doubted"),
     [("u32", True, False), ("police", False, True), ("mirred", False, True), ("flower", False, False)],
@@ -107,7 +105,7 @@ def test_the_filters_that_a_probe_skips(
     assert (finding is not None, path.doubt is not None) == (is_lost, is_doubted)
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("protocol", "size", "is_named"),
     [("icmp", 1378, True), ("icmp", 1300, False), ("tcp 80", 1400, True), ("tcp 80", 8052, False)],

@@ -191,7 +191,7 @@ FAULTS: list[tuple[str, str, str, dict[str, object]]] = [
 ]
 
 
-@pytest.mark.sample(every=3, rest="sweep")
+@pytest.mark.sample(cases=8)
 @pytest.mark.parametrize(("case", "place", "key", "facts"), FAULTS, ids=[fault[0] for fault in FAULTS])
 def test_place_and_cause(ping: Connection, case: str, place: str, key: str, facts: dict[str, object]) -> None:
     path = followed(ping, case)
@@ -214,7 +214,7 @@ def test_a_failed_read_leaves_the_place(ping: Connection, case: str, failing: st
     assert path.loss is not None and path.loss.key == key
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("case", "places"),
     [
@@ -262,7 +262,7 @@ def test_a_gateway_node_that_does_not_send_them_on(ping: Connection) -> None:
     ]
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("direction", "target", "port", "applies"),
     [

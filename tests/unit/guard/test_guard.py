@@ -344,7 +344,7 @@ WRITERS = ["ls-add", "init", "del-br", "set", "destroy", "add-flow", "exit", "tr
 allowed_argv = st.sampled_from(ALLOWED)
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("option", ACTING)
 def test_an_acting_option_anywhere_is_refused(option: str) -> None:
     for words in ALLOWED:
@@ -355,7 +355,6 @@ def test_an_acting_option_anywhere_is_refused(option: str) -> None:
             assert not check(mutated[0], mutated[1:], capture=True).allowed, shlex.join(mutated)
 
 
-@pytest.mark.sweep
 @given(allowed_argv, st.data())
 def test_an_abbreviated_option_is_refused(words: tuple[str, ...], data: st.DataObject) -> None:
     long = [i for i, w in enumerate(words) if w.startswith("--") and len(w.partition("=")[0]) > 4]
@@ -370,7 +369,6 @@ def test_an_abbreviated_option_is_refused(words: tuple[str, ...], data: st.DataO
     assert not check(mutated[0], mutated[1:], capture=True).allowed, shlex.join(mutated)
 
 
-@pytest.mark.sweep
 @given(allowed_argv, st.sampled_from(WRITERS))
 def test_a_writing_command_in_the_chain_or_in_place_is_refused(words: tuple[str, ...], writer: str) -> None:
     chained = (*words[1:], "--", writer, "x")
@@ -386,7 +384,6 @@ def test_a_writing_command_in_the_chain_or_in_place_is_refused(words: tuple[str,
         assert not check(words[0], replaced, capture=True).allowed
 
 
-@pytest.mark.sweep
 @given(allowed_argv, st.characters(categories=("Cc", "Cf", "Cs", "Zl", "Zp")), st.data())
 def test_a_control_character_anywhere_is_refused(
     words: tuple[str, ...], bad: str, data: st.DataObject
@@ -418,7 +415,6 @@ def test_what_only_looks_like_ascii_is_named(words: str, meant: str) -> None:
 VOCABULARY = sorted({w for words in (*ALLOWED, *REFUSED) for w in words[1:]})
 
 
-@pytest.mark.sweep
 @given(st.sampled_from(sorted(tables.CTL)), st.lists(st.sampled_from(VOCABULARY), max_size=8))
 def test_whatever_a_ctl_tool_may_run_is_a_chain_of_listed_commands(tool: str, words: list[str]) -> None:
     decision = check(tool, words)
@@ -437,7 +433,6 @@ def test_whatever_a_ctl_tool_may_run_is_a_chain_of_listed_commands(tool: str, wo
     assert "--dry-run" in decision.argv
 
 
-@pytest.mark.sweep
 @given(
     st.sampled_from(sorted(CHECKERS)),
     st.lists(st.one_of(st.sampled_from(VOCABULARY), st.text(max_size=12)), max_size=6),
@@ -453,7 +448,6 @@ def test_a_refusal_for_every_mode_is_not_lifted_by_allow_write() -> None:
     assert not decision.allowed
 
 
-@pytest.mark.sweep
 def test_spelling_of_tables_and_columns_changes_no_decision() -> None:
     for tool, *arguments in (*ALLOWED, *REFUSED):
         if tool not in tables.CTL:

@@ -35,7 +35,6 @@ def test_allow_write_runs_only_what_is_marked() -> None:
     assert source.ran == [UNLISTED]
 
 
-@pytest.mark.sweep
 def test_only_the_runner_and_sources_call_exec() -> None:
     root = Path(ko_tui.__file__).parent
     callers = {

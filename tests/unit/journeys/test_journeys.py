@@ -72,12 +72,10 @@ async def take_step(driven: Driven, step: str) -> None:
     await driven.settled()
 
 
-SECOND_VISITS = ("node-pods", "pod-groups", "trace-dropped", "why-not", "pipeline-tables")  # of their screens
-
-
+@pytest.mark.sample(cases=18)
 @pytest.mark.parametrize(
     "name",
-    [pytest.param(name, marks=pytest.mark.sweep if name in SECOND_VISITS else ()) for name in JOURNEYS],
+    JOURNEYS,
 )
 async def test_journey(running: Running, snapshot: SnapshotAssertion, name: str) -> None:
     journey = JOURNEYS[name]
@@ -93,20 +91,17 @@ async def test_journey(running: Running, snapshot: SnapshotAssertion, name: str)
     assert not pictures.differ, "Look at the picture; if it is right, run make record."
 
 
-@pytest.mark.sweep
 def test_every_place_has_a_journey() -> None:
     assert {place.mode for place in SCREEN_MODES} <= JOURNEYS.keys()
 
 
-@pytest.mark.sweep
 async def test_pods_opens_on_the_namespace_of_n(running: Running) -> None:
     session = open_session(SessionOptions(demo=True, namespace="prod"))
     async with running(open_session=lambda: session, timing=TIMING._replace(start_task=run_now)) as driven:
         assert {end.namespace for end in driven.app.screen.table.shown()} == {"prod"}
 
 
-@pytest.mark.sweep
-@pytest.mark.sample(every=8)
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     "steps",
     [

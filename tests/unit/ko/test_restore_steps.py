@@ -29,7 +29,7 @@ from tests.unit.restore_model import Killed, member, record, standalone, uuid
 __all__ = ["no_fsync"]
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @by_case
 def test_it_comes_to_its_end_though_it_is_killed_again_and_again(case: Case, tmp_path: Path) -> None:
     central, journal = begin(case, tmp_path)
@@ -44,7 +44,7 @@ def test_it_comes_to_its_end_though_it_is_killed_again_and_again(case: Case, tmp
     restored(case, central, journal)
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @by_case
 def test_it_is_undone_after_being_killed_anywhere(case: Case, tmp_path: Path) -> None:
     total = length(case, tmp_path)
@@ -61,7 +61,6 @@ def test_it_is_undone_after_being_killed_anywhere(case: Case, tmp_path: Path) ->
         undone(case, central, again(journal))
 
 
-@pytest.mark.sweep
 def test_an_interruption_is_a_failure_like_others(tmp_path: Path) -> None:
     """Ctrl-C, and the signals that end ko-tui in order."""
     central, journal = begin(CASES[0], tmp_path)
@@ -84,7 +83,6 @@ def test_a_defect_of_ko_tui_leaves_a_way_on_too(tmp_path: Path) -> None:
     restored(CASES[0], central, again(journal))
 
 
-@pytest.mark.sweep
 def test_intent_is_on_the_disk_before_and_outcome_after(tmp_path: Path) -> None:
     central, journal = begin(CASES[0], tmp_path)
     ask = central._ask
@@ -115,7 +113,6 @@ def test_a_scaling_by_somebody_else_is_undone_before_files_are_touched(tmp_path:
     undone(CASES[0], central, again(journal))
 
 
-@pytest.mark.slow
 def test_servers_that_somebody_started_are_stopped_again_before_files_are_moved(tmp_path: Path) -> None:
     central, journal = begin(CASES[0], tmp_path)
     die_in("set aside", central, journal)
@@ -139,7 +136,6 @@ def test_changed_value_is_found_before_central_stops(tmp_path: Path) -> None:
     undone(CASES[2], central, again(journal))
 
 
-@pytest.mark.sweep
 def test_writes_between_prepare_and_stop_are_restored(tmp_path: Path) -> None:
     central, journal = begin(CASES[2], tmp_path)
     die_in("stop", central, journal)
@@ -148,7 +144,6 @@ def test_writes_between_prepare_and_stop_are_restored(tmp_path: Path) -> None:
     assert len(central.wait_serving(3).table("Logical_Switch")) == 9
 
 
-@pytest.mark.slow
 def test_verify_fails_on_other_rows_of_the_same_number(tmp_path: Path) -> None:
     central, journal = begin(replace(CASES[0], given=1), tmp_path)
     die_in("verify", central, journal)

@@ -9,7 +9,7 @@ from ko_tui.cli.entry import main
 from ko_tui.errors import PolicyRefusal, UsageError
 
 
-@pytest.mark.sample(every=3, rest="sweep")
+@pytest.mark.sample(cases=4)
 @pytest.mark.parametrize(
     ("given", "ours"),
     [
@@ -34,7 +34,7 @@ def test_what_is_printed_in_another_way_is_told() -> None:
     assert translate_options(["default/client", "-vvv", "-nnS"])[1] == ["-v", "-S"]
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(
     "given", ["-z sh", "-Zroot", "-r /etc/passwd", "-nnF x", "-V x", "-G 1", "-C1", "-W 2"]
 )

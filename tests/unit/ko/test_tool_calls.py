@@ -106,7 +106,7 @@ def test_options_of_ko_tui_come_first(words: str, capsys: pytest.CaptureFixture[
     assert "Use ko-tui --" in said and "Blocked (read-only mode)" not in said
 
 
-@pytest.mark.sample(every=3, rest="sweep")
+@pytest.mark.sample(cases=4)
 @pytest.mark.parametrize(
     "words",
     [

@@ -23,7 +23,6 @@ def frequent_thread_switches() -> Iterator[None]:
     sys.setswitchinterval(interval)
 
 
-@pytest.mark.sweep
 @pytest.mark.usefixtures("frequent_thread_switches")
 def test_calls_that_start_during_close_are_aborted() -> None:
     config = ContextConfig(

@@ -36,7 +36,6 @@ messages = st.lists(
 )
 
 
-@pytest.mark.slow
 @given(messages, st.lists(st.integers(1, 300), min_size=1, max_size=50), st.booleans())
 def test_channels_are_whole_however_frames_and_reads_are_cut(
     sent: list[tuple[int, bytes, list[int]]], reads: list[int], pings: bool
@@ -98,7 +97,6 @@ def test_a_peer_that_does_not_speak_the_protocol(wire: bytes) -> None:
         list(BufferedWebSocket().feed(wire))
 
 
-@pytest.mark.sweep
 def test_the_size_of_a_message_is_limited() -> None:
     with pytest.raises(WebSocketException, match="larger than"):
         list(BufferedWebSocket().feed(server_frame(ABNF.OPCODE_BINARY, bytes(MESSAGE_LIMIT))))
@@ -146,7 +144,6 @@ def test_answers_where_the_stream_was_to_begin() -> None:
     assert isinstance(bad, ContainerNotFoundError)
 
 
-@pytest.mark.sweep
 def test_a_stopped_kubelet_is_named_without_the_url() -> None:
     message = (
         'Internal error occurred: error sending request: Post "https://172.18.0.13:10250/exec/a/b/c?command=timeout": '

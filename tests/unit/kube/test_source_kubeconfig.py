@@ -30,7 +30,6 @@ def write(path: Path, content: Any) -> Path:
     return path
 
 
-@pytest.mark.sweep
 def test_the_named_file_wins_over_the_environment_and_home(tmp_path: Path) -> None:
     home = write(tmp_path / "home" / ".kube" / "config", config("home"))
     by_variable = write(tmp_path / "variable", config("variable"))
@@ -42,7 +41,6 @@ def test_the_named_file_wins_over_the_environment_and_home(tmp_path: Path) -> No
     assert home.exists()
 
 
-@pytest.mark.sweep
 def test_several_files_merge_and_the_first_to_name_something_wins(tmp_path: Path) -> None:
     first = config("a")
     del first["current-context"]
@@ -59,7 +57,6 @@ def test_several_files_merge_and_the_first_to_name_something_wins(tmp_path: Path
     ]
 
 
-@pytest.mark.sweep
 def test_relative_paths_belong_to_the_file_that_holds_them(tmp_path: Path) -> None:
     content = config("a", **{"client-certificate": "crt.pem", "client-key": "crt.pem", "tokenFile": "token"})
     content["clusters"][0]["cluster"]["certificate-authority"] = "pki/ca.pem"
@@ -71,7 +68,7 @@ def test_relative_paths_belong_to_the_file_that_holds_them(tmp_path: Path) -> No
     assert target.user.token_file == str(tmp_path / "deep" / "token")
 
 
-@pytest.mark.sample(every=3, rest="sweep")
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(
     ("content", "what"),
     [
@@ -127,7 +124,6 @@ def test_in_cluster_is_the_last_resort(tmp_path: Path) -> None:
     assert in_cluster(env, tmp_path / "nowhere") is None
 
 
-@pytest.mark.sweep
 def test_impersonation_merges_field_by_field(tmp_path: Path) -> None:
     user = {
         "token": "t",

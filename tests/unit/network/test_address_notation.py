@@ -32,7 +32,6 @@ def in_long_form(text: str) -> str:
     return re.sub(r"(?<![\w:])[0-9a-f]*(:[0-9a-f]*){2,}", rewrite, text)
 
 
-@pytest.mark.slow
 def test_every_pattern_of_zeros_has_one_form() -> None:
     for groups in product(("0", "a0"), repeat=7):
         full = ":".join(("fd00", *groups))
@@ -54,7 +53,6 @@ def test_networks_have_one_form() -> None:
     assert canonical_networks(written) == "{10.0.0.1, 10.1.0.0/16, 0.0.0.0/0, fd00::1}"
 
 
-@pytest.mark.slow
 def test_all_northbound_rows_in_long_form(cluster: ChangedCluster) -> None:
     assert row_differences(cluster.session) == []
     rows = [
@@ -68,7 +66,7 @@ def test_all_northbound_rows_in_long_form(cluster: ChangedCluster) -> None:
     assert "Load_Balancer" not in {row.table for row in untranslated}
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("kind", "key"), [("Pod", POD), ("Node", "kube-ovn-worker"), ("Subnet", "ovn-default")]
 )
@@ -77,7 +75,7 @@ def test_object_in_long_form(cluster: ChangedCluster, kind: str, key: str) -> No
     assert row_differences(cluster.session) == []
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=2)
 @pytest.mark.parametrize("column", ["addresses", "port_security"])
 @pytest.mark.parametrize(
     ("addresses", "is_right"),
@@ -94,7 +92,7 @@ def test_addresses_of_a_port(cluster: ChangedCluster, column: str, addresses: st
     assert [item.column for item in row_differences(cluster.session)] == ([] if is_right else [column])
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("family", [4, 6])
 def test_trace_to_a_port_in_another_notation(cluster: ChangedCluster, family: int) -> None:
     entry = f"{nic_of(cluster).endpoint.mac.upper()} 10.016.0.013/16 FD00:10:16::0D/112"
@@ -114,7 +112,6 @@ def test_a_vip_in_two_notations_has_the_backends_of_both() -> None:
     assert canonical_row("Load_Balancer", row) == {"vips": {"[fd00::1]:80": "[fd00::a]:80,[fd00::b]:80"}}
 
 
-@pytest.mark.sweep
 def test_port_security_without_ip_addresses_drops_only_for_another_mac(cluster: ChangedCluster) -> None:
     for mac, drops in ((nic_of(cluster).endpoint.mac, False), ("0a:00:00:00:00:01", True)):
         cluster.set(PORTS, PORT, port_security=mac)

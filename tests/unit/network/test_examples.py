@@ -45,7 +45,7 @@ def test_findings(cluster: ChangedCluster, example: Example, snapshot: SnapshotA
     assert "\n\n".join(sorted(described(problem, result.causes.get(problem)) for problem in own)) == snapshot
 
 
-@pytest.mark.sample(every=4, rest="sweep")
+@pytest.mark.sample(cases=30)
 @pytest.mark.parametrize("example", [example for example in all_examples() if example.connection], ids=str)
 def test_trace(cluster: ChangedCluster, example: Example, snapshot: SnapshotAssertion) -> None:
     example.change(cluster)

@@ -20,7 +20,7 @@ def problems_of_web(cluster: ChangedCluster) -> list[Problem]:
     return check_subjects(Model(cluster.session), [HealthChecks.named(Service, WEB)]).problems
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("other", [{"port": 9090}, {"vip": "10.96.9.9:80"}, {"status": "online"}])
 def test_other_monitors_are_ignored(cluster: ChangedCluster, other: dict[str, Any]) -> None:
     fail_health_check(cluster, **other)

@@ -67,7 +67,7 @@ def test_only_a_kernel_interface_is_read(cluster: ChangedCluster, kind: str, pro
     assert problem_types(cluster) == problems
 
 
-@pytest.mark.sample(every=3, rest="sweep")
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize("fails", [False, True])
 @pytest.mark.parametrize(
     "fields",
@@ -90,7 +90,7 @@ def test_sandbox_or_pod_that_just_ended_has_no_fault(
     assert not result.problems and nic not in result.unread
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("error", "is_unread"), [(ClusterError("Timeout."), True), (ForbiddenError("No exec."), False)]
 )
@@ -106,7 +106,7 @@ def test_failed_read_is_unknown_and_forbidden_one_is_not_verified(
     assert state.key == ("network.inside_unread" if is_unread else "paths.unverified")
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("words", [(POD, "tcp", "8080"), ("svc/default/web", "tcp", "80")])
 def test_unknown_verdict_on_the_reply_is_no_tick(cluster: ChangedCluster, words: tuple[str, ...]) -> None:
     """Without a default route, the reply to another subnet depends on a lookup, which fails."""
@@ -122,7 +122,6 @@ def test_unknown_verdict_on_the_reply_is_no_tick(cluster: ChangedCluster, words:
         assert not trace.ok
 
 
-@pytest.mark.sweep
 def test_the_default_route_of_the_second_family_is_checked(
     cluster: ChangedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -17,7 +17,7 @@ from tests.support.examples.ports import NODE, OTHER, _bind_elsewhere, _make_vm
 MIGRATING = {"nodeName": NODE, "migrationState": {}}
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("status", "other_pod", "is_misplaced"),
     [

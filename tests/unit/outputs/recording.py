@@ -26,7 +26,6 @@ NOW = datetime(2026, 12, 31, 22, 0, tzinfo=ZoneInfo("UTC"))  # about an hour aft
 # NOW less the time that the command took
 _READ_AT = re.compile(rf'(?<="taken_at": "){NOW:%F}T{NOW.hour - 1:02}:[45]\d:\d\dZ')
 _DURATION = re.compile(r'(?<="duration_ms": )[\d.]+')
-_SWEEPS = re.compile("-json|-wide|status-zh")  # second runs of a command
 
 Compare = Callable[[str], None]
 
@@ -45,10 +44,7 @@ def cases(lines: Mapping[str, str], language: str, form: str) -> list[Any]:
         f"{name}-{language}-{form}": f"--demo --lang {language} {line}{option}"
         for name, line in lines.items()
     }
-    return [
-        pytest.param(line, id=name, marks=pytest.mark.sweep if _SWEEPS.search(name) else ())
-        for name, line in ids.items()
-    ]
+    return [pytest.param(line, id=name) for name, line in ids.items()]
 
 
 @pytest.fixture

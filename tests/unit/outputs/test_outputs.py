@@ -13,6 +13,7 @@ from tests.unit.outputs.recording import Compare, cases, compare
 __all__ = ["compare"]
 
 
+@pytest.mark.sample(cases=50)
 @pytest.mark.parametrize(
     "line",
     [
@@ -26,7 +27,6 @@ def test_output(compare: Compare, line: str) -> None:
     compare(line)
 
 
-@pytest.mark.slow
 def test_a_negative_result_has_a_finding() -> None:
     paths = list((ROOT / "tests").glob("**/__snapshots__/test_outputs/*-en-json].txt"))
     assert paths

@@ -58,7 +58,6 @@ def test_actions() -> None:
     assert output_ports("(" * 5000) == []
 
 
-@pytest.mark.slow
 @given(st.text(max_size=200))
 def test_any_text_is_borne(text: str) -> None:
     assert not parse_flow(text).known or ", actions:" in text

@@ -36,7 +36,7 @@ def datapaths(text: bytes) -> list[str]:
     return list(dict.fromkeys(re.findall(r"^Datapath: .*\((\S+)\)  Pip", text.decode(), re.MULTILINE)))
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("name", NAMES)
 def test_every_flow_is_taken_apart(name: str) -> None:
     text = recorded(name)
@@ -49,7 +49,6 @@ def test_every_flow_is_taken_apart(name: str) -> None:
     assert all(bool(f.uuid) == ("uuid" in name) for f in flows)
 
 
-@pytest.mark.sweep
 @given(st.integers(1, 50))
 @settings(max_examples=15)
 def test_the_pieces_do_not_matter(size: int) -> None:
@@ -68,7 +67,6 @@ def test_stages() -> None:
     assert any("10.96.0.10" in flow.raw for flow in flows)
 
 
-@pytest.mark.sweep
 @given(st.binary(max_size=600))
 def test_any_bytes_are_borne(text: bytes) -> None:
     load(text, 7)

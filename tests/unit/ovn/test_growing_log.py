@@ -15,7 +15,6 @@ from ko_tui.ovn.ovsdb.writer import standalone_file
 from tests.support.raft_log import LOG, SCHEMA, START, entry, names, record
 
 
-@pytest.mark.slow
 @given(st.lists(st.integers(0, len(LOG)), max_size=6))
 def test_only_committed_entries_are_applied(cuts: list[int]) -> None:
     database, position = read_start(START, "file")

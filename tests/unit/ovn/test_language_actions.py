@@ -258,7 +258,6 @@ def test_the_pipelines_length_bounds_next() -> None:
     assert Next("ingress", 9).target("egress", 4) == ("ingress", 9)
 
 
-@pytest.mark.sweep
 def test_nesting_has_a_limit() -> None:
     deepest = "clone { " * 31 + "}; " * 31
     assert to_text(parse(deepest)).count("clone") == 31

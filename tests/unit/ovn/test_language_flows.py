@@ -25,7 +25,7 @@ def flows(version: str) -> list[Flow]:
 VERSIONS: tuple[OvnVersion, ...] = ("22.03", "25.03")
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("version", VERSIONS)
 def test_matches_come_back(version: OvnVersion) -> None:
     same = 0
@@ -40,7 +40,7 @@ def test_matches_come_back(version: OvnVersion) -> None:
     assert same > len(rows) * 0.7
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("version", VERSIONS)
 def test_actions_come_back(version: OvnVersion) -> None:
     for pipeline, table, _, text in flows(version):
@@ -53,14 +53,13 @@ def test_actions_come_back(version: OvnVersion) -> None:
         assert not any(isinstance(a, actions.UnknownAction) for a in actions.walk(made))
 
 
-@pytest.mark.sweep
 def test_newer_releases_read_the_flows_of_25_03() -> None:
     for pipeline, table, match, text in flows("25.03"):
         match_parser.parse(match, version="26.03")
         action_parser.parse(text, version="26.03", pipeline=pipeline, table=min(table, 14))
 
 
-@pytest.mark.sample(every=3, rest="sweep")
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize("version", get_args(OvnVersion))
 def test_lenient_reads_all_flows_in_every_release(version: OvnVersion) -> None:
     for _, _, _, text in flows("22.03"):

@@ -16,8 +16,6 @@ from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.simulator import Simulator, simulate_in_network
 from tests.support.folders import FIXTURES
 
-pytestmark = pytest.mark.sweep
-
 DISTRIBUTED = gzip.decompress((FIXTURES / "southbound/local-backends-26.09.db.gz").read_bytes())
 CLIENTS = {"client": (1, 2), "tap": (2, 4)}  # subnet and host; tap is on the node of the only backend, far
 
@@ -42,6 +40,7 @@ def traces(database: bytes, client: str) -> tuple[Trace, Trace]:
     return parse(plain.text), (simulate_in_network(simulator, plain) or plain).trace()
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(("client", "reason"), [("client", "no_local_backend"), ("tap", "output")])
 def test_only_a_client_on_the_node_of_the_backend_is_served(client: str, reason: str) -> None:
     _, network = traces(DISTRIBUTED, client)
@@ -56,6 +55,7 @@ def test_the_flow_for_a_backend_on_another_node_is_not_taken() -> None:
     assert uses_local_backends(printed) and not uses_local_backends(network)
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("database", [DISTRIBUTED, prefer_local()], ids=["distributed", "prefer-local"])
 def test_without_bindings_the_assumption_is_a_note(database: bytes) -> None:
     printed, _ = traces(database, "client")

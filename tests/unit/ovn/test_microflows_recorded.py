@@ -38,8 +38,7 @@ def packet(file: Path, microflow: str) -> str | None:
     return None if made.failed else made.text.splitlines()[0]
 
 
-@pytest.mark.sweep
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("file", "symbol"),
     [

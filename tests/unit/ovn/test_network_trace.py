@@ -48,7 +48,7 @@ def test_raw_output_stays_that_of_ovn_trace(capsys: pytest.CaptureFixture[str]) 
     assert 'output to "b"' in trace("template", capsys, "--raw")
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("port", ["tcp 53", "udp 53", "tcp 9153"])
 def test_a_pod_reaches_itself_by_each_port_of_its_service(port: str) -> None:
     pod = "kube-system/coredns-7d9c4-abcde"
@@ -62,7 +62,7 @@ def test_a_pod_reaches_itself_by_each_port_of_its_service(port: str) -> None:
         session.close()
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("packet", "reached", "note"),
     [

@@ -60,7 +60,6 @@ def test_a_register_has_no_meaning_where_that_is_in_doubt() -> None:
     assert OpenFlowContext(is_ovn=False).register("reg14") is None
 
 
-@pytest.mark.slow
 def test_load_and_set_field_have_the_same_words() -> None:
     old, new = (
         {

@@ -123,7 +123,6 @@ def test_a_file_that_ends_within_a_record_is_said_to_be_cut_off(
     assert ("is truncated" in truncation_warning(file)) is is_cut
 
 
-@pytest.mark.slow
 @given(st.binary(max_size=200), st.integers(0, len(WHOLE)))
 def test_no_damage_gives_anything_but_an_expected_error(noise: bytes, at: int) -> None:
     try:

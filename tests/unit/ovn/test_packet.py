@@ -73,7 +73,6 @@ def test_a_group_has_a_mac_of_its_own() -> None:
     assert multicast_mac("ff02::1:2") == "33:33:00:01:00:02"
 
 
-@pytest.mark.slow
 @given(st.text(alphabet=st.characters(), min_size=1, max_size=40))
 def test_a_port_name_cannot_leave_its_quotes(name: str) -> None:
     try:

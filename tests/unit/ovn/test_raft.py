@@ -6,7 +6,6 @@ import json
 import lzma
 from collections import Counter
 
-import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -51,7 +50,6 @@ def test_quorum() -> None:
     assert [quorum(n) for n in (1, 2, 3, 4, 5)] == [1, 2, 2, 3, 3]
 
 
-@pytest.mark.slow
 @given(st.text(max_size=200), st.text(max_size=60))
 def test_any_text_is_borne(text: str, stderr: str) -> None:
     parse_status(text, stderr)

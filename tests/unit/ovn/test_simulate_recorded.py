@@ -12,7 +12,7 @@ from ko_tui.ovn.simulate.random_choices import closest_simulation
 from tests.support.recorded_traces import asked, runs, simulator
 
 
-@pytest.mark.sample(every=15, rest="sweep")
+@pytest.mark.sample(cases=18)
 @pytest.mark.parametrize(("version", "run"), runs())
 def test_the_text_is_that_of_ovn_trace(version: str, run: dict[str, Any]) -> None:
     datapath, microflow, options = asked(run["argv"])
@@ -32,6 +32,5 @@ def test_the_text_is_that_of_ovn_trace(version: str, run: dict[str, Any]) -> Non
         assert made.text == run["stdout"]
 
 
-@pytest.mark.sweep
 def test_enough_runs_were_recorded() -> None:
     assert len(runs()) == 260

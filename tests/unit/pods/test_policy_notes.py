@@ -39,7 +39,7 @@ def limit(cluster: ChangedCluster, key: str) -> str:
     return f"{own.note.facts['direction']} {own.note.cause.kind}" if own.note else ""
 
 
-@pytest.mark.sample(every=6, rest="sweep")
+@pytest.mark.sample(cases=2)
 @pytest.mark.parametrize(
     ("acl", "expected"),
     [
@@ -74,7 +74,6 @@ def test_an_acl_of_a_group_applies_to_the_whole_switch(cluster: ChangedCluster) 
     assert limit(cluster, SERVER) == "ingress ACL"
 
 
-@pytest.mark.sweep
 def test_a_policy_that_allows_everything_limits_no_traffic(cluster: ChangedCluster) -> None:
     add_acl(
         cluster, f"to-lport 2001 allow-related {AT_API} && ip4.src == 0.0.0.0/0", "np1.prod", is_by_hand=False
@@ -87,7 +86,7 @@ def test_a_policy_that_allows_everything_limits_no_traffic(cluster: ChangedClust
     assert limit(cluster, API) == ""
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("allowed", "expected"), [("tcp", ""), ("tcp.dst == 80", ""), ("tcp.dst == 81", "ingress ACL")]
 )
@@ -97,7 +96,6 @@ def test_an_exception_for_one_pod(cluster: ChangedCluster, allowed: str, expecte
     assert (limit(cluster, SERVER), limit(cluster, "default/client")) == (expected, "ingress ACL")
 
 
-@pytest.mark.sweep
 def test_a_drop_on_another_switch_of_its_vpc(cluster: ChangedCluster) -> None:
     row = {"direction": "from-lport", "priority": 900, "action": "drop", "match": "ip4.dst == 10.16.0.11"}
     cluster.insert("ACL", row, ("Logical_Switch", "dhcp-net", "acls"))

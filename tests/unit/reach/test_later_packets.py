@@ -13,7 +13,7 @@ from ko_tui.errors import ClusterError
 from tests.support.changed_rows import ChangedCluster
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("failing", ["ACL", "Logical_Router_Policy", "QoS"])
 def test_reach_does_not_pass_if_the_rules_were_not_read(
     monkeypatch: pytest.MonkeyPatch, failing: str

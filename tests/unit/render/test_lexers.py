@@ -27,7 +27,7 @@ def share_of_text(tokens):
     return plain / max(1, sum(len(value.strip()) for _, value in tokens))
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("version", ["22.03", "25.03"])
 def test_matches_and_actions(version):
     for line in (FIXTURES / "language" / f"flows-{version}.tsv").read_text().splitlines():
@@ -36,7 +36,7 @@ def test_matches_and_actions(version):
         assert share_of_text(coloured(OvnActionLexer, actions)) < 0.05, actions
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("version", VERSIONS)
 def test_traces(version):
     for name in sorted(traces(version))[::8]:
@@ -44,14 +44,14 @@ def test_traces(version):
         assert share_of_text(tokens) < 0.1, name
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("name", sorted(lflow_lists()))
 def test_flows(name):
     text = "\n".join(lflow_lists()[name].splitlines()[:200])
     assert share_of_text(coloured(OvnFlowLexer, text)) < 0.1
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("name", sorted(openflow()))
 def test_openflow(name):
     assert share_of_text(coloured(OpenFlowLexer, openflow()[name][:20000])) < 0.05
@@ -73,7 +73,6 @@ def test_parts_have_their_kinds():
     assert actions["ct_lb_mark"] in Name.Function
 
 
-@pytest.mark.sweep
 @pytest.mark.parametrize("lexer", LEXERS)
 def test_each_is_found_by_its_name(lexer):
     assert isinstance(get_lexer_by_name(lexer.aliases[0]), lexer)
@@ -94,7 +93,6 @@ def test_a_flow_that_was_cut_off_is_coloured():
     assert kinds["outport"] in Name.Builtin
 
 
-@pytest.mark.slow
 @settings(max_examples=100, deadline=None)
 @given(st.sampled_from(LEXERS), st.text(max_size=200))
 def test_any_text_is_coloured(lexer, text):

@@ -60,7 +60,7 @@ def test_nodes_lose_only_what_all_share(names: list[str], shown: list[str]) -> N
     assert [text.lstrip("….") for text in short_hosts(names, 14).values()] == shown
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("width", [8, 12, 20])
 def test_names_that_differ_never_look_the_same(width: int) -> None:
     names = [f"ip-10-0-{a}-{b}.eu-west-1.compute.internal" for a in range(20) for b in range(20)]

@@ -30,7 +30,7 @@ def parse(line: str) -> ParsedCommand:
     return CommandLineParser(name).parse_command(before, split_words(args))
 
 
-@pytest.mark.sample(every=3, rest="sweep")
+@pytest.mark.sample(cases=6)
 @pytest.mark.parametrize(
     ("line", "route"),
     [
@@ -57,7 +57,6 @@ def test_a_screen_opens_only_if_it_honours_every_option(line: str, route: object
     assert find_route(parse(line)) == route
 
 
-@pytest.mark.sweep
 @pytest.mark.parametrize("text", ["--by", "--by colour", "--by --problems", "--problems=no"])
 def test_a_wrong_value_is_refused(text: str) -> None:
     with pytest.raises(UsageError):
@@ -101,7 +100,6 @@ def test_advice_on_a_screen(command: str, shown: str) -> None:
     assert english(advice) == f"Run {command}"
 
 
-@pytest.mark.slow
 def test_texts_name_only_commands_and_keys_that_exist() -> None:
     texts = "\n".join([*english_templates(), *(text for text, _ in setting_docs().values())])
     commands = [command for _, command in every_command()]

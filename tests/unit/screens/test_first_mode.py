@@ -9,7 +9,6 @@ import pytest
 from ko_tui.app import first_mode
 
 
-@pytest.mark.sample(every=3, rest="sweep")
 @pytest.mark.parametrize(
     ("head", "start", "place"),
     [

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -18,7 +17,6 @@ def _finding(lines: list[str], text: str, start: int = 0) -> LineSearch:
     return LineSearch(test, lines.__getitem__, len(lines), start)
 
 
-@pytest.mark.slow
 @given(lines=LINES, text=st.sampled_from(["a", "!a", "~a.", "[", "!["]), data=st.data())
 def test_the_next_and_the_one_before(lines: list[str], text: str, data: st.DataObject) -> None:
     start = data.draw(st.integers(0, len(lines) - 1))

@@ -15,7 +15,7 @@ from tests.integration.screens.conftest import open_demo
 ALL = [*THEMES, *(theme for name, theme in BUILTIN_THEMES.items() if not name.startswith("ansi"))]
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize("theme", ALL, ids=lambda theme: theme.name)
 def test_muted_text_is_between_paper_and_ink(theme) -> None:  # type: ignore[no-untyped-def]
     variables = theme.to_color_system().generate()

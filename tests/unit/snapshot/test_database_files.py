@@ -21,7 +21,7 @@ def folder(tmp_path: Path) -> Path:
     return tmp_path / "db"
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("names", [["."], ["nb.db", "sb.db"], ["sb.db", "nb.db"]])
 def test_both_databases_are_read(folder: Path, names: list[str], capsys: pytest.CaptureFixture[str]) -> None:
     options = [f"--snapshot={folder / name}" for name in names]
@@ -30,7 +30,6 @@ def test_both_databases_are_read(folder: Path, names: list[str], capsys: pytest.
         assert "db-0.prod" in capsys.readouterr().out
 
 
-@pytest.mark.sweep
 def test_backups_and_other_files_in_a_folder_are_ignored(folder: Path) -> None:
     shutil.copy(folder / "nb.db", folder / "nb.db.backup")
     (folder / "sb.db").rename(folder / "sb.backup")
@@ -44,7 +43,6 @@ def test_two_files_of_one_database_are_refused(folder: Path) -> None:
         open_snapshot(folder)
 
 
-@pytest.mark.sweep
 def test_a_snapshot_is_not_combined(folder: Path) -> None:
     with pytest.raises(SnapshotError, match=r"demo\.kosnap"):
         open_snapshot(folder / "nb.db", demo_path())
@@ -69,7 +67,6 @@ def test_the_gateway_of_an_underlay_pod_is_unknown(folder: Path) -> None:
     assert main([f"--snapshot={folder}", "trace", "default/underlay", "default/server", "tcp", "80"]) == 3
 
 
-@pytest.mark.sweep
 def test_an_empty_database_is_refused(folder: Path) -> None:
     (folder / "nb.db").write_text("")
     with pytest.raises(SnapshotError, match=r"nb\.db"):

@@ -36,7 +36,7 @@ def redacted_snapshot(folder: Path, command: str = "true", output: str = "", tra
     return all_text(folder / "redacted")
 
 
-@pytest.mark.sample(every=6, rest="sweep")
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(
     ("command", "output"),
     [
@@ -78,7 +78,6 @@ def test_in_an_object() -> None:
     assert SECRET.findall(str(redact_object(TextRedactor(Random(1)), item))) == []
 
 
-@pytest.mark.sweep
 @pytest.mark.parametrize(
     "name", ["kube-ovn.iptables", "kube-proxy.iptables", "kube-proxy.nft", "ufw.iptables"]
 )

@@ -29,7 +29,7 @@ def redacted(log: bytes) -> bytes:
     return b"".join(redact_database(TextRedactor(Random(1)), io.BytesIO(log), "log"))
 
 
-@pytest.mark.sample(every=3, rest="sweep")
+@pytest.mark.sample(cases=4)
 @pytest.mark.parametrize("word", PRIVATE)
 def test_no_private_word_stays_in_an_old_transaction(word: str) -> None:
     assert word.encode() in recorded("deleted")
@@ -66,13 +66,11 @@ def test_comments_in_a_match_are_emptied(match: str, kept: str) -> None:
     assert without_comments(match) == kept
 
 
-@pytest.mark.slow
 def test_the_multicast_groups_of_ovn_keep_their_names() -> None:
     groups = history(redacted(recorded("sb"))).at().table("Multicast_Group")
     assert "_MC_flood" in {row["name"] for row in groups.rows()}
 
 
-@pytest.mark.sweep
 def test_transactions_keep_their_time_and_program_but_not_their_arguments() -> None:
     before, after = (history(log).transactions for log in (recorded("nb"), redacted(recorded("nb"))))
     assert [transaction.time for transaction in before] == [transaction.time for transaction in after]

@@ -53,7 +53,6 @@ def test_the_bgp_password_of_a_nat_gateway_is_not_saved() -> None:
     assert saved.annotations and b"hunter2" not in msgspec.json.encode(saved)
 
 
-@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("error", "is_kept"),
     [

@@ -24,7 +24,6 @@ from tests.support.recorded_traces import member
 from tests.support.saved import MODEL_FILE, ON_MODEL
 
 
-@pytest.mark.sweep
 def test_a_database_file_alone_is_a_source(tmp_path: Path) -> None:
     file = tmp_path / "backup.db"
     file.write_bytes(member("25.03.3", "ovnsb.db"))
@@ -65,7 +64,7 @@ def archive(
 GOOD = {"db/sb.db": b"OVSDB ..."}
 
 
-@pytest.mark.sample(every=3, rest="sweep")
+@pytest.mark.sample(cases=5)
 @pytest.mark.parametrize(
     ("content", "said"),
     [
@@ -105,7 +104,6 @@ def test_a_wrong_checksum_is_found_when_the_member_is_read(tmp_path: Path) -> No
         open_snapshot(file).list(PODS)
 
 
-@pytest.mark.slow
 def test_the_status_of_a_damaged_southbound_database_is_unknown(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -175,7 +173,6 @@ def test_what_was_not_saved_is_told_once_for_each_reason(
     assert told == [f"not saved: {first} (and 4 more): no such container", "not saved: db/sb.db: no leader"]
 
 
-@pytest.mark.sweep
 def test_the_model_shows_why_a_port_has_no_node(capfd: pytest.CaptureFixture[str]) -> None:
     """The steps that Status names: the interface is not found, and the log has the reason."""
     find = [ON_MODEL, "vsctl", "kube-ovn-worker2", "find", "Interface"]
@@ -190,7 +187,6 @@ def test_the_model_shows_why_a_port_has_no_node(capfd: pytest.CaptureFixture[str
     assert released.formatted().startswith("01:07:41 "), "when it happened, not when the runtime read it"
 
 
-@pytest.mark.slow
 def test_saved_vsctl_accepts_hyphens_in_names(capsys: pytest.CaptureFixture[str]) -> None:
     vsctl = ["--demo", "vsctl", "kube-ovn-worker2"]
     assert main([*vsctl, "list", "open-vswitch"]) == 0

@@ -34,7 +34,7 @@ def insert(session: Cluster, table: str, **columns: Any) -> None:
     session.cache.forget()
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("address", "has_router_mac", "count"),
     [("10.16.0.1", False, 1), ("10.16.0.1", True, 0), ("10.16.0.250", False, 0), ("100.64.0.1", False, 0)],

@@ -16,7 +16,6 @@ from tests.support.problem_examples import subclasses_in_network
 from tests.support.texts import PACKAGE
 
 
-@pytest.mark.slow
 def test_the_key_of_a_problem_is_written_in_one_file() -> None:
     keys = {problem.key for problem in subclasses_in_network(Problem) if "." in getattr(problem, "key", "")}
     files = Counter(

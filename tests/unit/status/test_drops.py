@@ -41,7 +41,7 @@ def trend_of(packets: int, age: float, growth: Sequence[int]) -> DropTrend:
     return trend
 
 
-@pytest.mark.sample(every=3, rest="sweep")
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(
     ("packets", "age", "growth", "novelty"),
     [

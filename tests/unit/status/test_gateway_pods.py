@@ -61,7 +61,7 @@ class Gateway:
         return nat_gateway.read_gateway_pass(self.cluster, nat_gateway.NAT_GATEWAY, pod, flow)
 
 
-@pytest.mark.sample(every=3, rest="sweep")
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(
     ("without", "missing"),
     [

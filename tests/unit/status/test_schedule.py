@@ -25,7 +25,7 @@ def nodes(count: int) -> dict[str, Hashable]:
     return {f"node-{number:04d}": 0 for number in range(count)}
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=2)
 @pytest.mark.parametrize(("count", "per_minute"), [(3, 13), (10, 35), (100, 22), (1000, 22)])
 def test_an_idle_screen_comes_to_every_node_within_its_budget(
     clock: list[float], count: int, per_minute: int
@@ -47,7 +47,7 @@ def test_an_idle_screen_comes_to_every_node_within_its_budget(
     assert len(set(queried)) == min(count, len(queried)) >= min(count, 100)
 
 
-@pytest.mark.sample(every=6, rest="sweep")
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize("count", [1, 3, 10])
 @pytest.mark.parametrize("troubled", [0, 1, 5, 10])
 def test_each_node_of_a_small_cluster_is_queried_every_minute(
@@ -64,7 +64,6 @@ def test_each_node_of_a_small_cluster_is_queried_every_minute(
     assert queries * NODE_EXECS <= 10 * 42
 
 
-@pytest.mark.slow
 def test_a_large_cluster_reads_a_few_pingers_in_turn() -> None:
     plan = Schedule()
     chosen = [node for _ in range(500) for node in plan.choose_pingers(list(nodes(1000)))]

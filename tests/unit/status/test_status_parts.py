@@ -123,7 +123,6 @@ def test_what_is_old_has_no_tick() -> None:
     assert model.headline().state == "unknown"
 
 
-@pytest.mark.sweep
 def test_nodes_that_were_not_queried_are_not_called_connected() -> None:
     nodes = [ChassisHealth(f"n{number}", True, lag=0) for number in range(1000)]
     assert "· nodes 1,000 not queried" in summary(model_of(overview(chassis=nodes)))
@@ -146,7 +145,7 @@ def test_a_service_that_has_just_lost_its_endpoints_is_a_warning() -> None:
     assert model_of(overview(15), overview(findings=[EMPTY])).headline().state == "ok"
 
 
-@pytest.mark.sample(every=6, rest="sweep")
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize("height", [20, 28, 44])
 @pytest.mark.parametrize("words", [1, 40, 100, 140])
 def test_the_selected_problem_is_whole(height: int, words: int) -> None:
@@ -157,7 +156,7 @@ def test_the_selected_problem_is_whole(height: int, words: int) -> None:
     assert max(map(cell_len, lines)) <= 76
 
 
-@pytest.mark.sample(every=6, rest="sweep")
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize("state", STATE_LABELS)
 @pytest.mark.parametrize(("width", "height"), [(20, 1), (80, 3), (160, 3)])
 def test_the_banner_fits(state: str, width: int, height: int) -> None:

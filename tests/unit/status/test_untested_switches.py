@@ -14,7 +14,7 @@ CONTROLLER = ("Deployment", "kube-system/kube-ovn-controller")
 OVS = ("DaemonSet", "kube-system/ovs-ovn")
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("workload", "container", "switch"),
     [

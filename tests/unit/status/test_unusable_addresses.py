@@ -50,7 +50,6 @@ def steps(session: Cluster, pod: str) -> list[Finding]:
     return pod_network(session, nic).checks
 
 
-@pytest.mark.sweep
 def test_a_pod_with_the_address_of_its_gateway(session: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     annotate_pods(monkeypatch, ip_address="10.17.0.1")
     (cause,) = (step for step in steps(session, "priv/fills") if step.severity not in PASSED)

@@ -48,7 +48,6 @@ def alone(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     opened.close()
 
 
-@pytest.mark.sweep
 def test_the_ports_are_those_that_kubernetes_names(whole: Cluster, alone: Cluster) -> None:
     theirs = {e.key: e for e in whole.inventory().endpoints if e.lsp}
     found = alone.inventory()
@@ -61,7 +60,7 @@ def test_the_ports_are_those_that_kubernetes_names(whole: Cluster, alone: Cluste
             assert getattr(mine, name) == getattr(theirs[key], name), (key, name)
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     "line",
     [
@@ -123,7 +122,6 @@ def test_a_source_has_the_same_names(whole: Cluster, alone: Cluster, name: str) 
     assert find_source(alone, name, "default").key == find_source(whole, name, "default").key
 
 
-@pytest.mark.sweep
 def test_an_ambiguous_prefix_is_refused(alone: Cluster) -> None:
     with pytest.raises(UsageError) as raised:
         find_source(alone, "web", "default")

@@ -32,7 +32,7 @@ def compared(model: Cluster, *lines: str) -> TraceComparison:
     return compare(a, b)
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("a", "b", "stage"),
     [
@@ -52,7 +52,6 @@ def test_where_two_packets_part(model: Cluster, a: str, b: str, stage: str) -> N
     assert (parts.stage.stage.name if parts else "") == stage
 
 
-@pytest.mark.slow
 def test_every_stage_of_both_is_in_it_once_and_in_order(model: Cluster) -> None:
     found = compared(
         model, "default/client svc/kube-system/kube-dns udp 53", "vpc2/tenant-a vpc2/tenant-b icmp"
@@ -68,7 +67,7 @@ def test_only_the_field_that_decides_is_named(model: Cluster) -> None:
     assert comparison.reasons[comparison.fork] == "the flow of A needs tcp.dst == 80, not 81"
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("width", [60, 80, 160])
 def test_stages_that_are_alike_are_folded(model: Cluster, width: int) -> None:
     found = compared(model, "default/client prod/api-6b9f7 tcp 80", "default/web-1 prod/api-6b9f7 tcp 80")
@@ -78,7 +77,6 @@ def test_stages_that_are_alike_are_folded(model: Cluster, width: int) -> None:
     assert max(map(len, unfolded)) <= width
 
 
-@pytest.mark.slow
 def test_recorded_traces_are_compared_without_a_cluster(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

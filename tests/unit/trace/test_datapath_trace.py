@@ -223,7 +223,6 @@ def recorded() -> list[tuple[str, str]]:
         return [(r["version"][:5], r["stdout"]) for r in map(json.loads, lines)]
 
 
-@pytest.mark.slow
 def test_every_recorded_trace_has_steps_and_words() -> None:
     for version, text in recorded():
         traced = parse(text)
@@ -240,7 +239,6 @@ def test_every_recorded_trace_has_steps_and_words() -> None:
         assert holds_lookups(traced, text)
 
 
-@pytest.mark.slow
 @given(st.text(alphabet="abct()=,.{}0x1setclonetunl_push<>/", max_size=120))
 def test_nothing_hostile_raises(text: str) -> None:
     block = OfBlock(flow=text, datapath_actions=text)

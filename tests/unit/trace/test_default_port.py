@@ -21,7 +21,7 @@ def model() -> Iterator[Cluster]:
     session.close()
 
 
-@pytest.mark.sample(every=3, rest="sweep")
+@pytest.mark.sample(cases=4)
 @pytest.mark.parametrize(
     ("words", "protocol", "port"),
     [

@@ -13,7 +13,7 @@ from ko_tui.ovn.output.trace_model import states_for_answer
 from tests.support.saved import open_model
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("router", ["10.17.0.1", "100.64.0.1", "fd00:100:64::1"])
 def test_a_pod_that_a_policy_guards_may_ping_a_router(router: str) -> None:
     session = open_model()

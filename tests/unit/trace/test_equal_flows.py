@@ -62,7 +62,7 @@ def test_both_next_hops_are_named() -> None:
     assert "next hop 10.16.0.254 (" in note and "next hop 10.16.0.1 (" in note
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("other", [ELSEWHERE, SAME])
 def test_a_flow_that_changes_nothing_is_not_named(other: tuple[str, str]) -> None:
     assert not notes(BY_DESTINATION, other)

@@ -10,10 +10,8 @@ from ko_tui.ovn import DEMO
 from tests.support.changed_rows import ChangedCluster
 
 
-@pytest.mark.sweep
-@pytest.mark.parametrize(
-    ("priority", "is_lost"), [(90, True), pytest.param(73, False, marks=pytest.mark.slow)]
-)
+@pytest.mark.sample(cases=1)
+@pytest.mark.parametrize(("priority", "is_lost"), [(90, True), (73, False)])
 def test_the_flow_counts_only_if_it_takes_the_request(priority: int, is_lost: bool) -> None:
     cluster = ChangedCluster(str(DEMO))
     flows = cluster.session.rows("sb", "Logical_Flow", ("table_id", "external_ids")).value

@@ -35,7 +35,6 @@ def traced(zones: Path, line: str) -> Connection:
     return result
 
 
-@pytest.mark.sweep
 def test_the_headline_names_the_zone(zones: Path) -> None:
     result = traced(zones, "client 10.17.0.12 tcp 80")
     assert result.works is None
@@ -46,7 +45,7 @@ def test_a_packet_that_stays_is_delivered(zones: Path) -> None:
     assert traced(zones, "client 10.16.0.12 tcp 80").explained.effect is Effect.PASSES
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("line", "field", "verdict"),
     [

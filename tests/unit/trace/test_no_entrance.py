@@ -36,7 +36,7 @@ def test_a_router_without_external_port_is_named(destination: str) -> None:
         assert "why vpc/ten-c" in refusal(cluster, destination)
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     "name",
     ["features/no-external-port", "features/features", "clusters/dual-stack-gateways", "real/real-v1.16.2"],

@@ -20,7 +20,6 @@ from tests.support.saved import ON_MODEL, open_model
 PING = ("default/client", "default/server", "icmp")
 
 
-@pytest.mark.sweep
 def test_unreadable_objects_are_a_note(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -33,7 +32,6 @@ def test_unreadable_objects_are_a_note(
     assert "Timed out." in stderr
 
 
-@pytest.mark.sweep
 def test_the_reads_in_a_gateway_can_be_cancelled(monkeypatch: pytest.MonkeyPatch) -> None:
     cancel = Cancel()
     passed = []
@@ -55,7 +53,6 @@ def test_a_recreated_peer_has_its_own_labels(monkeypatch: pytest.MonkeyPatch) ->
         assert cause._labels(cluster, client, cause.CauseDetail.RULE)["role"] == "client"
 
 
-@pytest.mark.slow
 def test_an_unreadable_resolver_is_not_taken_for_one_outside(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
         "ko_tui.backend.commands.trace.name_lookup.named_sender", Mock(side_effect=ClusterError("Timed out."))

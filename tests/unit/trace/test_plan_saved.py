@@ -33,7 +33,6 @@ def test_a_service_without_a_port_brings_its_first(session: Cluster) -> None:
     assert any(r.field == "dst port" and "using the first port" in r.why for r in plan.reasons)
 
 
-@pytest.mark.sweep
 def test_a_service_without_a_protocol_brings_its_first_port(session: Cluster) -> None:
     plan = prepare_trace(session, parse_line("default/client svc/kube-system/kube-dns"))
     assert (plan.packet.protocol, plan.packet.dst_port) == ("udp", 53)
@@ -52,7 +51,7 @@ def test_a_service_or_node_needs_no_kind(session: Cluster, named: str, meant: st
     assert prepare_trace(session, parse_line(f"default/client {named} udp 53")).destination.key == meant
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("end", "backend"),
     [("svc/default/web", "10.16.0.12"), ("10.96.0.100", "10.16.0.12"), ("svc/default/web", "web-0")],
@@ -69,7 +68,7 @@ def test_a_service_of_another_protocol_says_what_it_serves(session: Cluster) -> 
     assert "80/TCP" in met.value.next_step
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("address", "mac"),
     [
@@ -91,7 +90,6 @@ def test_the_select_id_reaches_ovn_trace(capsys: pytest.CaptureFixture[str]) -> 
     assert main([ON_MODEL, "trace", "default/client", "8.8.8.8", "icmp", "--select-id", "70000"]) == 2
 
 
-@pytest.mark.sweep
 def test_the_reply(session: Cluster, capsys: pytest.CaptureFixture[str]) -> None:
     assert main([ON_MODEL, "trace", "default/client", "default/server", "tcp", "80", "--reply", "--raw"]) == 0
     assert "tcp.src == 80" in (raw := capsys.readouterr().out) or "tp_src=80" in raw
@@ -101,7 +99,6 @@ def test_the_reply(session: Cluster, capsys: pytest.CaptureFixture[str]) -> None
     assert back.explained.trace.outputs == ["client.default"]
 
 
-@pytest.mark.sweep
 def test_the_reply_of_a_hairpin_is_not_made_up(session: Cluster) -> None:
     there = trace_request(session, parse_line("default/client svc/default/hairpin tcp 80"))
     assert there.explained.trace.outputs == ["client.default"]
@@ -109,7 +106,6 @@ def test_the_reply_of_a_hairpin_is_not_made_up(session: Cluster) -> None:
         reply_request(session, there.leg)
 
 
-@pytest.mark.slow
 def test_json_says_what_was_asked_where_and_when(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([ON_MODEL, "trace", "default/client", "default/server", "tcp", "80", "--json"]) == 0
     traced = json.loads(capsys.readouterr().out)["traced"]

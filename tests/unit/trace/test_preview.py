@@ -30,8 +30,7 @@ def go_live(session: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr(type(uncached(session)), name, refuse)
 
 
-@pytest.mark.sweep
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("ends", "packet"),
     [
@@ -67,7 +66,6 @@ def test_other_ends_or_another_next_hop_are_looked_up(model: Cluster, other: str
     )
 
 
-@pytest.mark.sweep
 def test_flows_are_not_read_for_a_preview(model: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     plan = prepare_trace(model, parse_line("default/client prod/api tcp 80"))
     go_live(model, monkeypatch)

@@ -57,8 +57,7 @@ def index_of(rail: Rail, name: str) -> int:
     return next(index for index in rail.path if rail.stages[index].stage.name == name)
 
 
-@pytest.mark.sweep
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("name", "version", "stage"),
     [
@@ -79,7 +78,7 @@ def test_a_trace_opens_where_it_is_decided_or_first_rewritten(name: str, version
     assert rail.stages[rail.deciding_stage()].stage.name == stage
 
 
-@pytest.mark.sample(every=3, rest="sweep")
+@pytest.mark.sample(cases=2)
 @pytest.mark.parametrize(
     ("name", "version", "effects"),
     [
@@ -97,7 +96,6 @@ def test_the_folded_rail_has_the_decisions_and_rewrites(name: str, version: str,
     assert [stage.effect.key for stage in stages] == effects.split()
 
 
-@pytest.mark.sweep
 def test_the_copies_of_a_flood_are_folded_into_one_row() -> None:
     rail = recorded("broadcast-ip")
     assert [row.kind for row in rail.rows(Weight.MAJOR)].count("copies") == 1
@@ -141,7 +139,7 @@ def test_only_outport_outlives_a_pipeline() -> None:
     assert find_setter(rail.stages, rail.path[-1], "outport") == index_of(rail, "ls_in_l2_lkup")
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("version", VERSIONS)
 def test_every_bit_that_a_real_flow_requires_has_that_value(version: str) -> None:
     """The value that a stage reads comes from the earlier stages; ovn-trace took the flow, so they must agree."""
@@ -152,14 +150,13 @@ def test_every_bit_that_a_real_flow_requires_has_that_value(version: str) -> Non
                     assert register.value == "1", (name, stage.stage.name, register.name)
 
 
-@pytest.mark.sweep
 def test_the_first_stage_marks_only_what_it_changes() -> None:
     rail = recorded("svc-dns-udp")
     marked = [plain(line) for line in state_lines(rail.stages, 0, WIDTH) if glyphs().changed in plain(line)]
     assert [line.split()[1] for line in marked] == ["reg0[15]"]
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     "name", ["svc-dns-udp6", "pod-external-snat", "acl-reject", "arp-request-pod", "ttl-1"]
 )
@@ -191,7 +188,7 @@ def test_every_bit_has_words_for_both_values() -> None:
     assert [key for key, meaning in meanings.items() if not (meaning.yes and meaning.no)] == []
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     "line",
     ["default/server prod/api tcp 80", "default/client svc/web tcp 80", "default/client 8.8.8.8 udp 53"],
@@ -202,20 +199,17 @@ def test_the_stages_of_a_usual_path_fit_80x24(model: Cluster, line: str) -> None
     assert len(head_lines(result, 80, 0, {})) + len(rows) <= RAIL_AND_HEAD_ROWS
 
 
-@pytest.mark.sweep
 def test_the_tunnel_is_before_the_egress_pipeline_of_the_receiver(model: Cluster) -> None:
     rail = make_rail(traced(model, "default/server prod/api tcp 80").explained)
     (index,) = filter(rail.crosses_tunnel, rail.path)
     assert (rail.stages[index].stage.name, rail.stages[index].node) == ("ls_out_pre_acl", "kube-ovn-worker2")
 
 
-@pytest.mark.slow
 def test_a_wrong_route_opens_on_the_routing_stage(model: Cluster) -> None:
     rail = make_rail(traced(model, "default/web-0 svc/kube-system/kube-dns udp 53").explained)
     assert rail.stages[rail.deciding_stage()].stage.name == "lr_in_ip_routing"
 
 
-@pytest.mark.slow
 def test_the_sender_is_the_last_endpoint_of_its_service(model: Cluster) -> None:
     result = traced(model, "default/client svc/web tcp 80")
     assert [path.endpoint.pod for path in result.paths] == [
@@ -226,7 +220,6 @@ def test_the_sender_is_the_last_endpoint_of_its_service(model: Cluster) -> None:
     assert result.shown == 0
 
 
-@pytest.mark.slow
 def test_a_picked_endpoint_is_reached_through_the_load_balancer(model: Cluster) -> None:
     result = show_endpoint(model, traced(model, "default/client svc/web tcp 80"), "10.16.0.13:8080")
     rail = make_rail(result.explained)
@@ -234,7 +227,6 @@ def test_a_picked_endpoint_is_reached_through_the_load_balancer(model: Cluster) 
     assert result.explained.trace.outputs == ["web-1.default"]
 
 
-@pytest.mark.slow
 def test_good_news_is_not_a_warning(model: Cluster) -> None:
     explained = traced(model, "default/client svc/web tcp 80").explained
     assert all(isinstance(note, Remark) for note in explained.notes)
@@ -270,7 +262,6 @@ def test_an_acl_reads_its_hint_first() -> None:
     assert "Reads    reg0[9]=1 an ACL may drop it (set in table 5)" in card
 
 
-@pytest.mark.sweep
 def test_the_shortest_path_keeps_datapaths_and_acls_and_merges_the_checks(model: Cluster) -> None:
     result = traced(model, "default/server svc/default/web tcp 80")
     steps = [
@@ -296,14 +287,12 @@ def test_the_path_continues_with_a_lost_reply_and_opens_on_its_route(model: Clus
     assert len(head_lines(result, 80, 0, {})) + len(rows) <= RAIL_AND_HEAD_ROWS
 
 
-@pytest.mark.sweep
 def test_a_packet_from_outside_has_the_node_of_its_receiver(model: Cluster) -> None:
     rail = make_rail(traced(model, "203.0.113.1 203.0.113.10 tcp 8080").explained)
     assert rail.stages[rail.path[-1]].node == "kube-ovn-worker2"
 
 
-@pytest.mark.sweep
-@pytest.mark.sample(every=6)
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     "line",
     [

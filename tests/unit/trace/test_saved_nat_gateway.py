@@ -65,7 +65,6 @@ def model(monkeypatch: pytest.MonkeyPatch) -> Iterator[Cluster]:
     session.close()
 
 
-@pytest.mark.slow
 def test_in_from_outside(model: Cluster) -> None:
     result = trace_request(model, parse_line(f"203.0.113.1 {EIP} tcp 80"))
     assert result.plan.source.key == "default/server" and result.plan.packet.ip_dst == "10.16.0.12"
@@ -92,7 +91,6 @@ def test_a_port_without_a_rule(model: Cluster, port: int, step: str) -> None:
     assert raised.value.next_step.startswith(step)
 
 
-@pytest.mark.sweep
 def test_rules_that_were_not_saved_give_no_verdict(model: Cluster) -> None:
     diagnosis = trace_request(model, parse_line(f"203.0.113.1 {EIP} tcp 80")).diagnosis
     assert (diagnosis.verdict, diagnosis.deciding.key) == (Effect.MAY_STOP, "gateway_unread")

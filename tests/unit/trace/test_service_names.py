@@ -55,7 +55,7 @@ def trace(
     return run
 
 
-@pytest.mark.sample(every=6, rest="sweep")
+@pytest.mark.sample(cases=2)
 @pytest.mark.parametrize(
     ("line", "status", "text"),
     [
@@ -78,7 +78,7 @@ def test_name_gives_what_dns_publishes(trace: Trace, line: str, status: int, tex
     assert result == status and text in output, output
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("policy", ["ClusterFirstWithHostNet", "ClusterFirst", "Default"])
 def test_pod_on_the_host_network_follows_its_dns_policy(
     cluster: ChangedCluster, trace: Trace, policy: str

@@ -34,7 +34,6 @@ def arguments(backup: Path, run: dict[str, Any]) -> list[str]:
     return words + [word for state in options.ct for word in ("--ct", state)]
 
 
-@pytest.mark.sweep
 def test_the_exact_text_and_a_delivered_packet_gives_0(
     backup: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -50,7 +49,6 @@ def test_a_drop_gives_1_and_says_why(backup: Path, capsys: pytest.CaptureFixture
     assert "needs tcp.dst == 8080, not 9090" in out
 
 
-@pytest.mark.sweep
 def test_json_holds_the_near_misses(backup: Path, capsys: pytest.CaptureFixture[str]) -> None:
     run = recorded("trace-acl-np-ingress-drop")
     assert main([*arguments(backup, run), "--why-not", "--json"]) == 1
@@ -68,7 +66,6 @@ def test_an_empty_microflow_is_a_microflow(backup: Path, capsys: pytest.CaptureF
     assert capsys.readouterr().out.startswith("error parsing flow: a constant is missing at the end")
 
 
-@pytest.mark.sweep
 @pytest.mark.parametrize("backend", ["nowhere", "10.0.0.1:99999"])
 def test_a_wrong_backend_is_refused(backup: Path, backend: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["trace", "--snapshot", str(backup), "--microflow", "ip4", "--lb-dst", backend]) == 2
@@ -113,7 +110,6 @@ def test_a_batch_goes_on_after_errors(
     assert answers[2]["text"] == 'unknown datapath "nowhere"\n'  # what ovn-trace prints
 
 
-@pytest.mark.sweep
 def test_a_snapshot_is_shown(backup: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["snapshot", "show", str(backup)]) == 0
     assert "Logical_Flow" in capsys.readouterr().out

@@ -29,7 +29,7 @@ def traced(session: Cluster, line: str) -> ExplainedTrace:
     return trace_request(session, parse_line(line)).explained
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("line", "nodes"),
     [
@@ -48,7 +48,7 @@ def first(explained: ExplainedTrace, name: str) -> ExplainedStage:
     return next(made for made in explained.stages if made.stage.name == name)
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("line", "stage", "answer"),
     [
@@ -80,7 +80,6 @@ def test_an_answer_that_the_trace_does_not_tell_is_not_made_up() -> None:
     assert sentences[0].text.endswith("table (input port, ARP sender IP, ARP sender MAC)")
 
 
-@pytest.mark.sweep
 def test_the_default_of_the_rules_is_told_as_such(model: Cluster) -> None:
     by_default = first(traced(model, "default/client default/server tcp 80"), "ls_in_acl")
     assert by_default.actions[0].text == "Allow it: no ACL matches (default)"
@@ -94,7 +93,6 @@ def test_an_answer_passes_as_such(model: Cluster) -> None:
     assert explained.notes[0].startswith("This is the reply of default/server to 10.16.0.10")
 
 
-@pytest.mark.sweep
 def test_the_pods_of_a_subnet_on_a_node_are_named(model: Cluster) -> None:
     policy = first(traced(model, "default/client 8.8.8.8 icmp"), "lr_in_policy")
     assert policy.match is not None
@@ -114,7 +112,6 @@ def test_a_printed_stage_has_its_table_and_registers(model: Cluster) -> None:
     assert any("Sets     reg0[15]=1" in text for text in texts)
 
 
-@pytest.mark.sweep
 def test_what_is_allowed_for_the_gateway_is_no_network_policy(model: Cluster) -> None:
     rule = first(traced(model, "default/client 10.16.0.1 icmp"), "ls_in_pre_acl")
     assert rule.use == "traffic with the subnet's gateway is always allowed, regardless of NetworkPolicies"

@@ -12,7 +12,6 @@ import pytest
 from ko_tui.util.data_files import load_toml
 
 
-@pytest.mark.sweep
 def test_a_file_is_parsed_once_until_it_changes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "dont_write_bytecode", False)
     path = tmp_path / "texts.toml"

@@ -37,7 +37,6 @@ def test_levels_count_with_those_of_aliases(text: str) -> None:
         read_yaml(text, "file")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("text", [nested(MAX_DEPTH), "x" * (MAX_EXPANSION + 1)], ids=range(2))
 def test_a_text_without_aliases_may_be_large(text: str) -> None:
     assert len(read_yaml(text, "file")) == 1
@@ -61,7 +60,6 @@ def test_a_command_prints_one_line(tmp_path: Path, capsys: pytest.CaptureFixture
     assert f"aliases in {file}" in line
 
 
-@pytest.mark.slow
 def test_one_module_reads_yaml() -> None:
     reads = re.compile(r"yaml\.(\w*load\w*|compose\w*|decode)\(|from yaml import")
     modules = Path(ko_tui.__file__).parent.rglob("*.py")

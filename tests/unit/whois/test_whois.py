@@ -61,7 +61,7 @@ def session() -> Cluster:
     return session
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(
     ("address", "owners"),
     [
@@ -111,7 +111,6 @@ def test_an_address_without_an_owner(session: Cluster, address: str, state: str,
     assert told in "\n".join(map(plain, whois_lines(found)))
 
 
-@pytest.mark.sweep
 def test_objects_that_cannot_be_read_may_have_it() -> None:
     session = changed_model()
     listed = session.source.list
@@ -126,7 +125,6 @@ def test_objects_that_cannot_be_read_may_have_it() -> None:
     assert read_index(session).problems == ["Vip: vips is forbidden"]
 
 
-@pytest.mark.slow
 def test_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([ON_MODEL, "whois", "10.16.0.300"]) == 2
     assert "Invalid IPv4 address: 10.16.0.300" in capsys.readouterr().err
@@ -151,7 +149,6 @@ def test_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
     }
 
 
-@pytest.mark.slow
 def test_the_index_of_all_objects_can_be_cancelled() -> None:
     cancel = Cancel()
     with (

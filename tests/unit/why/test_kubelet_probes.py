@@ -11,7 +11,7 @@ from tests.support.changed_rows import ChangedCluster
 SAVED = Path(__file__).parents[2] / "fixtures/features/not-ready.kosnap"
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("probes", "severity", "port"),
     [

@@ -35,7 +35,6 @@ def errors(cluster: ChangedCluster, name: str) -> list[ObjectMessage]:
     return [message for message in result.view.messages if message.is_error]
 
 
-@pytest.mark.slow
 def test_an_error_with_only_the_address_of_a_pod() -> None:
     cluster = ChangedCluster(str(FOLDER / "probe-in-custom-vpc.kosnap"))
     first = errors(cluster, "tenant-b/checker")[0]
@@ -47,7 +46,6 @@ def test_an_error_with_only_the_address_of_a_pod() -> None:
     assert {each.key: each.severity for each in result.findings}[ObjectError.key] is Severity.INFO
 
 
-@pytest.mark.sweep
 def test_multus_on_the_node_is_not_ready() -> None:
     first = errors(ChangedCluster(str(FOLDER / "multus-does-not-start.kosnap")), "shop/held")[0]
     assert "kube-multus-ds-xcksd[install-multus-binary]" in first.lines[1]
@@ -83,7 +81,6 @@ def test_a_name_that_is_a_word(text: str, is_named: bool) -> None:
     assert bool(mention_pattern(subnet).search(text)) is is_named
 
 
-@pytest.mark.slow
 def test_a_log_that_reaches_the_limit_is_read_again_with_fewer_lines(monkeypatch: pytest.MonkeyPatch) -> None:
     cluster = ChangedCluster().session
     lines = [b"%d " % number + b"x" * 50_000 + b"\n" for number in range(400)]
@@ -120,7 +117,6 @@ def test_errors_about_two_pods_are_not_joined() -> None:
     assert [len(entry.texts) for entry in log_entries(lines)] == [2, 1]
 
 
-@pytest.mark.slow
 def test_an_object_does_not_pass_if_its_logs_cannot_be_read(monkeypatch: pytest.MonkeyPatch) -> None:
     def fail(*_: object, **__: object) -> bytes:
         raise ClusterError("No response.")
@@ -131,7 +127,7 @@ def test_an_object_does_not_pass_if_its_logs_cannot_be_read(monkeypatch: pytest.
     assert result.ok is None and FAILED_READ in {finding.key for finding in result.findings}
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("name", "text", "is_by_address"),
     [

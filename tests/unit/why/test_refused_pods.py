@@ -41,7 +41,7 @@ def session() -> Iterator[Cluster]:
         yield opened
 
 
-@pytest.mark.sample(every=3, rest="sweep")
+@pytest.mark.sample(cases=13)
 @pytest.mark.parametrize("case", PODS, ids=lambda case: case.path)
 def test_the_controllers_error_is_traced_to_its_cause(session: Cluster, case: RefusedPod) -> None:
     (record,) = read_records(RECORD)
@@ -56,7 +56,7 @@ def test_the_controllers_error_is_traced_to_its_cause(session: Cluster, case: Re
     assert "restart" not in cause.next_step.lower()
 
 
-@pytest.mark.sample(every=15, rest="sweep")
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize("case", [case for case in PODS if case.shows_in_objects], ids=lambda case: case.path)
 def test_a_snapshot_has_the_cause_without_the_error(session: Cluster, case: RefusedPod) -> None:
     nic = find_destination(session, case.path, "default")
@@ -87,7 +87,6 @@ def test_status_has_the_same_causes(monkeypatch: pytest.MonkeyPatch) -> None:
     assert roots["default/no-vpc"] == roots["default/pool-orphan"] == "orphan"
 
 
-@pytest.mark.sweep
 def test_the_log_has_the_error_of_a_subnet_whose_status_lacks_it() -> None:
     (record,) = read_records(RECORD)
     cluster = ChangedCluster(str(SNAPSHOT))
@@ -103,7 +102,6 @@ def test_a_requested_address_is_not_shown_as_assigned(session: Cluster) -> None:
     assert find_destination(session, "default/taken", "default").ips == ()
 
 
-@pytest.mark.sweep
 def test_pods_beyond_the_limit_are_marked_as_not_looked_up(
     session: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -122,7 +120,6 @@ def test_an_obstacle_that_the_error_does_not_confirm_is_not_blamed(session: Clus
     assert cause == Refused(subject, "etcd is read-only")
 
 
-@pytest.mark.slow
 def test_only_a_vpc_with_dns_of_its_own_is_checked_for_dns(session: Cluster) -> None:
     failures = current_traces(session, None).connections.check("dns").failures
     assert {pod: failure.request.destination for pod, failure in failures.items()} == {

@@ -25,12 +25,10 @@ def cancelled() -> Cancel:
     return cancel
 
 
-@pytest.mark.sweep
 def test_a_cancelled_check_is_unknown(model: Cluster) -> None:
     assert Why("default/server", ("icmp",)).run(model, cancelled()).ok is None
 
 
-@pytest.mark.slow
 def test_there_is_one_finding_for_each_reason(model: Cluster) -> None:
     findings = Why("prod/api-6b9f7", ("tcp", "80")).run(model).findings
     assert [finding.facts for finding in findings if finding.key == "other_vpc"] == [{"sources": 2}]

@@ -55,7 +55,7 @@ def cluster(demo: ChangedCluster) -> Iterator[ChangedCluster]:
     demo.undo()
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("interface", "fields", "expected"),
     [
@@ -81,7 +81,7 @@ def test_problems(
     assert problem_types(cluster) == expected
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     "data", [{"networkDataSecretRef": {}}, {"networkData": "?"}, {"networkDataBase64": "?"}]
 )
@@ -90,7 +90,7 @@ def test_unread_network_data_raises_no_alarm(cluster: ChangedCluster, data: dict
     assert [problem.severity for problem in checked(cluster).problems] == ["info"]
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("fields", "key"),
     [
@@ -109,7 +109,6 @@ def test_guest_does_not_pass(cluster: ChangedCluster, fields: dict[str, Any], ke
     assert [check.key for check in report.checks if check.severity in ("warning", "unknown")] == [key]
 
 
-@pytest.mark.sweep
 def test_guest_uses_its_only_nic(cluster: ChangedCluster) -> None:
     make_vm(cluster, ATTACHED, network="net1")
     route = {"net1.default.ovn.kubernetes.io/default_route": "true"}
@@ -136,7 +135,6 @@ def test_stopped_vm_keeps_its_address_and_port(cluster: ChangedCluster) -> None:
         assert [(owner.role, owner.name) for owner in owners] == [("kept", PLAIN)]
 
 
-@pytest.mark.slow
 def test_multus_default_network_has_the_default_route(cluster: ChangedCluster) -> None:
     def replace_pod_network(pod: dict[str, Any]) -> None:
         own = {key: value for key, value in pod["metadata"]["annotations"].items() if key.startswith("net1.")}
@@ -178,14 +176,12 @@ def test_definition_differs(cluster: ChangedCluster) -> None:
     assert "vm.not_applied" in found
 
 
-@pytest.mark.sweep
 def test_missing_options_are_named(cluster: ChangedCluster) -> None:
     offer(cluster, server_id="", lease_time="")
     (problem,) = checked(cluster, nic_of(cluster, WITH_DHCP)).problems
     assert problem.facts()["actual"] == "lease_time, server_id"
 
 
-@pytest.mark.slow
 def test_connections_use_only_the_offered_family(cluster: ChangedCluster) -> None:
     make_vm(cluster)
     why = Why(f"vm/{PLAIN}").run(cluster.session)
@@ -243,20 +239,17 @@ def test_ipv6_fault_of_a_dual_stack_guest_is_a_problem(cluster: ChangedCluster) 
     assert problem_types(cluster) == [problems.OtherAddress]
 
 
-@pytest.mark.slow
 def test_stopped_vm_is_not_reported(cluster: ChangedCluster) -> None:
     stop(cluster)
     assert not any(each.key.startswith(("vm.", "ip.")) for each in Status().run(cluster.session).findings)
 
 
-@pytest.mark.slow
 def test_row_shows_that_the_guest_is_not_read(cluster: ChangedCluster) -> None:
     make_vm(cluster)
     (row,) = Pods(f"~^{PLAIN}$").run(cluster.session).pods
     assert row.check == "network.guest_skipped"
 
 
-@pytest.mark.sweep
 @pytest.mark.parametrize("source", [{}, AGENT])
 def test_only_the_agent_confirms_an_offer(cluster: ChangedCluster, source: dict[str, Any]) -> None:
     make_vm(cluster, status=source | {"ipAddress": "10.16.0.13"})
@@ -264,7 +257,6 @@ def test_only_the_agent_confirms_an_offer(cluster: ChangedCluster, source: dict[
     assert title.endswith("is set up for IPv4." if source else "The guest was not read.")
 
 
-@pytest.mark.slow
 def test_certain_loss_decides_the_headline(cluster: ChangedCluster) -> None:
     make_vm(cluster, PLAIN, TAP)
     loss = Finding(Severity.WARNING, "connection.outside", "lost")

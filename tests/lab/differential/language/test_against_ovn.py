@@ -45,7 +45,7 @@ def _intended(kind: str, text: str, complaint: str, said: str) -> bool:
     return TAKEN.search(said) is not None or CLOSED.search(text) is not None
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("kind", ["match", "actions"])
 @pytest.mark.parametrize("seed", [1, 2])
 def test_same_verdict(kind: str, seed: int) -> None:

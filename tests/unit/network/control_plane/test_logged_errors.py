@@ -100,7 +100,7 @@ def test_a_rejected_certificate_is_expired_only_by_its_date(cluster: ChangedClus
     assert (finding.facts["message"], "expired on" in finding.evidence) == ("certificate", days < 0)
 
 
-@pytest.mark.sample(every=3, rest="sweep")
+@pytest.mark.sample(cases=2)
 @pytest.mark.parametrize(
     ("days", "lifetime", "cas", "files"),
     [(31, 3650, 1, []), (29, 3650, 1, [2]), (29, 90, 1, []), (9, 9, 1, [2]), (3, 5, 1, []), (-1, 90, 2, [1])],
@@ -132,7 +132,7 @@ def test_a_known_cause(log: str, key: str) -> None:
     assert ending and ending.message and ending.message.key == key
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(("text", "hangs"), [("a step", True), ("Started workers", False)])
 def test_a_plugin_that_its_probe_kills(text: str, hangs: bool) -> None:
     broken = Broken()

@@ -72,7 +72,6 @@ def test_each_kind_of_row_is_compared() -> None:
     }
 
 
-@pytest.mark.slow
 def test_an_old_mismatch_is_a_fault() -> None:
     cluster = ChangedCluster()
     _change_southbound(cluster, "Port_Binding", "web-1.shop", None)
@@ -82,7 +81,6 @@ def test_an_old_mismatch_is_a_fault() -> None:
     ]
 
 
-@pytest.mark.sweep
 def test_a_new_mismatch_is_a_fault_once_it_has_lasted() -> None:
     cluster = ChangedCluster()
     cluster.insert("Logical_Switch", {"name": "new"})
@@ -111,7 +109,6 @@ def test_a_mismatch_without_a_log_is_remembered(
     assert [problem.label for problem in _health(cluster).checked.problems] == ["Logical_Switch new"]
 
 
-@pytest.mark.sweep
 def test_a_log_that_begins_too_late_is_not_checked() -> None:
     cluster = ChangedCluster()
     cluster.insert("Logical_Switch", {"name": "new"})

@@ -48,7 +48,7 @@ def test_only_speakers_of_kube_ovn_on_the_chosen_nodes_are_queried(
     assert not check_all(Model(cluster.session, budget=budget), BgpSpeaker).problems
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("label", ["app", "app.kubernetes.io/name"])
 def test_a_speaker_that_is_down_is_a_component_without_pods(label: str) -> None:
     name = "kube-ovn-speaker"

@@ -51,7 +51,7 @@ def test_a_connection_that_cannot_work(line: str, key: str, capsys: pytest.Captu
     assert key in [finding["key"] for finding in json.loads(capsys.readouterr().out)["findings"]]
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("line", "name"),
     [

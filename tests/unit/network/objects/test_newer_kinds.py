@@ -26,7 +26,7 @@ def recorded(file: str, case: str, release: str = "1.17") -> Recording:
     return next(recording for recording in load_recordings(release, file) if recording.case == case)
 
 
-@pytest.mark.sample(every=3, rest="sweep")
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(
     ("file", "case", "key", "named"),
     [
@@ -46,7 +46,6 @@ def test_a_rejected_object_has_its_cause(file: str, case: str, key: str, named: 
     assert named in finding.evidence
 
 
-@pytest.mark.sweep
 def test_the_rows_of_a_router_rule_are_compared() -> None:
     before, after = settled_states(recorded("router-lb-rules", "rlr-new"))
     assert compare(after) == []
@@ -65,7 +64,6 @@ def test_a_bgp_password_is_neither_shown_nor_saved() -> None:
     assert password not in repr(_to_save(BgpConf.resource, item))
 
 
-@pytest.mark.sweep
 def test_an_older_cluster_gets_no_request_for_newer_kinds() -> None:
     source = ObjectSource(recorded("lab", "policy-deleted", "1.16").after.objects.values())
     check_objects(Model(cluster_of(source), budget=Budget()))
@@ -80,7 +78,6 @@ class OlderRole(ObjectSource):
         return super().list(resource, **options)
 
 
-@pytest.mark.sweep
 @pytest.mark.parametrize(("source", "added"), [(ObjectSource, {"10.200.0.0/24"}), (OlderRole, set())])
 def test_service_ranges_fall_back_to_the_flag(source: type[ObjectSource], added: set[str]) -> None:
     cluster = cluster_of(source(recorded("service-cidrs", "svc-in-second-range").after.objects.values()))
@@ -94,7 +91,6 @@ class FailingServer(ObjectSource):
         return super().list(resource, **options)
 
 
-@pytest.mark.sweep
 def test_the_flag_does_not_replace_a_failed_read() -> None:
     objects = recorded("service-cidrs", "svc-in-second-range").after.objects.values()
     with pytest.raises(ApiUnavailableError):

@@ -205,7 +205,7 @@ CHANGES: dict[str, tuple[Change, str, str, list[str]]] = {
 }
 
 
-@pytest.mark.sample(every=3, rest="sweep")
+@pytest.mark.sample(cases=8)
 @pytest.mark.parametrize("name", CHANGES)
 def test_a_changed_row_names_its_owner_and_pods(cluster: ChangedCluster, name: str) -> None:
     change, *fault = CHANGES[name]
@@ -243,7 +243,6 @@ def test_a_drop_made_by_hand_marks_only_the_pods_that_it_singles_out(
     assert [end.key for end in cluster.session.inventory().endpoints if problems.own(end)] == pods
 
 
-@pytest.mark.slow
 def test_the_rows_of_a_deleted_policy() -> None:
     cluster = ChangedCluster()
     cluster.delete_object("NetworkPolicy", POLICY)
@@ -262,7 +261,6 @@ def set_in_both(cluster: ChangedCluster, name: str, addresses: list[str]) -> Non
     cluster.set("Address_Set", name, addresses=["set", addresses])
 
 
-@pytest.mark.sweep
 def test_traces_name_a_stale_peer_and_a_missing_one(cluster: ChangedCluster) -> None:
     set_in_both(cluster, "np1.only.dns.9lives.egress.allow.IPv4.0", [])
     set_in_both(cluster, PEERS, ["10.16.0.5", "10.16.0.11"])
@@ -299,7 +297,6 @@ def test_traces_name_a_stale_peer_and_a_missing_one(cluster: ChangedCluster) -> 
     ]
 
 
-@pytest.mark.slow
 def test_a_trace_that_follows_the_policies_compares_no_rows(
     cluster: ChangedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -331,7 +328,6 @@ def test_the_advice_for_an_admin_policy_keeps_only_known_logged_actions() -> Non
     assert advice.endswith(f" {LOGGED_ACTIONS_ANNOTATION}=drop,pass,$(date +%s)")
 
 
-@pytest.mark.sweep
 def test_a_restart_is_not_the_advice_for_a_deleted_admin_policy(cluster: ChangedCluster) -> None:
     cluster.set("Port_Group", WEB, external_ids=["map", [["anp", "gone"]]])
     findings = row_findings(cluster.session)
@@ -339,7 +335,6 @@ def test_a_restart_is_not_the_advice_for_a_deleted_admin_policy(cluster: Changed
     assert f"pg-del {cluster.row('Port_Group', WEB)['_uuid']}" in finding.next_step
 
 
-@pytest.mark.slow
 def test_policy_that_does_not_decode_is_unknown(
     cluster: ChangedCluster, request: pytest.FixtureRequest
 ) -> None:

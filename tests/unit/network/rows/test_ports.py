@@ -87,7 +87,7 @@ def reserve(cluster: ChangedCluster, pod_type: str) -> None:
     cluster.edit_object("IP", PORT, rename)
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("key", "owner", "fault"),
     [
@@ -145,7 +145,7 @@ def test_a_change_repeats_only_the_pods_that_it_concerns(
     assert checked == [POD]
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("repeated", [False, True])
 def test_only_a_repeated_comparison_stays_in_memory(repeated: bool) -> None:
     with closing(open_model()) as session:
@@ -154,7 +154,6 @@ def test_only_a_repeated_comparison_stays_in_memory(repeated: bool) -> None:
         assert bool(model.kinds) is repeated
 
 
-@pytest.mark.sweep
 def test_only_some_objects_are_compared(cluster: ChangedCluster) -> None:
     cluster.delete(GROUPS, GATEWAY)
     result = check_rows_of(Model(cluster.session), [ObjectRef("Pod", "client", namespace="default")], bool)
@@ -162,7 +161,6 @@ def test_only_some_objects_are_compared(cluster: ChangedCluster) -> None:
     assert (difference.key, difference.affected) == ("drift.gateway_group", [POD])
 
 
-@pytest.mark.sweep
 def test_whois_names_the_port_of_a_deleted_pod(cluster: ChangedCluster) -> None:
     address = cluster.row(PORTS, PORT)["addresses"][0].split()[1]
     cluster.delete_object("Pod", POD)
@@ -188,7 +186,7 @@ def test_the_port_of_a_node_is_corrected_in_place(cluster: ChangedCluster, colum
     assert f"{command} node-{NODE}" in finding.next_step and "lsp-del" not in finding.next_step
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("fault", "binding", "cause", "effect"),
     [
@@ -230,7 +228,7 @@ def test_an_unrelated_difference_hides_no_failed_read(cluster: ChangedCluster) -
         check_rows_of(Model(cluster.session), objects, lambda problem: False)
 
 
-@pytest.mark.sweep
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("vip_type", "kind"), [("switch_lb_vip", "Vip"), ("kube_host_vm_vip", "Vip"), ("", "Pod")]
 )

@@ -59,7 +59,6 @@ def test_newer_differences_that_vanish_do_not_hide_an_older_one() -> None:
     assert confirmed_after((0, "a"), (5, "ab"), (15, "ac")) == "a"
 
 
-@pytest.mark.slow
 def test_the_port_of_a_pod_that_is_as_new_as_its_snapshot_is_in_progress() -> None:
     cluster = ChangedCluster()
     cluster.delete("Logical_Switch_Port", "client.default")
@@ -72,7 +71,7 @@ def test_the_port_of_a_pod_that_is_as_new_as_its_snapshot_is_in_progress() -> No
     assert NoPort not in map(type, result.problems)
 
 
-@pytest.mark.slow
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("error", "is_unknown"),
     [(NotInSnapshotError("no"), False), (ForbiddenError("no"), True), (ApiUnavailableError("no"), True)],
@@ -111,7 +110,6 @@ def test_an_object_that_is_always_new_does_not_hide_a_difference(
     assert _is_in_progress(model, difference, waits=True) != has_lasted
 
 
-@pytest.mark.slow
 def test_a_database_that_cannot_be_read_is_requested_once_for_each_update(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -1,0 +1,108 @@
+"""A pytest plugin that samples the cases of large tables. Every test function runs, with at least one case.
+
+``@pytest.mark.sample(cases=N)`` chooses N cases by a hash of their name and the commit, so each commit tries others.
+A case with the marker ``long`` is too large for CI. A file or test that the command line names runs all other cases.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import shlex
+import subprocess
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+
+import pytest
+
+SEED = "KO_TUI_TEST_SEED"
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--all-cases", action="append", default=[], metavar="FOLDER", help="do not sample in it")
+    parser.addoption(
+        "--long", action="store_true", help="run only the tests of which CI leaves out cases, whole"
+    )
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    if not os.environ.get(SEED):  # the workers inherit it
+        os.environ[SEED] = _commit(config)
+
+
+def _commit(config: pytest.Config) -> str:
+    with suppress(OSError, subprocess.CalledProcessError):
+        command = ["git", "rev-parse", "--short", "HEAD"]
+        return subprocess.check_output(
+            command, cwd=config.rootpath, text=True, stderr=subprocess.DEVNULL
+        ).strip()
+    return "0"
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    functions = defaultdict[str, list[pytest.Item]](list)
+    for item in items:
+        functions[function_of(item.nodeid)].append(item)
+    chosen = {item for cases in functions.values() for item in _chosen(config, cases)}
+    config.hook.pytest_deselected(items=[item for item in items if item not in chosen])
+    items[:] = [item for item in items if item in chosen]
+
+
+def function_of(nodeid: str) -> str:
+    """Return the name of a test without its case."""
+    return nodeid.partition("[")[0]
+
+
+def _chosen(config: pytest.Config, cases: Sequence[pytest.Item]) -> Sequence[pytest.Item]:
+    """Return the cases of one test function that this run includes."""
+    first = cases[0]
+    sample = first.get_closest_marker("sample")
+    usual = [item for item in cases if not item.get_closest_marker("long")]
+    if config.option.long:
+        return cases if sample or len(usual) < len(cases) else ()
+    if not usual and not _is_named(config, first):
+        raise pytest.UsageError(
+            f"All cases of {function_of(first.nodeid)} are long. Add one that CI can run."
+        )
+    if sample is None or _is_named(config, first) or first.nodeid.startswith(tuple(config.option.all_cases)):
+        return usual or cases
+    return sorted(usual, key=_draw)[: max(1, sample.kwargs["cases"])]
+
+
+def _is_named(config: pytest.Config, item: pytest.Item) -> bool:
+    files = (argument.partition("::")[0] for argument in config.args)
+    return any(config.invocation_params.dir / file == item.path for file in files)
+
+
+def _draw(item: pytest.Item) -> bytes:
+    return hashlib.sha256(f"{os.environ[SEED]} {item.nodeid}".encode()).digest()
+
+
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
+    """Print how to repeat each failure, and name the test functions that CI has skipped."""
+    stats = terminalreporter.stats
+    if failed := sorted({report.nodeid for key in ("failed", "error") for report in stats.get(key, ())}):
+        terminalreporter.section("to repeat a failure")
+        for nodeid in failed:
+            terminalreporter.line(f".venv/bin/python -m pytest {shlex.quote(nodeid)}")
+        terminalreporter.line(
+            f"To run the same sample of cases, add SEED={os.environ[SEED]} to the make command."
+        )
+    for function in _skipped_in_ci(terminalreporter):
+        terminalreporter.line(f"{function} was skipped, but CI must run every test function.", red=True)
+
+
+def pytest_sessionfinish(session: pytest.Session) -> None:
+    reporter = session.config.pluginmanager.get_plugin("terminalreporter")
+    if reporter and any(_skipped_in_ci(reporter)):
+        session.exitstatus = pytest.ExitCode.TESTS_FAILED
+
+
+def _skipped_in_ci(reporter: pytest.TerminalReporter) -> Iterator[str]:
+    if os.environ.get("CI") == "true":
+        skipped, passed = (
+            {function_of(report.nodeid) for report in reporter.stats.get(key, ())}
+            for key in ("skipped", "passed")
+        )
+        yield from sorted(name for name in skipped - passed if not name.startswith("tests/long/"))
