@@ -1,6 +1,7 @@
 """Kubernetes objects as subjects. A new kind needs no subject type of its own.
 
-One object is several subjects, one for each thing that its checks read. See ``network/objects/subject.py``.
+Each subclass groups the checks that read the same things, and so have the same cost. One object is therefore a
+subject of several types; ``network/objects/subject.py`` has the general ones.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The rows of the northbound database as subjects: those that an object should have, and each row by itself.
+"""Northbound rows as subjects: the rows that an object should have, and each row that exists.
 
 Their checks need a copy of that database, so no other subject depends on them.
 """
@@ -147,7 +147,7 @@ class UncomparedKind(Struct, frozen=True):
 
 
 def uncompared(result: CheckResult) -> list[UncomparedKind]:
-    """Return what the checks of rows have left out. If the database could not be read, that is all."""
+    """Return the kinds whose rows were not compared. If the database was not read, return only that."""
     kinds = {}
     for subject, errors in result.unread.items():
         if not isinstance(subject, RowSubject):

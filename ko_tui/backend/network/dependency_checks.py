@@ -20,11 +20,13 @@ from ko_tui.backend.model.unread import UnreadError
 
 
 class RelatedProblems(Struct, frozen=True):
-    """The ``problems`` of some objects and of their dependencies. Each cause precedes its effects."""
+    """The problems of some objects and of their dependencies. Each cause precedes its effects."""
 
     problems: Sequence[Problem]
     result: CheckResult
-    own_errors: Sequence[UnreadError]  # of the checks of the objects themselves
+    own_errors: Sequence[
+        UnreadError
+    ]  # the failed reads for the objects themselves, not for their dependencies
 
     @property
     def roots(self) -> list[Problem]:
@@ -42,10 +44,10 @@ def first_findings(model: Model, roots: Iterable[Problem]) -> list[Finding]:
 def related_problems(
     model: Model, keys: Collection[ObjectKey], cost: Cost, *, own: Collection[ObjectKey] = ()
 ) -> RelatedProblems:
-    """Check some objects and their dependencies, within a cost. Raises only when cancelled.
+    """Return the problems of some objects and of their dependencies. Raises only when cancelled.
 
-    ``own`` are those of the objects that the user asks about. They get all their checks, whatever these cost, and
-    their notes count too. The objects that may have caused a problem are checked as well.
+    ``cost`` limits their checks. ``own`` are the objects that the user asks about: they get every check, and their
+    notes are kept. If a problem also names other objects, those are checked too, since they may be its cause.
     """
     needed = dependencies(model, keys)
 
@@ -70,7 +72,7 @@ def related_problems(
     kept = (problem for problem in problems if problem in faults or result.causes.get(problem) in faults)
     ordered = (each for problem in kept for each in (result.causes.get(problem, problem), problem))
     errors = {
-        subject: errors for subject, errors in result.unread.items() if not subject or subject.object in keys
+        subject: each for subject, each in result.unread.items() if not subject or subject.object in keys
     }
     return RelatedProblems(list(dict.fromkeys(ordered)), result, CheckResult(unread=errors).errors)
 
@@ -78,9 +80,10 @@ def related_problems(
 def _concerns(
     model: Model, problem: Problem, needed: Collection[ObjectKey], own: Collection[ObjectKey]
 ) -> bool:
-    """Return whether a problem is one of the ``needed`` objects, or is on a node or in a Subnet among the ``own``.
+    """Return whether a problem belongs in the answer.
 
-    Of the control plane, only a critical problem counts.
+    It does if a ``needed`` object has it, if it is on a node or in a Subnet that the user asks about (``own``), or
+    if it is a critical problem of the control plane.
     """
     objects = set(problem.objects(model))
     named = ("Node", problem.facts().get("node")), ("Subnet", problem.facts().get("subnet"))

@@ -1,4 +1,4 @@
-"""The subjects that a status chooses, and what could not be read of them."""
+"""Choose the subjects of a status, and report which reads have failed."""
 
 from __future__ import annotations
 
@@ -74,7 +74,10 @@ _PARTS = {
 
 
 class StatusScope(Struct, frozen=True, kw_only=True):
-    """The control plane with some ``nodes`` and their NICs, or those in a ``subnet``; without nodes, everything."""
+    """What a status checks: the control plane, some ``nodes``, and their NICs. Without nodes, it checks everything.
+
+    A ``subnet`` limits the NICs to those in that Subnet.
+    """
 
     nodes: Collection[str] = ()
     subnet: str = ""

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.commands.report_result import ReportResult, report_result
-from ko_tui.backend.model.finding import Finding, Report
+from ko_tui.backend.model.finding import Finding, Report, Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Capability, Problem
 from ko_tui.backend.network.dependency_checks import RelatedProblems, first_findings
@@ -21,7 +21,7 @@ _FOR_SETUP = ~(Capability.RUNNING | Capability.READY)  # all but the pod itself
 
 
 class Additions(NamedTuple):
-    """The first causes that the findings of an object lack. The ``others`` are not known to affect it."""
+    """Findings to add: ``causes`` that affect an object, its ``own`` problems, and ``others`` of its dependencies."""
 
     causes: list[Finding]
     own: list[Finding]
@@ -48,11 +48,15 @@ def additions(
 
 
 def _affects(root: Problem, item: TypedObject, known_causes: Iterable[Problem | None]) -> bool:
-    """A pod that waits for its network needs all components. Any other needs its node and its physical network."""
+    """Return whether a problem affects an object: it causes a known problem, or stops what the object needs.
+
+    Every object needs its physical network, and a pod needs its node. A pod that waits for its network needs all
+    components.
+    """
     needed = Capability.UPLINK
     if isinstance(item, Pod):
         needed |= _FOR_SETUP if needs_network(item) and not item.ip else Capability.NODE
-    return root in known_causes or bool(root.stops & needed)
+    return root.severity is not Severity.INFO and (root in known_causes or bool(root.stops & needed))
 
 
 def with_additions(result: ReportResult, item: TypedObject, added: Additions) -> ReportResult:
@@ -60,7 +64,7 @@ def with_additions(result: ReportResult, item: TypedObject, added: Additions) ->
     title = result.title
     if added.causes:
         title = tr("{name} is affected: {text}", name=item.key, text=added.causes[0].title)
-    elif result.ok is not False:
+    elif result.ok is not False and added.own[0].severity is not Severity.INFO:
         title = added.own[0].title
     report = Report(title, [*added.causes, *result.checks, *added.own])
     return replace(report_result(report), has_steps=True, source=result.source)

@@ -173,12 +173,14 @@ def with_related(
     dns = [("Service", DNS_SERVICE)] if lacks_dns and isinstance(item, Pod) else []
     related = problems_of_object(model, item, *dns)
     added = additions(model, item, related, result.findings)
+    for error in related.own_errors:
+        if result.ok and error.is_error:  # if it is not ok, its own steps have the error
+            add_unread(added.own, error)
     if findings := [*added.causes, *added.own]:
-        result = (
-            with_additions(result, item, added)
-            if isinstance(result, ReportResult)
-            else replace(result, ok=False, findings=[*findings, *result.findings])
-        )
+        if isinstance(result, ReportResult):
+            result = with_additions(result, item, added)
+        else:
+            result = with_source_findings(result, findings)
     return with_view(model, item, result, related, added.others)
 
 
@@ -195,10 +197,15 @@ def with_view(
     findings = [finding for finding in _view_findings(view) if finding.key not in keys]
     if isinstance(result, ReportResult):
         return ObjectReport(**asdict(_with_findings(item, result, findings, view)), view=view)
-    if findings:
-        ok = False if result.ok is False or findings[0].severity is Severity.WARNING else None
-        result = replace(result, ok=ok, findings=[*findings, *result.findings])
-    return ServiceReport(**asdict(result), view=view)
+    return ServiceReport(**asdict(with_source_findings(result, findings)), view=view)
+
+
+def with_source_findings(result: SourcesResult, findings: Sequence[Finding]) -> SourcesResult:
+    """Return the result for a Service with further findings in front. A fault fails it, and a note does not."""
+    severities = {finding.severity for finding in findings}
+    ok = None if result.ok and Severity.UNKNOWN in severities else result.ok
+    has_fault = not severities.isdisjoint((Severity.CRITICAL, Severity.WARNING))
+    return replace(result, ok=False if has_fault else ok, findings=[*findings, *result.findings])
 
 
 def _view_findings(view: ObjectView) -> Iterator[Finding]:

@@ -39,7 +39,7 @@ class PlaneSubject(Subject, frozen=True):
         return COMPONENT, CENTRAL
 
     def slow_reads(self, model: Model) -> Iterable[SlowRead]:
-        """Return the checks themselves: they only take long for their reads."""
+        """Return the checks themselves, since nearly all their time is spent on reads."""
         return [SlowRead(partial(_read_for, check, model, self)) for check in self.checks()]
 
 

@@ -1,4 +1,8 @@
-"""What a diagnosis reads about an endpoint besides the path of its packets. Endpoints must agree in it to share one."""
+"""Group the endpoints that can share one diagnosis.
+
+A diagnosis reads the path of a packet, and some facts about its two ends. This module lists those facts. If a new rule
+reads another one, add it here: ``test_grouping_the_sources_changes_no_answer`` fails for the rule's example until then.
+"""
 
 from __future__ import annotations
 
@@ -67,7 +71,7 @@ def _node_settings(model: Model, node: str) -> Hashable:
 
 
 def _conditions(model: Model, endpoints: Sequence[Endpoint]) -> dict[str, Hashable]:
-    """Return the subjects with a problem, or a failed read, that each endpoint depends on; no entry if it has none."""
+    """Return, by the key of an endpoint, the faulty or unread subjects that it depends on. Healthy ones have no key."""
     nics = list(map(Nic.of, filter(needs_port, endpoints)))
     result = check_subjects(model, nics)
     problems = [*result.problems, *result.expected, *result.passing]

@@ -33,7 +33,10 @@ Part = tuple[int, Example]
 
 
 class Branch(NamedTuple):
-    """The way to a ``receiver``: the destination, or one ``backend`` of it. Sources in no ``parts`` connect."""
+    """The connections to one ``receiver``: the destination itself, or the pod of one of its backends.
+
+    ``parts`` has an example for each set of sources with something to report. All other sources connect.
+    """
 
     receiver: Endpoint
     backend: str
@@ -58,9 +61,7 @@ def _summary(
 ) -> ConnectionSummary:
     by_backend = {}
     for position, example in sorted(examples.items()):
-        if (
-            example.backend is None and position == 0
-        ):  # as in a single trace, the other backends are not tried
+        if example.backend is None and position == 0:  # a single trace stops there too
             return renamed(example.summary, (example.source, source))
         branch = branches[position]
         backends = [(example.backend, branch.receiver)] if example.backend else []
