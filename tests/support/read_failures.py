@@ -33,8 +33,8 @@ class ReadFailures:
         return read(*arguments, **options)
 
 
-def hiding_reads(cluster: Cluster, query: Query[Any]) -> list[str]:
-    """Return the reads whose failure makes a failing query pass."""
+def hiding_reads(cluster: Cluster, query: Query[Any], part: slice = slice(None)) -> list[str]:
+    """Return the reads whose failure makes a failing query pass. Only a ``part`` of the sorted reads is tried."""
     with pytest.MonkeyPatch.context() as patches:
         failures = ReadFailures(cluster, patches)
 
@@ -47,4 +47,4 @@ def hiding_reads(cluster: Cluster, query: Query[Any]) -> list[str]:
                 return False
 
         assert not passes_without("")
-        return list(filter(passes_without, list(failures.reads)))
+        return list(filter(passes_without, sorted(failures.reads)[part]))

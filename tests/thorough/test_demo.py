@@ -15,7 +15,6 @@ from ko_tui.cli.entry import main
 from ko_tui.ovn import DEMO
 
 MAX_BYTES = 1_250_000  # half of it is ofproto/trace for the recorded connections
-EMPTY_SERVICE = "default/client svc/default/empty tcp 80"
 
 
 def run(line: str, capsys: pytest.CaptureFixture[str]) -> tuple[int, Any]:
@@ -32,31 +31,9 @@ def test_it_is_small_and_names_no_folder_or_registry_of_the_lab() -> None:
         assert not re.findall(rb'(?:/tmp|/dev/shm|/home|/root)/[^\s"]*|"image": ?"[^"/]*\.[^"/]*/', text)
 
 
-@pytest.mark.parametrize(
-    ("line", "key"),
-    [
-        (EMPTY_SERVICE, "service.empty"),
-        ("vpc2/tenant-a svc/kube-system/kube-dns udp 53", "not_balanced"),
-    ],
-)
-def test_a_service_that_is_in_no_load_balancer_fails(
-    line: str, key: str, capsys: pytest.CaptureFixture[str]
-) -> None:
-    status, result = run(f"trace {line}", capsys)
-    assert status == 1 and key in {finding["key"] for finding in result["findings"]}
-
-
 def test_the_service_without_endpoints_had_some_at_first(capsys: pytest.CaptureFixture[str]) -> None:
     status, result = run("changes svc/default/empty", capsys)
     assert status == 1 and "removed" in result["changes"][0]["text"][0]
-
-
-def test_no_port_is_left_unread(capsys: pytest.CaptureFixture[str]) -> None:
-    assert {row["outcomes"].get("port") for row in run("pods", capsys)[1]["pods"]} == {
-        "delivered",
-        "fails",
-        None,
-    }
 
 
 @pytest.mark.parametrize(

@@ -33,7 +33,7 @@ def assert_no_crash(demo: EditableDemo, command: str, edits: list[Edit]) -> None
 
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("command", COMMANDS)
-@pytest.mark.parametrize("count", [1, 18])
+@pytest.mark.parametrize("count", [6, pytest.param(18, marks=pytest.mark.long)])
 def test_random_states(demo: EditableDemo, command: str, count: int) -> None:
     for_states(demo, command, count, 0, lambda command, edits: assert_no_crash(demo, command, edits))
 

@@ -2,15 +2,11 @@
 
 from __future__ import annotations
 
-import pytest
-
 from tests.support.recordings import (
     FOLDER,
     RELEASES,
     SUFFIX,
-    flat_rows,
     load_cases,
-    load_recordings,
     read_records,
 )
 
@@ -26,17 +22,3 @@ def test_the_newest_release_has_a_recording_of_every_case() -> None:
             case.name for case in load_cases(file) if recorded.get(case.name) != (case.verb, case.manifests)
         ]
     assert outdated == []
-
-
-@pytest.mark.parametrize("release", RELEASES)
-def test_a_recording_has_the_states_before_and_after(release: str) -> None:
-    recording = next(r for r in load_recordings(release, "lab") if r.case == "policy-deleted")
-    states = (recording.base.state, recording.before, recording.after)
-    member = ["Port_Group", "deny.shop", "ports", "web-1.shop"]
-    assert ["NetworkPolicy/shop/deny" in state.objects for state in states] == [False, True, False]
-    assert [member in flat_rows(state.rows, recording.base.schema) for state in states] == [
-        False,
-        True,
-        False,
-    ]
-    assert member in recording.nb_removed

@@ -10,7 +10,6 @@ from ko_tui.errors import ClusterError
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import loads
 
-RAFT = "OVSDB CLUSTER"
 COLUMNS = {"columns": {"name": {"type": "string"}}}
 SCHEMA = {"name": "OVN_Northbound", "version": "7.0.0", "tables": {"Logical_Switch": COLUMNS, "ACL": COLUMNS}}
 

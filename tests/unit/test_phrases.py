@@ -7,7 +7,7 @@ import json
 import pickle
 
 from ko_tui.errors import UsageError
-from ko_tui.texts.i18n import Phrase, join, plural, tr
+from ko_tui.texts.i18n import Phrase, join, tr
 from ko_tui.util.templates import fill
 
 
@@ -30,11 +30,6 @@ def test_copies_keep_the_template() -> None:
     phrase = tr("No node {node}.", node="n{1}")
     for copied in (copy.deepcopy(phrase), pickle.loads(pickle.dumps(phrase))):
         assert (copied, copied.template, copied.values) == (phrase, phrase.template, phrase.values)
-
-
-def test_one_and_several() -> None:
-    assert plural(1, "{count} node", "{count} nodes") == "1 node"
-    assert plural(2, "{count} node", "{count} nodes") == "2 nodes"
 
 
 def test_joined_texts_stay_phrases() -> None:

@@ -1,12 +1,10 @@
 """The interface in Chinese, and the check of the catalogue that ``make lint`` runs."""
 
-import re
 from pathlib import Path
 
 import pytest
 from babel.messages.catalog import Catalog
 
-from ko_tui.cli.entry import main
 from ko_tui.texts.catalog import DIRECTORY, read_texts
 from ko_tui.texts.i18n import join, plural, set_language, tr
 from lint.messages import Message, extract
@@ -38,15 +36,6 @@ def test_a_text_is_found_by_its_template(english: str, chinese: str) -> None:
     assert tr(english) == english
     set_language("zh")
     assert tr(english) == chinese
-
-
-def test_help_is_in_the_language_of_the_interface(capsys: pytest.CaptureFixture[str]) -> None:
-    for words in (["--help"], ["trace", "--help"]):
-        with pytest.raises(SystemExit):
-            main(["--lang", "zh", *words])
-        said = capsys.readouterr().out
-        assert "命令" in said
-        assert not re.search(r"\b(the|and|with|of)\b", said)
 
 
 def test_a_phrase_takes_its_values_in_every_language() -> None:

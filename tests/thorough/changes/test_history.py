@@ -16,7 +16,6 @@ from ko_tui.backend.access.kube.decoding import read_object
 from ko_tui.backend.model.database_log.changes import changes_since
 from ko_tui.backend.model.database_log.log import DatabaseLog
 from ko_tui.backend.model.database_log.times import parse_time
-from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.changes.northbound import find_changes
 from ko_tui.ovn.explain.changes.southbound import find_binding_changes, find_learned_macs
@@ -25,7 +24,7 @@ from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.ovsdb.records import records
 from ko_tui.util.escaping import utc_time
 from tests.support.history import history, recorded, rewritten
-from tests.support.saved import ON_MODEL, open_model
+from tests.support.saved import open_model
 
 SERVICES = {"10.96.0.100": ObjectRef("Service", "web", namespace="default")}
 
@@ -187,8 +186,3 @@ def test_an_earlier_snapshot_makes_the_history_longer(later_from: int) -> None:
 def test_the_number_of_a_change_is_the_same_for_all_members() -> None:
     indexes = [json.loads(body).get("index") for _, body in records(io.BytesIO(recorded("nb")), "nb")]
     assert history(recorded("nb")).transactions[-1].number == max(filter(None, indexes))
-
-
-def test_the_changes_of_a_service_of_the_model(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main([ON_MODEL, "changes", "svc/default/empty"]) == 1
-    assert "#17  Service default/empty" in capsys.readouterr().out

@@ -50,9 +50,3 @@ def test_a_failed_check_is_a_metric_too(capsys: Capture, tmp_path: Path) -> None
     status, output = run(capsys, f"--kubeconfig {tmp_path}/missing status -o prometheus")
     assert status == 3
     assert "\nko_tui_status 3.0\n" in output
-
-
-@pytest.mark.parametrize(("typed", "command"), [("get subnets", "whois subnets"), ("stauts", "status")])
-def test_an_unknown_command_is_corrected(capsys: Capture, typed: str, command: str) -> None:
-    assert main(typed.split()) == 2
-    assert f"ko-tui {command}?" in capsys.readouterr().err

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
 from typing import Any
 
 import msgspec
@@ -27,20 +26,12 @@ from ko_tui.backend.paths.diagnosis.kube_ovn_policies import (
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
-from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.output.trace_model import Stage
 from tests.support.policies import cluster_policy, network_policy, security_group
 from tests.support.saved import open_model
 
 SERVER = Peer("default/server", "10.16.0.11", "default", {"role": "web"}, {"team": "red"}, "TCP", "80")
-
-
-@pytest.fixture(scope="module")
-def session() -> Iterator[Cluster]:
-    session = open_model()
-    yield session
-    session.close()
 
 
 @pytest.mark.parametrize(
@@ -63,27 +54,27 @@ def session() -> Iterator[Cluster]:
         ),
     ],
 )
-def test_of_traces_in_the_model(session: Cluster, line: str, cause: str) -> None:
-    assert trace_request(session, parse_line(line)).explained.cause == cause
+def test_of_traces_in_the_model(model: Cluster, line: str, cause: str) -> None:
+    assert trace_request(model, parse_line(line)).explained.cause == cause
 
 
-def test_a_route_that_misleads_the_packet_is_the_headline(session: Cluster) -> None:
-    result = trace_request(session, parse_line("default/web-0 svc/kube-system/kube-dns udp 53"))
+def test_a_route_that_misleads_the_packet_is_the_headline(model: Cluster) -> None:
+    result = trace_request(model, parse_line("default/web-0 svc/kube-system/kube-dns udp 53"))
     assert result.headline.startswith("Fails: Static route src-ip 10.16.0.12/32 on ovn-cluster sends")
     assert result.explained.cause == ""
 
 
-def test_the_next_step_after_a_route_is_the_route(session: Cluster) -> None:
-    explained = trace_request(session, parse_line("default/web-0 svc/kube-system/kube-dns udp 53")).explained
+def test_the_next_step_after_a_route_is_the_route(model: Cluster) -> None:
+    explained = trace_request(model, parse_line("default/web-0 svc/kube-system/kube-dns udp 53")).explained
     assert re.match(
         r"Show it: ko-tui --snapshot \S+ nbctl list Logical_Router_Static_Route ", explained.next_steps[0]
     )
 
 
-def test_a_packet_to_a_service_counts_as_one_to_its_endpoint(session: Cluster) -> None:
+def test_a_packet_to_a_service_counts_as_one_to_its_endpoint(model: Cluster) -> None:
     """ovn-trace may leave open to which."""
-    plan = prepare_trace(session, parse_line("default/client svc/kube-system/kube-dns udp 53"))
-    packet = with_first_backend({"ip4.dst": "?", "udp.dst": "?"}, trace_whole_path(session, plan).leg.traced)
+    plan = prepare_trace(model, parse_line("default/client svc/kube-system/kube-dns udp 53"))
+    packet = with_first_backend({"ip4.dst": "?", "udp.dst": "?"}, trace_whole_path(model, plan).leg.traced)
     assert packet == {"ip4.dst": "10.16.0.4", "udp.dst": "53"}
 
 
@@ -136,13 +127,6 @@ def test_a_policy_that_ovn_has_otherwise(
     monkeypatch.setattr(session.source, "get", get_changed)
     explained = trace_request(session, parse_line("default/server prod/api tcp 80")).explained
     assert explained.cause.startswith(cause)
-
-
-def test_a_name_that_several_pods_begin_with_is_refused(session: Cluster) -> None:
-    with pytest.raises(UsageError) as caught:
-        prepare_trace(session, parse_line("default/client kube-system/coredns udp 53"))
-    assert caught.value.what == "2 pods begin with kube-system/coredns."
-    assert "kube-system/coredns-7d9c4-abcde, kube-system/coredns-7d9c4-fghij" in caught.value.next_step
 
 
 CLIENTS: dict[str, Any] = {"podSelector": {"matchLabels": {"role": "client"}}}
@@ -280,24 +264,8 @@ def test_subnets_and_routers_name_their_entry() -> None:
     )
 
 
-def test_reach_names_the_rule_once_for_all_who_fail_by_it(session: Cluster) -> None:
-    found = reach(session, parse_words(["all", "prod/api", "tcp", "80"]))
-    reasons = {one.why for _, one in found if "NetworkPolicy" in one.why}
-    assert reasons == {
-        "NetworkPolicy prod/np1: "
-        "Ingress rule 1 allows TCP 80 only from pods with role=client in namespace default."
-    }
-
-
 def test_a_policy_is_found_although_its_namespace_has_hyphens() -> None:
     names = ObjectNames(namespaces=frozenset({"team-a", "a", "web"}))
     thing = names.port_group("allow.dns.web")
     assert thing is not None and (thing.kind, thing.path) == ("NetworkPolicy", "web/allow-dns")
     assert names.port_group("only.x.team.a") is None, "it may be of a or of team-a"
-
-
-def test_a_service_comes_before_the_pods_with_its_name_as_a_prefix(session: Cluster) -> None:
-    assert (
-        prepare_trace(session, parse_line("default/client default/web tcp 80")).destination.key
-        == "svc/default/web"
-    )

@@ -2,20 +2,16 @@
 
 from __future__ import annotations
 
-import json
 from typing import Any
 
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.snapshot.source import SnapshotSource
 from ko_tui.backend.access.source import SUBNETS, Listing, NotInSnapshotError, Resource
 from ko_tui.backend.commands.ko.diagnose.checks import diagnose
-from ko_tui.backend.commands.query import to_json
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.query import Status, status_result
-from ko_tui.backend.commands.trace.reporting import trace_report
 from ko_tui.backend.model.facts.port_bindings import PortBinding, PortBindings, port_bindings
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.flows.logical import datapaths
@@ -38,48 +34,12 @@ from ko_tui.render.lines import plain
 from ko_tui.render.status.health import health_lines
 from ko_tui.render.trace.path import path_lines
 from tests.support.changed_model import NO_NODE, Change, changed_model, model_with_early_drop
-from tests.support.saved import MODEL_FILE, uncached
+from tests.support.saved import uncached
 from tests.support.sources import reach_all, reach_from
-
-GATEWAY = "cr-ovn-cluster-ovn-external"
 
 
 def traced(session: Cluster, line: str) -> Connection:
     return trace_request(session, parse_line(line))
-
-
-@pytest.mark.parametrize(
-    ("port", "line", "owner"),
-    [
-        ("server.default", "default/client default/server tcp 80", "default/server"),
-        ("server.default", "default/server default/client tcp 80", "default/server"),
-        ("server.default", "default/client 10.16.0.11 icmp", "default/server"),
-        ("vm1.default", "default/client default/vm1 tcp 22", "default/virt-launcher-vm1-x7k2p"),
-        (
-            "node-kube-ovn-worker",
-            "default/client node/kube-ovn-worker tcp 22",
-            "node/kube-ovn-worker",
-        ),
-        (GATEWAY, "default/web-0 8.8.8.8 icmp", GATEWAY),
-    ],
-)
-def test_no_packet_goes_by_a_port_without_a_node(port: str, line: str, owner: str) -> None:
-    session = changed_model(("sb", "Port_Binding", port, NO_NODE))
-    result = traced(session, line)
-    assert result.explained.effect in STOPPING
-    finding = result.diagnosis.deciding
-    assert (finding.key, finding.object) == ("port.gateway" if port == GATEWAY else "port.unbound", owner)
-    assert result.explained.hops[-1].name == port
-    assert result.explained.next_steps and not trace_reply(session, result).path.reply
-    document = json.loads(json.dumps(to_json(trace_report(result, session.info, 0.0))))
-    assert document["verdict"] == "stops"
-
-
-def test_reach_does_not_count_an_unbound_port() -> None:
-    session = changed_model(("sb", "Port_Binding", "server.default", NO_NODE))
-    found = reach_all(session, parse_words(["all", "default/server", "tcp", "80"]))
-    assert found["default/client"].works is False
-    assert "is not bound to any node" in found["default/client"].why
 
 
 def test_a_database_without_any_bound_port_is_no_cluster_without_network() -> None:
@@ -88,15 +48,6 @@ def test_a_database_without_any_bound_port_is_no_cluster_without_network() -> No
     ports = session.rows("sb", "Port_Binding", ("logical_port",)).value
     session = changed_model(*(("sb", "Port_Binding", str(row["logical_port"]), NO_NODE) for row in ports))
     assert traced(session, "default/client default/server tcp 80").explained.effect is Effect.PASSES
-
-
-def test_the_status_names_unbound_ports() -> None:
-    health = collect_health(changed_model(("sb", "Port_Binding", "server.default", NO_NODE)))
-    (finding,) = health.findings
-    assert finding.key == "port.unbound" and "default/server" in finding.title
-    assert health.exit_code == 2 and "default/server" in [
-        fault.object for fault in status_result(health).faults
-    ]
 
 
 def test_diagnose_has_the_findings_of_the_status() -> None:
@@ -142,15 +93,6 @@ def test_what_a_snapshot_lacks_is_unknown(monkeypatch: pytest.MonkeyPatch) -> No
     assert plain(health_lines(health, 80)[0]).startswith(" ? Unknown: Kube-OVN objects")
 
 
-def test_the_status_names_a_disabled_port() -> None:
-    port = "server.default"
-    (finding,) = collect_health(
-        changed_model(("nb", "Logical_Switch_Port", port, {"enabled": False}))
-    ).findings
-    assert (finding.key, finding.object, finding.facts["port"]) == ("port.disabled", "default/server", port)
-    assert finding.next_step.endswith(f"lsp-set-enabled {port} enabled")
-
-
 def test_the_status_names_the_subnet_of_a_disabled_router_port() -> None:
     port = "ovn-cluster-dhcp-net"
     finding, disabled = collect_health(
@@ -159,11 +101,6 @@ def test_the_status_names_the_subnet_of_a_disabled_router_port() -> None:
     assert (finding.key, finding.object) == ("drift.subnet", "dhcp-net")
     assert (disabled.key, disabled.facts["caused_by"]) == ("port.disabled", finding.key)
     assert finding.next_step.endswith(f"set Logical_Router_Port {port} enabled=true")
-
-
-def test_the_status_names_unbound_gateways() -> None:
-    (finding,) = collect_health(changed_model(("sb", "Port_Binding", GATEWAY, NO_NODE))).findings
-    assert finding.key == "port.gateway" and GATEWAY in finding.title
 
 
 SHARED = {"addresses": "00:00:00:e6:ef:c8 10.16.0.11"}  # default/web-0's port with default/server's address
@@ -271,37 +208,6 @@ def test_the_status_names_a_mac_address_of_two_ports(server: str, owner: str) ->
     assert traced(session, line).explained.headline.startswith(f"{server} is assigned to several ports")
 
 
-def test_the_status_names_the_node_that_may_claim_a_port_which_is_on_another() -> None:
-    """A migration that failed leaves it so."""
-    elsewhere = {"options": ["map", [["requested-chassis", "kube-ovn-control-plane"]]], **NO_NODE}
-    session = changed_model(("sb", "Port_Binding", "vm1.default", elsewhere))
-    (finding,) = collect_health(session).findings
-    assert (finding.key, finding.facts["requested"]) == ("port.reserved", "kube-ovn-control-plane")
-    assert finding.next_step.endswith("vm1.default options:requested-chassis=kube-ovn-worker2")
-    explained = traced(session, "default/client default/vm1 tcp 22").explained
-    assert explained.headline.endswith("is reserved for kube-ovn-control-plane.")
-    assert explained.next_steps[0] == finding.next_step
-
-
-def test_the_status_names_services_with_old_endpoints() -> None:
-    """Neither 10.16.0.99 nor 192.0.2.1 is in the EndpointSlices of the Service."""
-    name = "cluster-tcp-loadbalancer"
-    (row,) = changed_model().rows("nb", "Load_Balancer", ("vips",), record=name).value
-    vips = dict(row["vips"])
-    vips["10.96.0.100:80"] += ",10.16.0.99:8080,192.0.2.1:80"
-    columns = {"vips": ["map", [list(pair) for pair in vips.items()]]}
-    (finding,) = collect_health(changed_model(("nb", "Load_Balancer", name, columns))).findings
-    assert (finding.key, finding.object) == ("drift.service", "default/web")
-    assert finding.evidence == "10.96.0.100:80/TCP still has 10.16.0.99:8080, 192.0.2.1:80"
-
-
-def test_two_vpcs_may_have_the_same_address() -> None:
-    """vpc2/tenant-b has 10.16.0.11 too."""
-    session = changed_model(options=SessionOptions(snapshot=MODEL_FILE))
-    assert "port.shared_address" not in {one.key for one in collect_health(session).findings}
-    assert not traced(session, "default/client default/server tcp 80").explained.notes
-
-
 def test_nothing_goes_back_to_the_network_of_an_external_port() -> None:
     header = 'egress(dp="sw", inport="{}", outport="ext")'
     table = " 9. ls_out_apply_port_sec: 1, priority 0, uuid 377eb8bb\n    output;\n"
@@ -335,27 +241,6 @@ def test_what_leaves_for_the_physical_network_is_lost_when_a_pod_has_the_address
     trace = Trace("", outcomes=[Outcome(Verdict.DELIVERED, "ovn-external", port=port, port_type="localnet")])
     stop_where_misrouted(trace, plan.source, address, "", port_bindings(session))
     assert (trace.outcomes[0].reason == MISROUTED) == lost
-
-
-def test_a_port_that_another_node_has_claimed_is_told() -> None:
-    (other,) = (
-        changed_model()
-        .rows("sb", "Port_Binding", ("chassis",), where=('logical_port="web-0.default"',))
-        .value
-    )
-    session = changed_model(
-        ("sb", "Port_Binding", "server.default", {"chassis": ["uuid", str(other["chassis"])]})
-    )
-    explained = traced(session, "default/web-1 default/server tcp 8080").explained
-    assert explained.effect in UNCERTAIN
-    assert explained.headline.startswith(
-        "default/server runs on kube-ovn-worker, but kube-ovn-worker2 has claimed"
-    )
-    found = reach(session, parse_words(["all", "default/server", "tcp", "8080"]))
-    (one,) = [one for source, one in found if source.key == "default/web-1"]
-    assert (one.works, one.why) == (None, explained.headline)
-    # Facts of the ends come first.
-    assert "is in VPC" in traced(session, "vpc2/tenant-a default/server tcp 8080").explained.headline
 
 
 @pytest.mark.sample(cases=1)

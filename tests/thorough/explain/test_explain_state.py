@@ -11,7 +11,6 @@ from hypothesis import strategies as st
 from ko_tui.backend.commands.explain.text import explain_text
 from ko_tui.ovn.explain.outputs.explain import EXPLAINERS, explain_state
 from ko_tui.ovn.explain.outputs.model import ExplainedState
-from ko_tui.texts.i18n import set_language
 from tests.support.folders import FIXTURES
 
 STATES = FIXTURES / "states"
@@ -55,14 +54,6 @@ def test_a_policy_of_another_network_has_no_use_in_kube_ovn() -> None:
         explain_text(flow.format(match)).sections[0] for match in ('inport == "x"', "ip4.dst == 10.0.0.0/8")
     ]
     assert [bool(each.content[0].use) for each in told] == [False, True]
-
-
-def test_chinese_has_every_phrase() -> None:
-    set_language("zh")
-    for file in sorted(STATES.glob("*.txt")):
-        state = explain_state(file.read_text())
-        assert state is not None
-        assert all(not line.isascii() or "->" in line for line in (state.summary, *state.problems)), state
 
 
 SIGNS = [

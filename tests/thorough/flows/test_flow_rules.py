@@ -22,7 +22,6 @@ from ko_tui.backend.model.flows.openflow import dump_flows
 from ko_tui.backend.model.flows.openflow_tables import openflow_tables
 from ko_tui.backend.model.flows.pipeline import (
     Pipelines,
-    RuleTable,
     TracedFlows,
     build_pipelines,
     cached_endpoints,
@@ -32,7 +31,7 @@ from ko_tui.ovn.explain.flow_effect import flow_as_stage
 from ko_tui.ovn.explain.match import MatchContext
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.openflow.fields import OpenFlowContext, assigned_values, whole_actions
-from ko_tui.ovn.explain.rules import Twins, merge_twins
+from ko_tui.ovn.explain.rules import merge_twins
 from ko_tui.ovn.output.dump_flows import Traffic, rates
 from ko_tui.ovn.output.lflow_list import Flow, FlowStore, StageFlows, parse_flows
 from ko_tui.ovn.versions import DEFAULT
@@ -44,7 +43,6 @@ from ko_tui.render.lines import plain
 from ko_tui.screens.flows.loaded_flows import load_flows
 from ko_tui.screens.flows.logical_filter import FlowSearch, flow_test
 from tests.support.folders import FIXTURES
-from tests.support.saved import open_model
 from tests.support.stored_flows import stored_flows
 
 SNAPSHOTS = [Path(demo_path()), *sorted(FIXTURES.rglob("*.kosnap"))]
@@ -52,19 +50,10 @@ WIDTHS = (52, 77)  # cells of a row in a terminal of 80 columns: beside the tabl
 
 
 @pytest.fixture(scope="module")
-def model() -> Cluster:
-    return open_model()
-
-
-@pytest.fixture(scope="module")
 def switch(model: Cluster) -> Pipelines:
     return build_pipelines(
         logical_flows(model, "ovn-default").value.stages("ovn-default"), cached_endpoints(model)
     )
-
-
-def table_of(pipelines: Pipelines, stage: str) -> RuleTable[Twins]:
-    return next(table for table in pipelines.tables if table.stage == stage)
 
 
 def line(match: str, actions: str, priority: int = 3001) -> bytes:

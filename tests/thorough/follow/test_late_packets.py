@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import closing
+from collections.abc import Mapping, Sequence
 from math import inf
 from random import Random
 from types import SimpleNamespace
@@ -21,7 +20,6 @@ from ko_tui.backend.commands.follow.model import Gap, ObservedPacket, PathCaptur
 from ko_tui.backend.commands.follow.nodes import Tap
 from ko_tui.backend.model.checks import CheckResult
 from tests.support.followed_paths import CLIENT, SERVER, Node, way
-from tests.support.saved import open_model
 
 # The places that a request and then its reply pass: node, interface, and the far end of the tunnel.
 REQUEST = [("a", "c", ""), ("a", "eth0", "b"), ("b", "eth0", "b"), ("b", "w", "")]
@@ -42,15 +40,9 @@ ROUND_END = 5.4  # seconds
 Place = tuple[str, str, str]
 
 
-@pytest.fixture(scope="module")
-def session() -> Iterator[Cluster]:
-    with closing(open_model()) as opened:
-        yield opened
-
-
 @pytest.fixture
-def path(session: Cluster) -> PathCapture:
-    return way(session, "default/client default/web-0 udp 53", CLIENT, SERVER)
+def path(model: Cluster) -> PathCapture:
+    return way(model, "default/client default/web-0 udp 53", CLIENT, SERVER)
 
 
 def traffic(path: PathCapture, step: int = 0, since: float = inf, until: float = inf) -> list[ObservedPacket]:
@@ -179,8 +171,8 @@ def answer(path: PathCapture) -> Place | str:
     return gap.direction, path.points[gap.point].kind, path.points[gap.point].node
 
 
-def new_path(session: Cluster, service: str, *, family: int = 4) -> PathCapture:
-    path = way(session, f"default/client default/web-0 {service}", CLIENT, SERVER)
+def new_path(model: Cluster, service: str, *, family: int = 4) -> PathCapture:
+    path = way(model, f"default/client default/web-0 {service}", CLIENT, SERVER)
     if family == 6:  # the saved cluster has only IPv4
         leg = path.result.leg
         packet = replace(leg.plan.packet, ip_src="fd00:10:16::5", ip_dst="fd00:10:16::9")
@@ -225,24 +217,24 @@ def test_later_datagrams_with_the_same_id_do_not_hide_a_loss(
     assert answer(run_round(path, packets)) == expected
 
 
-def test_ipv6_datagrams_lost_within_a_node_are_not_blamed_on_the_tunnel_after_it(session: Cluster) -> None:
+def test_ipv6_datagrams_lost_within_a_node_are_not_blamed_on_the_tunnel_after_it(model: Cluster) -> None:
     """Equal IPv6 datagrams have one hash for each direction. The far node is late, and its capture stops first."""
     ids = (0x5A17C3E9, 0x91B2044D)
     wrong = []
     for leg, near, far in [(("request", "pod", "a"), "a", "b"), (("reply", "pod", "b"), "b", "a")]:
         for rate, share, seed in [(20, 0.4, 2), (20, 0.4, 3), (50, 0.5, 1), (50, 0.5, 2)]:
-            path = new_path(session, "udp 53", family=6)
+            path = new_path(model, "udp 53", family=6)
             packets = lossy_traffic(path, leg, rate=rate, share=share, late={far: 0.45}, seed=seed, ids=ids)
             wrong += wrong_answers(leg, [answer(run_round(path, packets, {near: 0.3}))])
     assert not wrong
 
 
-def test_lost_replies_with_one_id_are_not_green_if_the_requests_have_their_own(session: Cluster) -> None:
+def test_lost_replies_with_one_id_are_not_green_if_the_requests_have_their_own(model: Cluster) -> None:
     """Only the server sends ID 0, and its node reports late."""
     wrong = []
     for leg in [("reply", "tunnel", "b"), ("reply", "tunnel", "a")]:
         for seconds, stops in [(0.3, {}), (0.6, {"a": 0.4})]:
-            path = new_path(session, "udp 53")
+            path = new_path(model, "udp 53")
             packets = lossy_traffic(
                 path, leg, rate=30, share=0.25, late={"b": seconds}, seed=2, ids=(None, 0)
             )
@@ -250,19 +242,19 @@ def test_lost_replies_with_one_id_are_not_green_if_the_requests_have_their_own(s
     assert not wrong
 
 
-def test_lost_sctp_packets_with_one_id_are_not_green(session: Cluster) -> None:
+def test_lost_sctp_packets_with_one_id_are_not_green(model: Cluster) -> None:
     """SCTP packets have no sequence number in their ID either, so they too are matched by their order."""
     wrong = []
     for leg in [("request", "tunnel", "a"), ("reply", "tunnel", "b")]:
         for late in [{}, {"a": 0.3}]:
-            path = new_path(session, "sctp 3868")
+            path = new_path(model, "sctp 3868")
             packets = lossy_traffic(path, leg, rate=30, share=0.25, late=late, seed=1)
             wrong += wrong_answers(leg, [answer(run_round(path, packets))])
     assert not wrong
 
 
-def test_datagrams_with_one_id_that_a_service_spreads_are_not_lost(session: Cluster) -> None:
-    path = replace(way(session, "default/client 10.96.0.10 udp 53", CLIENT, SERVER), endpoint="10.16.0.12:53")
+def test_datagrams_with_one_id_that_a_service_spreads_are_not_lost(model: Cluster) -> None:
+    path = replace(way(model, "default/client 10.96.0.10 udp 53", CLIENT, SERVER), endpoint="10.16.0.12:53")
     service = path.packet.ip_dst
     packets = []
     for number, packet in enumerate(traffic(path)):

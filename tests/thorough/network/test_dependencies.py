@@ -154,11 +154,6 @@ def test_a_trace_has_the_vlan_and_its_recent_change(
     assert ("path.changed" in found and "Vlan vlan100" in found["path.changed"].title) == is_listed
 
 
-def test_a_trace_names_the_field_behind_a_policy_route(cluster: ChangedCluster) -> None:
-    setting = trace(cluster, "default/web-0 8.8.8.8 tcp 443")["path.setting"]
-    assert "spec.policyRoutes[1] of Vpc ovn-cluster" in setting.title
-
-
 @pytest.mark.parametrize("is_rolled_back", [False, True])
 def test_a_version_mismatch_counts_from_its_first_line_until_it_ends(
     cluster: ChangedCluster, is_rolled_back: bool

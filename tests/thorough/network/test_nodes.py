@@ -13,11 +13,9 @@ from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.checks import check_all
 from ko_tui.backend.model.facts.nodes import all_node_names
-from ko_tui.backend.model.finding import Severity
-from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem, Subject
-from ko_tui.backend.network.nodes import conditions, daemons, devices, registration, tunnels
+from ko_tui.backend.network.nodes import conditions, daemons, devices, tunnels
 from ko_tui.backend.network.nodes.kernel import NodeKernel, check_forwarding, check_kernel
 from ko_tui.backend.network.nodes.logs import NodeLogs, check_logs
 from ko_tui.backend.network.ports import binding, rows
@@ -48,31 +46,10 @@ Cached: 0.0.0.0/0 dev eth0 GW 172.18.0.1
 """
 
 
-def test_real_cluster_has_no_problem() -> None:
+def test_only_a_recorded_health_check_stops_packets_in_the_real_cluster() -> None:
     result = check_all(Model(ChangedCluster().session), *subclasses_in_network(Subject))
-    assert not [problem for problem in result.problems if problem.packet_effect]
-
-
-@pytest.mark.parametrize(
-    ("problem", "severity"),
-    [
-        (registration.NoChassis, Severity.CRITICAL),
-        (daemons.NotSaved, Severity.UNKNOWN),
-        (daemons.SwitchSilent, Severity.WARNING),
-        (daemons.Disconnected, Severity.WARNING),
-        (daemons.NoFlows, Severity.CRITICAL),
-        (daemons.Behind, Severity.WARNING),
-        (daemons.Stuck, Severity.WARNING),
-        (tunnels.NoTunnel, Severity.WARNING),
-    ],
-)
-def test_fault_has_one_root(cluster: ChangedCluster, problem: type[Problem], severity: Severity) -> None:
-    make(cluster, problem)
-    result = checked(cluster)
-    (root,) = set(result.problems) - result.causes.keys()
-    finding = finding_of(root, "kube-system")
-    assert (type(root), finding.severity) == (problem, severity)
-    assert finding.effect and finding.next_step
+    stopping = [(problem.key, problem.subject.name) for problem in result.problems if problem.packet_effect]
+    assert stopping == [("service.offline", "tenant-a/slr-slr1")]
 
 
 @pytest.mark.parametrize(

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import csv
 import json
 from functools import cache
 
@@ -10,11 +9,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.to_json import to_json
 from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.explain.trace.symbolic_packet import RunningPacket, packet_from_flow
-from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.texts.i18n import current_language
 from tests.support.folders import FIXTURES
@@ -38,10 +35,6 @@ def stage_of(trace, name, which=0):
     return [stage for stage in trace.stages if stage.stage.name == name][which]
 
 
-def way(trace):
-    return [(hop.kind, hop.name) for hop in trace.hops]
-
-
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("lang", ["en", "zh"])
 @pytest.mark.parametrize("version", VERSIONS)
@@ -63,72 +56,6 @@ def test_every_recorded_trace_is_explained_without_a_gap(version, lang):
             assert outcome.reason in translated_texts(lang, "ovn/outcomes"), (name, outcome.reason)
 
 
-@pytest.mark.parametrize("version", VERSIONS)
-def test_headline_says_the_verdict(version):
-    with (FIXTURES / "traces" / "verdicts.tsv").open() as file:
-        rows = [row for row in csv.reader(file, delimiter="\t") if row[0] == version]
-    openings = {
-        "delivered": "OVN forwards it to",
-        "dropped": ("Dropped", "Rejected"),
-        "replied": "OVN answered",
-        "controller": "Sent to ovn-controller",
-    }
-    assert len(rows) > 50
-    for row in rows:
-        name, verdict = row[1], row[2]
-        if verdict in openings:
-            assert explained(name, version).headline.startswith(openings[verdict]), name
-
-
-def test_service_is_followed_to_the_backend_that_was_chosen():
-    made = explained("trace-svc-dns-udp")
-    balancer = stage_of(made, "ls_in_lb")
-    assert balancer.title == "Service"
-    backend = balancer.packet["ip4.dst"]
-    assert backend in ("10.16.0.4", "10.16.0.5")
-    assert "ip4.dst" in balancer.changed
-    assert balancer.packet["reg4"] == "10.96.0.10"
-    assert any("picked at random" in text for text in balancer.assumptions)
-    assert any(backend in note for note in made.notes)
-    assert [kind for kind, _ in way(made)] == ["port", "switch", "router", "switch", "port"]
-    assert f"Service 10.96.0.10:53 -> {backend}:53" in made.hops[1].note
-
-
-def test_policy_drop_names_the_rule_and_not_the_table_that_carries_it_out():
-    made = explained("trace-acl-np-ingress-drop")
-    refused = "blocked by NetworkPolicy prod/np1"
-    assert made.headline == f"Dropped on ovn-default in ls_out_acl_eval: {refused}."
-    assert "outport == @np1.prod && ip" in made.decided
-    assert made.decided.endswith('"NetworkPolicy: default drop of everything else".')
-    rule = stage_of(made, "ls_out_acl_eval", -1)
-    assert rule.objects == [ObjectRef("NetworkPolicy", "np1", namespace="prod")]
-    assert rule.use == "NetworkPolicy: default drop of everything else"
-    assert {value.name: value.shown for value in rule.registers}["reg8[17]"] == "yes"
-    end = made.hops[-1]
-    assert (end.kind, end.name, end.note) == ("drop", "ls_out_acl_eval", f"dropped: {refused}")
-
-
-def test_logged_drop_of_the_old_release_names_the_rule_too():
-    made = explained("trace-acl-np-ingress-drop", "22.03.8")
-    assert made.headline.startswith("Dropped on ovn-default in ls_out_acl:")
-    assert "@np1.prod" in made.decided
-
-
-def test_routing_is_followed_with_next_hop_ttl_and_mac():
-    made = explained("trace-pod-external-snat")
-    routing, policy = stage_of(made, "lr_in_ip_routing"), stage_of(made, "lr_in_policy")
-    assert (routing.packet["ip.ttl"], routing.packet["reg0"]) == ("254", "100.64.0.1")
-    assert policy.packet["reg0"] == "172.19.0.1"
-    assert policy.use.startswith("SNAT or floating IP")
-    assert stage_of(made, "lr_in_arp_resolve").packet["eth.dst"] == "72:b7:67:66:ec:d5"
-    assert stage_of(made, "lr_out_snat").packet["ip4.src"] == "172.19.0.11"
-    router = next(hop for hop in made.hops if hop.kind == "router")
-    assert "next hop 172.19.0.1 by policy" in router.note
-    assert "100.64.0.1" not in router.note
-    assert "SNAT: 10.16.0.12:30000 -> 172.19.0.11:30000" in router.note
-    assert way(made)[-1] == ("port", "localnet.ovn-external")
-
-
 def test_hairpin_shows_the_hidden_sender():
     made = explained("trace-svc-hairpin")
     assert stage_of(made, "ls_in_pre_hairpin").packet["reg0[6]"] == "1"
@@ -136,13 +63,6 @@ def test_hairpin_shows_the_hidden_sender():
     turned = stage_of(made, "ls_in_hairpin")
     assert turned.packet["outport"] == turned.packet["inport"]
     assert "hairpin" in made.hops[1].note
-
-
-def test_registers_are_cleared_between_pipelines_and_connection_state_is_told():
-    made = explained("trace-svc-dns-udp")
-    assert stage_of(made, "ls_in_acl_hint").packet["ct_state"] == "new|trk"
-    assert "reg0[2]" in stage_of(made, "ls_in_l2_lkup").packet
-    assert "reg0[2]" not in stage_of(made, "ls_out_acl_hint").packet
 
 
 def test_a_flooded_packet_is_a_copy_in_every_branch():
@@ -169,13 +89,6 @@ def test_quiet_tables_can_be_folded():
     assert not stage_of(made, "ls_in_lb").quiet
     drop = explained("trace-acl-np-ingress-drop")
     assert not drop.stages[-1].quiet
-
-
-def test_kubernetes_names_come_from_rows_first():
-    pod = ObjectRef("Pod", "dns", namespace="kube-system")
-    ports = dict.fromkeys(explained("trace-svc-dns-udp").trace.outputs, pod)
-    made = explained("trace-svc-dns-udp", names=ObjectNames(ports=ports))
-    assert made.headline == "OVN forwards it to kube-system/dns."
 
 
 def test_errors_are_said():

@@ -119,11 +119,6 @@ def test_the_hot_come_first() -> None:
     assert [(r.flow.match, r.per_second) for r in found] == [("b", 10.0), ("a", 0.0), ("c", None)]
 
 
-def test_traces_lose_nothing() -> None:
-    for row in traces():
-        assert holds_lookups(parse(row["stdout"]), row["stdout"]), row["id"]
-
-
 @pytest.mark.parametrize(
     ("name", "verdict"),
     [
@@ -297,13 +292,6 @@ def test_every_recorded_action_has_words(version: str) -> None:
 )
 def test_actions_in_words(actions: str, said: str) -> None:
     assert list(describe_actions(actions, OpenFlowContext())) == [said]
-
-
-def test_a_dump_of_a_bridge_without_openflow() -> None:
-    flow = parse_line(
-        "table_id=8, duration=28s, n_packets=3, n_bytes=9, priority=50,metadata=0x3,actions=drop"
-    )
-    assert (flow.table, flow.packets, flow.priority, flow.match) == (8, 3, 50, "metadata=0x3")
 
 
 def test_a_rule_is_not_explained_as_a_table_of_ovn_controller() -> None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import lzma
-from functools import cache
 
 import pytest
 from hypothesis import given
@@ -15,15 +14,9 @@ from ko_tui.ovn.output.trace_model import Block, TraceLine
 from ko_tui.ovn.verdict import Verdict
 from tests.support.folders import FIXTURES
 from tests.support.rendered import holds_lines
+from tests.unit.explain_fixtures import VERSIONS, traces
 
 FOLDER = FIXTURES / "traces"
-VERSIONS = ("22.03.8", "25.03.3")
-
-
-@cache
-def traces(version: str) -> dict[str, str]:
-    with lzma.open(FOLDER / f"{version}.jsonl.xz", "rt") as lines:
-        return {(row := json.loads(line))["id"]: row["stdout"] for line in lines}
 
 
 VERDICTS = [line.split("\t") for line in (FOLDER / "verdicts.tsv").read_text().splitlines()]
@@ -54,21 +47,6 @@ def test_verdicts(version: str, name: str, verdict: str, reason: str, port: str)
     assert ((first.port or "-") if first else "-") == port
 
 
-def test_a_stage_has_all_its_parts() -> None:
-    trace = parse(traces("25.03.3")["trace-svc-dns-udp"])
-    block, stage = next(trace.stages())
-    assert block is not None
-    assert (block.kind, block.datapath, block.inport) == (
-        "ingress",
-        "ovn-default",
-        "client-7c6f9d5b8-k2m4n.default",
-    )
-    assert (stage.table, stage.name, stage.source) == (0, "ls_in_check_port_sec", "northd.c:9497")
-    assert (stage.match, stage.priority, stage.uuid) == ("1", 50, "991d4c03")
-    assert stage.actions == ["reg0[15] = check_in_port_sec();", "next;"]
-    assert trace.flow.startswith("udp,reg14=0x8")
-
-
 def test_flooding_is_a_tree_of_forks() -> None:
     trace = parse(traces("25.03.3")["trace-broadcast-ip"])
     floods = [n for n in trace.walk() if isinstance(n, Block) and n.kind == "multicast"]
@@ -77,13 +55,6 @@ def test_flooding_is_a_tree_of_forks() -> None:
     assert len(children) > 5
     assert all(child.indent > floods[0].indent for child in children)
     assert len([o for o in trace.outcomes if o.verdict is Verdict.DELIVERED]) == len(set(trace.outputs))
-
-
-def test_an_error_is_no_trace() -> None:
-    trace = parse('unknown datapath "nosuch"\n')
-    assert trace.verdict is Verdict.UNKNOWN
-    assert trace.errors == ['unknown datapath "nosuch"']
-    assert parse("").verdict is Verdict.UNKNOWN
 
 
 @pytest.mark.parametrize("version", VERSIONS)

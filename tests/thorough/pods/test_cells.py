@@ -23,10 +23,7 @@ from ko_tui.backend.paths.trace.next_hop import ProbeNotAllowedError
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.screens.pods.groups import MAX_PEEKED, Outline, make_groups
 from tests.integration.screens.conftest import open_demo
-from tests.support.model_session import model
 from tests.support.saved import open_model
-
-__all__ = ["model"]
 
 
 def surveyed(cluster: Cluster, *keys: str) -> PodSurvey:

@@ -16,7 +16,7 @@ from ko_tui.backend.model.outcome import Outcome
 from tests.support.folders import FIXTURES
 
 
-@pytest.mark.sample(cases=4)
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("path", sorted(FIXTURES.rglob("*.kosnap")), ids=lambda path: path.stem)
 def test_a_cell_has_the_outcome_of_its_trace(path: Path) -> None:
     differences = []

@@ -23,11 +23,7 @@ from ko_tui.backend.network.ports.subject import Port
 from ko_tui.render.endpoint import state_piece
 from ko_tui.render.status.observations import StatusObservations
 from ko_tui.render.status.problems import assess
-from tests.support.model_session import model
-from tests.support.pod_states import read_states
 from tests.support.saved import open_model
-
-__all__ = ["model"]
 
 
 def state_of_client(model: Cluster, checks: EndpointChecks) -> Finding | None:
@@ -93,8 +89,3 @@ def test_a_node_that_a_snapshot_lacks_is_not_recorded(model: Cluster) -> None:
     lacking = UnreadError("not in the file", source=OPEN_VSWITCH, node="kube-ovn-worker")
     state = state_of_client(model, EndpointChecks(CheckResult(unread={None: [lacking]}), is_saved=True))
     assert state and state.key == "network.unrecorded"
-
-
-@pytest.mark.parametrize("key", ["prod/api-6b9f7", "default/web-0", "vpc2/tenant-b", "default/client"])
-def test_one_endpoint_has_the_state_that_it_has_among_all(model: Cluster, key: str) -> None:
-    assert read_states(model, only={key})[key] == read_states(model)[key]

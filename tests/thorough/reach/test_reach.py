@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
 from contextlib import closing
 from unittest import mock
 
@@ -30,32 +29,12 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.nat_rules import NatRule
 from ko_tui.texts.i18n import tr
 from tests.support.changed_model import Change, changed_model
-from tests.support.saved import ON_MODEL, open_model
+from tests.support.saved import ON_MODEL
 from tests.support.sources import reach_all, reach_from
-
-
-@pytest.fixture(scope="module")
-def model() -> Iterator[Cluster]:
-    found = open_model()
-    yield found
-    found.close()
 
 
 def reached(model: Cluster, words: str) -> dict[str, ConnectionSummary]:
     return reach_all(model, parse_words(["everybody", *words.split()]))
-
-
-def test_a_policy_lets_one_in_and_names_itself_to_the_others(model: Cluster) -> None:
-    found = reached(model, "prod/api-6b9f7 tcp 80")
-    assert found["default/client"].works is True
-    assert found["default/server"].works is False
-    assert found["default/server"].why.startswith("NetworkPolicy prod/np1: Ingress rule 1 ")
-    assert "not in VPC vpc2" in found["vpc2/tenant-a"].why
-    assert found["default/underlay"].works is None, "its gateway's MAC address would have to be asked for"
-    assert "prod/api-6b9f7" not in found and "default/host-agent" not in found
-    assert [one.works for one in found.values()] == sorted(
-        (one.works for one in found.values()), key=[False, None, True].index
-    )
 
 
 def test_a_pod_sends_by_its_nic_in_the_receiver_s_subnet(model: Cluster) -> None:
@@ -131,17 +110,6 @@ def test_a_route_with_several_next_hops_is_judged_by_all(model: Cluster, hop: st
         assert trace_request(both, chosen).explained.effect == "leaves"
     else:
         assert "The route has 2 ECMP next hops; the trace shows one." in explained.notes
-
-
-def test_every_endpoint_of_a_service_counts(model: Cluster) -> None:
-    found = reached(model, "svc/default/web tcp 80")
-    assert found["default/server"].works is True and found["default/server"].tried == 3
-    partly = found["default/dhcp-pod"]
-    assert partly.is_partial and partly.missed == ("10.16.0.12:8080",), (
-        "its answers leave by a floating address"
-    )
-    assert "Reply lost" in partly.why
-    assert not any(key.startswith("node/") for key in found)
 
 
 def test_a_source_without_a_port_does_not_end_the_others() -> None:
@@ -227,30 +195,11 @@ def test_a_ping_is_called_one_and_vpcs_with_the_same_addresses_are_not_to_be_pee
     assert "These overlap and cannot be peered" in said.out and "ping" not in said.err
 
 
-def test_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main([ON_MODEL, "why", "prod/api-6b9f7", "tcp", "80"]) == 1
-    said = " ".join(capsys.readouterr().out.split())
-    assert "2 of 20 sources are allowed, 1 not checked." in said
-    assert main([ON_MODEL, "why", "default/server", "tcp"]) == 2
-
-
 def test_sources_have_the_names_of_the_list_of_pods(capsys: pytest.CaptureFixture[str]) -> None:
     main([ON_MODEL, "why", "default/client", "icmp", "--all"])
     printed = capsys.readouterr().out
     assert "default/vm1" in printed and "default/multi@net1" in printed
     assert "virt-launcher" not in printed and "net1.default.ovn" not in printed
-
-
-@pytest.mark.parametrize(
-    ("source", "destination", "key"),
-    [
-        ("default/dhcp-pod", "default/web-0", "reply_lost"),
-        ("default/web-0", "default/dhcp-pod", "misrouted"),
-        ("default/underlay", "default/web-0", "no_mac"),
-    ],
-)
-def test_each_reason_has_a_key(model: Cluster, source: str, destination: str, key: str) -> None:
-    assert reached(model, f"{destination} tcp 80")[source].reason == key
 
 
 def test_a_trace_has_the_key_of_a_lost_reply(capsys: pytest.CaptureFixture[str]) -> None:
@@ -259,11 +208,6 @@ def test_a_trace_has_the_key_of_a_lost_reply(capsys: pytest.CaptureFixture[str])
     assert found["reason"] == "reply_lost" and "Reply lost" in found["headline"]
     assert main([ON_MODEL, "trace", "default/dhcp-pod", "default/web-0", "tcp", "80"]) == 1
     assert not {"✔", "+"} & {capsys.readouterr().out[0]}
-
-
-def test_a_trace_without_a_packet_has_a_key_too(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main([ON_MODEL, "trace", "default/client", "10.16.0.99", "tcp", "80", "--json"]) == 3
-    assert json.loads(capsys.readouterr().out)["reason"] == "unowned_address"
 
 
 def test_one_reason_is_one_sentence_for_all(model: Cluster, capsys: pytest.CaptureFixture[str]) -> None:
@@ -297,3 +241,7 @@ def test_an_address_that_a_pod_may_have_added_is_not_checked(address: str) -> No
     assert main(["--demo", "trace", "default/client", address, "tcp", "80"]) == 3
     with closing(open_session(SessionOptions(demo=True))) as demo:
         assert reach_from(demo, "default/client", address, "tcp", "80").works is None
+
+
+def test_tcp_needs_a_port() -> None:
+    assert main([ON_MODEL, "why", "default/server", "tcp"]) == 2

@@ -40,10 +40,10 @@ from tests.support.recordings import FOLDER, RELEASES, load_recordings
 from tests.support.redaction import PLANTED, all_text, leaks, redact, translated, verdicts
 from tests.support.replay.states import SettledState, settled_states
 from tests.support.saved import uncached
-from tests.unit.outputs.commands import TEXT_ONLY, WITH_JSON
+from tests.unit.outputs.commands import TEXT_ONLY, WIDE, WITH_JSON
 
 SNAPSHOTS = sorted(FOLDER.parent.rglob("*.kosnap"))
-LINES = {name: f"{line} --json" for name, line in WITH_JSON.items()} | TEXT_ONLY
+LINES = {name: f"{line} --json" for name, line in WITH_JSON.items()} | TEXT_ONLY | WIDE
 
 
 class Planter:

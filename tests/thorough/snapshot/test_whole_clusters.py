@@ -40,6 +40,7 @@ def saved() -> Iterator[Callable[[Path], Cluster]]:
         )
 
 
+@pytest.mark.sample(cases=50)
 @pytest.mark.parametrize("name", [name for name in CASES if CASES[name][1].outcome != "refused"][::5])
 def test_the_hops_are_the_recorded_ones(
     saved: Callable[[Path], Cluster], name: str, snapshot: SnapshotAssertion

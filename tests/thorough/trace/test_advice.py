@@ -332,11 +332,3 @@ def test_without_endpoints_there_is_none(model: Cluster) -> None:
 def test_a_ping_of_a_service_names_its_own_ports(model: Cluster) -> None:
     explained = traced(model, "default/client svc/kube-system/kube-dns icmp").explained
     assert "Trace one of its ports: udp 53, tcp 53, tcp 9153." in explained.headline
-
-
-def test_a_load_balancer_that_rejects_is_no_acl() -> None:
-    text = ending(
-        "ingress", "net", "ls_in_lb", "ct.new && ip4.dst == 10.96.0.3 && tcp.dst == 80", 120, "reject { };"
-    )
-    assert "the load balancer has no active backend" in explain_trace(parse(text)).headline
-    assert "by an ACL" in explain_trace(parse(text.replace("ls_in_lb", "ls_in_acl"))).headline

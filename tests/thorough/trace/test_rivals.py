@@ -34,7 +34,6 @@ from ko_tui.render.lines import plain
 from ko_tui.render.trace.fork import fork_rows
 from ko_tui.render.trace.rivals import ShownRivals, why_not_lines
 from ko_tui.render.trace.watches import Watch
-from tests.support.saved import open_model
 
 BLOCKED = "server prod/api tcp 80"
 DNS = "client svc/kube-system/kube-dns udp 53"
@@ -188,12 +187,3 @@ def test_rivals_are_whole_and_the_others_are_counted(
     assert (
         listed <= sum(table.count for table in shown.tables) + 1 - more <= 2 * listed
     )  # an ACL has two flows
-
-
-def test_a_lookup_changes_no_address() -> None:
-    """``lookup_arp`` only looks whether the binding is known; ``get_arp`` writes the MAC address."""
-    model = open_model()
-    stages = trace_request(model, parse_line("default/server 10.16.0.1 arp-reply")).explained.stages
-    model.close()
-    (lookup,) = (step for step in stages if step.stage.name == "lr_in_lookup_neighbor")
-    assert "eth.dst" not in lookup.changed and not lookup.assumptions

@@ -70,6 +70,7 @@ def test_in_recorded_clusters(path: Path) -> None:
     assert set(results) - {None} == {""}
 
 
+@pytest.mark.sample(cases=30)
 @pytest.mark.parametrize("example", [example for example in all_examples() if example.connection], ids=str)
 def test_with_each_problem(example: Example) -> None:
     cluster = ChangedCluster(str(demo_path()))

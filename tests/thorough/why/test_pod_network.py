@@ -64,11 +64,6 @@ def test_every_nic_of_a_pod_is_checked() -> None:
     assert report.title.startswith("default/multi@net1.default.ovn has no network")
 
 
-def test_a_pod_of_another_namespace_is_suggested(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main([ON_MODEL, "why", "tenant-b", "-n", "default"]) == 2
-    assert "Did you mean vpc2/tenant-b?" in capsys.readouterr().err
-
-
 def test_a_pod_that_is_deleted_lacks_nothing() -> None:
     session = changed_model()
     ending = replace(find_endpoint(session, "default/client", "default"), phase="Terminating")
@@ -145,13 +140,6 @@ def test_the_way_out_has_a_remark_without_nat(nat_outgoing: bool) -> None:
     checks = Why("default/client").run(cluster.session).checks
     step = next(check for check in checks if check.facts.get("target") == "outside")
     assert (step.facts["outcome"], "physical network" in step.evidence) == ("allowed", not nat_outgoing)
-
-
-def test_the_steps_continue_with_the_failed_one(capsys: pytest.CaptureFixture[str]) -> None:
-    main(["--demo", "why", "vpc2/tenant-b", "--json"])
-    steps = json.loads(capsys.readouterr().out)["checks"]
-    rows = [(step["title"], step["facts"]["outcome"]) for step in steps if step["key"] == "pod.step"]
-    assert rows == [("Interface", "fails"), ("Port binding", None), ("Pod IP", None)]
 
 
 def test_a_crashing_controller_is_named_beside_another_cause() -> None:

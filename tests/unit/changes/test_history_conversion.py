@@ -100,10 +100,6 @@ def test_an_entry_without_data_cuts_the_log_back() -> None:
     assert known.transactions[-1].number == 11
 
 
-def test_a_history_that_ends_with_the_saved_database_is_verified(session: Cluster) -> None:
-    assert not read_database_log(session, "nb").unverified
-
-
 def test_the_log_of_another_database_is_refused(session: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     log = gzip.compress(recorded("converted"))
     monkeypatch.setattr(

@@ -15,12 +15,8 @@ from ko_tui.backend.access.source import UnknownNameError
 from ko_tui.backend.commands.pods.query import Pods
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.snapshot.query import SnapshotQuery
-from ko_tui.backend.commands.status.connections import PodConnections, TargetCheck
-from ko_tui.backend.commands.status.consequences import unverified_states
 from ko_tui.backend.commands.workloads import with_chosen_pods
 from ko_tui.backend.model.names.lookup import find_destination, find_subject
-from ko_tui.backend.model.outcome import Outcome
-from ko_tui.backend.paths.connection.summary import ConnectionSummary
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
@@ -58,13 +54,6 @@ def test_a_reply_gets_the_port_of_the_service() -> None:
     packet = packet_from_flow("tcp,nw_src=10.16.0.12,nw_dst=10.16.0.10,tp_src=8080,tp_dst=40000")
     apply_text(packet, "ct_lb_mark(ip4.src=10.96.0.100, tcp.src=80)")
     assert packet.endpoint("src") == "10.96.0.100:80"
-
-
-def test_a_path_that_ovn_does_not_decide_is_not_ok() -> None:
-    states = unverified_states(
-        PodConnections([TargetCheck("dns", {"a/b": ConnectionSummary(Outcome.NOT_CHECKED)})])
-    )
-    assert {pod: state.severity for pod, state in states.items()} == {"a/b": "info"}
 
 
 def test_a_port_name_names_a_pod_but_not_a_destination(demo: Cluster) -> None:

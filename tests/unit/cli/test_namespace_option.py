@@ -45,15 +45,6 @@ def test_n_qualifies_both_ends_of_a_trace(capsys: pytest.CaptureFixture[str]) ->
     assert "db-0.prod" in capsys.readouterr().out
 
 
-def test_pods_lists_one_namespace(capsys: pytest.CaptureFixture[str]) -> None:
-    rows = answer(capsys, "pods -n prod")[1]["pods"]
-    assert {row["namespace"] for row in rows} == {"prod"}
-
-
-def test_a_namespace_without_pods_is_not_healthy() -> None:
-    assert main([ON_MODEL, "pods", "-n", "nosuch"]) == 2
-
-
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("word", ["rbac", "drops"])
 def test_n_is_not_ignored_silently(capsys: pytest.CaptureFixture[str], word: str) -> None:

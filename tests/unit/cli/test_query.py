@@ -27,12 +27,10 @@ from ko_tui.backend.commands.query import (
     option,
     to_json,
 )
-from ko_tui.command_line.queries import QUERIES
-from ko_tui.command_line.query_loader import load_query, load_renderer
 from ko_tui.command_line.query_parser import ArgumentsError, CommandLineParser, QueryParser
 from ko_tui.errors import NotConfirmed, PolicyRefusal, UsageError
-from ko_tui.render.lines import Line, plain
-from ko_tui.screens.frame.prompt.inline_query import LineCollector, help_lines, run_inline
+from ko_tui.render.lines import Line
+from ko_tui.screens.frame.prompt.inline_query import LineCollector, run_inline
 from ko_tui.texts.i18n import Phrase
 from tests.support.saved import MODEL_FILE
 
@@ -118,14 +116,6 @@ def test_json_is_english_and_has_only_what_is_declared() -> None:
     assert result.exit_status == 3
 
 
-@pytest.mark.sample(cases=4)
-@pytest.mark.parametrize("name", QUERIES)
-def test_every_command_can_be_loaded(name: str) -> None:
-    command = QUERIES[name]
-    assert issubclass(load_query(command), Query)
-    assert not command.renderer or callable(load_renderer(command))
-
-
 @pytest.fixture
 def model() -> Iterator[Cluster]:
     with closing(open_session(SessionOptions(snapshot=MODEL_FILE, mode="allow-write"))) as cluster:
@@ -160,8 +150,3 @@ def test_a_mistake_on_the_screen_is_one_line(model: Cluster, line: str) -> None:
     with pytest.raises(UsageError) as raised:
         inline(line, model)
     assert "\n" not in raised.value.what
-
-
-@pytest.mark.parametrize(("lang", "start"), [("en", "usage: :why"), ("zh", "用法：:why")])
-def test_help_on_the_screen_is_translated(model: Cluster, lang: str, start: str) -> None:
-    assert plain(help_lines("why", 100)[0]).startswith(start)

@@ -6,7 +6,6 @@ import pytest
 
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.command_line.queries import QUERIES
-from ko_tui.texts.i18n import set_language, tr
 
 
 @pytest.mark.parametrize(
@@ -42,15 +41,3 @@ def test_every_command_is_recognized_in_a_sentence() -> None:
     for name in QUERIES:
         sentence = SessionOptions(demo=True).add_cluster_flags_to_advice(f"Run ko-tui {name}.")
         assert sentence == f"Run ko-tui --demo {name}."
-
-
-def test_a_phrase_stays_translatable() -> None:
-    """Status shows its next steps in Chinese too."""
-    said = tr("See kubectl describe and the events in {namespace}.", namespace="kube-system")
-    aimed = SessionOptions(context="prod").add_cluster_flags_to_advice(said)
-    assert aimed == "See kubectl --context prod describe and the events in kube-system."
-    set_language("zh")
-    try:
-        assert tr(aimed) == "见 kubectl --context prod describe 和 kube-system 中的事件。"
-    finally:
-        set_language("en")

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.access.kinds.containers import ContainerState
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KINDS
-from ko_tui.backend.access.kinds.services import Service, ServicePort
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.model.model import Model
@@ -50,23 +48,6 @@ def test_every_field_is_in_the_crds() -> None:
 )
 def test_pod_readiness(status: dict[str, object], deleted: str | None, ready: bool) -> None:
     assert Pod(KubeObject(Metadata(deletion_timestamp=deleted), status=status)).is_ready is ready
-
-
-def test_container_status() -> None:
-    entry = {
-        "restartCount": 3,
-        "state": {"waiting": {"reason": "CrashLoopBackOff"}},
-        "lastState": {"terminated": {"reason": "OOMKilled", "exitCode": 137}},
-    }
-    (status,) = Pod(KubeObject(status={"containerStatuses": [entry]})).container_statuses
-    assert (status.state, status.reason, status.restarts) == ("waiting", "CrashLoopBackOff", 3)
-    assert status.last_exit == ContainerState("OOMKilled", 137)
-
-
-def test_headless_service() -> None:
-    service = Service(KubeObject(spec={"clusterIP": "None", "ports": [{"port": 80, "targetPort": "http"}]}))
-    assert service.cluster_ips == []
-    assert service.ports == [ServicePort("", 80, "TCP", "http", 0)]
 
 
 def test_subnet() -> None:

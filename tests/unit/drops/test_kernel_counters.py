@@ -18,7 +18,6 @@ from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.render.drops import drops_lines, summary_line
 from ko_tui.render.lines import plain
 from tests.support.folders import FIXTURES
-from tests.support.saved import open_model
 
 RECORDED = FIXTURES / "kernel_state"
 NODE = "kube-ovn-worker"
@@ -26,11 +25,6 @@ NODE = "kube-ovn-worker"
 
 def recorded(name: str) -> str:
     return (RECORDED / f"{name}.txt").read_text()
-
-
-@pytest.fixture(scope="module")
-def model() -> Cluster:
-    return open_model()
 
 
 def read(model: Cluster, *outputs: str) -> DropReport:

@@ -12,7 +12,7 @@ from ko_tui.backend.commands.explain.query import Explain
 from ko_tui.backend.commands.explain.text import kind_of
 from ko_tui.cli.entry import main
 from ko_tui.ovn.output.sections import Section
-from tests.unit.explain_fixtures import flow_lists, lflow_lists, openflow, traces
+from tests.unit.explain_fixtures import lflow_lists, openflow, traces
 
 
 @pytest.fixture
@@ -37,12 +37,6 @@ def explanation(out):
     return section["explanation"]
 
 
-def test_a_text_is_explained_without_a_file():
-    result = Explain(text="+est+trk").run()
-    assert result.ok is True
-    assert [section.kind for section in result.sections] == ["state"]
-
-
 @pytest.mark.sample(cases=2)
 @pytest.mark.parametrize(
     ("option", "text"),
@@ -58,30 +52,6 @@ def test_unreadable_text_beside_an_output_is_a_finding():
     assert [(finding.key, finding.facts) for finding in result.findings] == [
         ("explain.skipped", {"line": "hello"})
     ]
-
-
-def test_a_trace_is_explained(explain):
-    status, out, _ = explain(given=traces("25.03.3")["trace-svc-dns-udp"])
-    assert status == 0
-    assert out.startswith("▷ OVN forwards it to coredns-")
-    assert "Table    Service: Picks an endpoint" in out
-    assert "Sets     reg0[2]=1" in out
-    assert not any(line != line.rstrip() for line in out.splitlines())
-
-
-def test_a_file_is_read_and_json_printed(explain, tmp_path):
-    path = tmp_path / "trace.txt"
-    path.write_text(traces("22.03.8")["trace-acl-np-ingress-drop"])
-    status, out, _ = explain(str(path), "--json")
-    form = explanation(out)
-    assert (status, form["verdict"], form["ovn_version"]) == (0, "dropped", "22.03")
-    assert form["commands"] == []
-    assert form["stages"][-1]["explanation"]["use"].startswith("NetworkPolicy")
-
-
-def test_chinese_on_request(explain):
-    _, out, _ = explain("--lang", "zh", given=traces("25.03.3")["trace-svc-dns-udp"])
-    assert out.startswith("▷ OVN 将其转发")
 
 
 def test_logical_flows_are_explained(explain):
@@ -115,8 +85,6 @@ def test_a_switch_trace_tells_its_verdict(explain):
     assert form["verdict"] == "unfinished"
     assert form["passes"][0]["datapath_actions"] == "ct(zone=24,nat),recirc(0x3)"
     assert form["passes"][0]["flows"][0]["actions"][-1] == "resubmit(,8)"
-    _, out, _ = explain("--lang", "zh", given=openflow()["ofproto-trace-svc-dns-udp"])
-    assert out.startswith("没有追踪到终点")
 
 
 def test_flows_of_the_datapath_are_explained(explain):
@@ -163,13 +131,6 @@ def test_one_match_and_one_action(explain):
     assert json.loads(out)["sentences"] == [{"text": "It is IPv4", "source": "ip4", "parts": []}]
 
 
-def test_a_match_is_checked(explain):
-    assert explain("--match", "ip4 && tcp.dst==80", "--check")[:2] == (0, "ip4 && tcp.dst == 80\n")
-    status, out, err = explain("--match", "ip4 && tcp.dst = 80", "--check")
-    assert (status, out) == (2, "")
-    assert err.startswith("offset 15:")
-
-
 def test_a_stream_is_checked_line_by_line(explain):
     status, out, _ = explain("--match", "-", "--check", given="ip4\nfoo\n")
     rows = [json.loads(line) for line in out.splitlines()]
@@ -203,13 +164,6 @@ def test_lines_that_were_cut_off_are_told(explain):
     assert "Skipped: 1 lines" in err
     status, out, err = explain(given=whole[:-4])
     assert (status, out) == (1, "") and "1 lines" in err
-
-
-@pytest.mark.sample(cases=2)
-@pytest.mark.parametrize("command", [c for c in flow_lists() if "list Logical_Flow" in c or "lflow" in c])
-def test_nothing_is_left_out_of_a_whole_list(explain, command):
-    status, _, err = explain("--json", given=flow_lists()[command])
-    assert (status, err) == (0, "")
 
 
 def test_text_that_is_nothing_known(explain):

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import tarfile
 from pathlib import Path
 
 import pytest
@@ -59,18 +58,6 @@ def test_all_lines_of_a_node_are_counted_by_one_calendar() -> None:
     cni = "I0112 07:00:30.000000       7 handler.go:76] add port request for pod default/web-0"
     told = explain_log(f"{OVS}binding|INFO|Claiming lport a.b for this chassis.\n{cni}")
     assert told.summary.startswith("Log lines: 2, from 2026-01-12 07:00:24 to 2026-01-12 07:00:30")
-
-
-def test_an_archive_is_explained_log_by_log(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    folder, archive = tmp_path / "node-1" / "ovn", tmp_path / "logs.tar.gz"
-    folder.mkdir(parents=True)
-    (folder / "ovn-controller.log").write_text(f"{OVS}chassis|INFO|Need to specify an encap type and ip\n")
-    (folder / "ovn-northd.log").write_text(f"{OVS}memory|INFO|15392 kB peak resident set size\n")
-    with tarfile.open(archive, "w:gz") as made:
-        made.add(tmp_path / "node-1", "node-1")
-    assert main(["explain", str(archive)]) == 0
-    out = capsys.readouterr().out
-    assert "node-1/ovn/ovn-controller.log" in out and "no tunnel address" in out and "northd" not in out
 
 
 def test_excerpts_of_forty_reports() -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -81,50 +81,56 @@ def test_the_first_line_is_the_verdict(explain: Explain, name: str, first: str) 
     assert first in explain(name).splitlines()[0]
 
 
-@pytest.mark.sample(cases=2)
 @pytest.mark.parametrize(
-    ("name", "note"),
+    ("name", "part"),
     [
-        ("ko-trace-ct-new", "--ct=new"),
-        ("left-out-nodeport", "A skipped flow is for this packet's port (udp 31977)"),
-        ("no-openflow-for-one-table", "This node has no OpenFlow flow for ls_in_l2_lkup"),
-        ("tunnel-has-no-route", "ovs-appctl ovs/route/show"),
-        ("root-prompt-flows", "OpenFlow table 0"),
+        ("before-and-after", "tcp 10.55.0.10:10000 -> 10.55.0.20:8080\n"),
+        ("before-and-after", "Dropped on blue-net in ls_out_acl"),
+        ("before-and-after", "OVN forwards it to cart-5.shop"),
+        ("ko-trace-switch-error", "OVN forwards it to c.d"),
+        ("ko-trace-switch-error", "The trace shows no result: ovs-appctl:"),
+        ("three-commands", "Dropped on net"),
+        ("three-commands", "Bridge br-ex is not OVN's integration bridge"),
+        ("diff-of-two-traces", "This is a diff of two traces"),
+        ("diff-of-two-traces", "OVN forwards it to cart-5.shop"),
+        ("diff-of-two-traces", "blocked by NetworkPolicy bank/onlyfriends"),
     ],
 )
-def test_what_weakens_the_verdict_is_told(explain: Explain, name: str, note: str) -> None:
-    assert note in explain(name)
+def test_the_first_paragraph_has_the_verdict_of_each_output(explain: Explain, name: str, part: str) -> None:
+    assert part in explain(name).partition("\n\n")[0]
 
 
+@pytest.mark.sample(cases=8)
 @pytest.mark.parametrize(
-    ("name", "lines"),
+    ("name", "present", "absent"),
     [
-        ("diff-of-switch-traces", ("Dropped by Open vSwitch: a flow in table 21",)),
-        ("flow-broken-by-hand", ("the ARP target IP is 10.60.0.100", "source MAC to 0a:00:00:00:00:13")),
-    ],
-)
-def test_what_people_paste_is_told(explain: Explain, name: str, lines: Sequence[str]) -> None:
-    out = explain(name)
-    assert [line for line in lines if line not in out] == []
-
-
-@pytest.mark.parametrize(
-    ("name", "told", "untold"),
-    [
+        ("ko-trace-ct-new", "--ct=new", ""),
+        ("left-out-nodeport", "A skipped flow is for this packet's port (udp 31977)", "|ovntrace|WARN|"),
+        ("no-openflow-for-one-table", "This node has no OpenFlow flow for ls_in_l2_lkup", ""),
+        ("tunnel-has-no-route", "ovs-appctl ovs/route/show", ""),
+        ("root-prompt-flows", "OpenFlow table 0", ""),
+        ("diff-of-switch-traces", "Dropped by Open vSwitch: a flow in table 21", ""),
+        ("diff-of-switch-traces", "it has no route to the destination", "lr_in_nd_ra"),
+        ("flow-broken-by-hand", "the ARP target IP is 10.60.0.100", ""),
+        ("flow-broken-by-hand", "source MAC to 0a:00:00:00:00:13", ""),
         ("flows-of-breth0", "not OVN's integration bridge", "ls_in"),
         ("datapath-flows", "packets seen: 57,097", "bytes:"),
         ("ko-trace-receiver-drops", "Dropped on blue-net in ls_out_acl", "out of date"),
         ("tunnel-trace-without-its-option", "table 40  delivery on this node", "too big"),
-        ("diff-of-switch-traces", "it has no route to the destination", "lr_in_nd_ra"),
         ("dnat-flow-of-a-router", "table 15  lr_in_dnat", "ls_in"),
         ("default-drop-after-lb", "(apply-after-lb)", "incomplete"),
+        ("neutron-priority", "", "private subnet"),
+        ("openflow-in-words", "the source IP is fd00:55::3; the destination IP is in 2001:db8::/64", ""),
+        ("openflow-in-words", "set the DSCP to 48", ""),
+        ("openflow-in-words", "ls_in_qos_mark", ""),
     ],
 )
 def test_a_report_gets_its_answer_and_no_wrong_one(
-    explain: Explain, name: str, told: str, untold: str
+    explain: Explain, name: str, present: str, absent: str
 ) -> None:
-    out = explain(name).replace("! No", "▲ No")
-    assert told in out and untold not in out
+    out = explain(name)
+    assert present in out
+    assert not absent or absent not in out
 
 
 def words(text: str) -> str:
@@ -179,27 +185,12 @@ def test_any_prompt_begins_a_command(prompt: str) -> None:
     assert shell_command(f"{prompt}kubectl ko nbctl show") == "kubectl ko nbctl show"
 
 
-def test_raw_warnings_are_not_repeated(explain: Explain) -> None:
-    assert "|ovntrace|WARN|" not in explain("left-out-nodeport")
-
-
-def test_each_trace_of_a_text_has_its_verdict(explain: Explain) -> None:
-    head = explain("before-and-after").partition("\n\n")[0]
-    assert "tcp 10.55.0.10:10000 -> 10.55.0.20:8080\n" in head
-    assert "Dropped on blue-net in ls_out_acl" in head
-    assert "OVN forwards it to cart-5.shop" in head
-
-
 def test_json_holds_every_output(explain: Explain) -> None:
     document = json.loads(explain("ko-trace-ovs-drops", "--json"))
     assert [section["kind"] for section in document["sections"]] == ["trace", "ofproto"]
     assert [section["explanation"]["verdict"] for section in document["sections"]] == ["delivered", "dropped"]
     assert document["findings"][0]["key"] == "explain.disagreement"
     assert "table 10" in document["findings"][0]["title"]
-
-
-def test_a_priority_alone_is_no_use_of_kube_ovn(explain: Explain) -> None:
-    assert "private subnet" not in explain("neutron-priority")
 
 
 def test_the_first_pass_stands_above_its_recirculation(explain: Explain) -> None:
@@ -236,34 +227,10 @@ def test_a_prompt_is_known(line: str, command: str) -> None:
     assert shell_command(line) == command
 
 
-def test_a_text_without_prompts_is_one_section() -> None:
-    text = (PASTED / "interconnect-remote.txt").read_text()
-    assert [section.text for section in sections(text)] == [text]
-
-
-def test_an_error_in_place_of_a_trace_is_told(explain: Explain) -> None:
-    head = explain("ko-trace-switch-error").partition("\n\n")[0]
-    assert "OVN forwards it to c.d" in head
-    assert "The trace shows no result: ovs-appctl:" in head
-
-
-def test_each_command_has_its_output(explain: Explain) -> None:
-    head = explain("three-commands").partition("\n\n")[0]
-    assert "Dropped on net" in head
-    assert "Bridge br-ex is not OVN's integration bridge" in head
-
-
 def test_another_bridge_on_the_way_has_no_tables_of_ovn(explain: Explain) -> None:
     out = explain("through-another-bridge")
     assert out.count("from the physical port") == 1
     assert "Bridge br-external is not OVN's integration bridge" in out
-
-
-def test_a_diff_is_two_traces(explain: Explain) -> None:
-    head = explain("diff-of-two-traces").partition("\n\n")[0]
-    assert "This is a diff of two traces" in head
-    assert "OVN forwards it to cart-5.shop" in head
-    assert "blocked by NetworkPolicy bank/onlyfriends" in head
 
 
 def test_flows_of_another_bridge_have_no_tables_of_ovn(explain: Explain) -> None:
@@ -272,13 +239,6 @@ def test_flows_of_another_bridge_have_no_tables_of_ovn(explain: Explain) -> None
     assert "the in_port is 2" in out
     assert "southbound" not in out
     assert "logical" not in out
-
-
-def test_openflow_is_told_in_words(explain: Explain) -> None:
-    out = explain("openflow-in-words")
-    assert "the source IP is fd00:55::3; the destination IP is in 2001:db8::/64" in out
-    assert "set the DSCP to 48" in out
-    assert "ls_in_qos_mark" in out
 
 
 DISABLED_SENDER = """\

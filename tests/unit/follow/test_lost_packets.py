@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 import pytest
@@ -55,7 +55,6 @@ from tests.support.followed_paths import (
     routing,
     way,
 )
-from tests.support.saved import open_model
 from tests.unit.network.questions import fail_commands, make
 
 
@@ -66,13 +65,6 @@ def seen(node: str, number: int, time: float) -> ObservedPacket:
     )
 
 
-@pytest.fixture(scope="module")
-def session() -> Iterator[Cluster]:
-    opened = open_model()
-    yield opened
-    opened.close()
-
-
 @pytest.fixture(autouse=True)
 def no_status(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
@@ -80,13 +72,13 @@ def no_status(monkeypatch: pytest.MonkeyPatch) -> None:
     )
 
 
-def test_other_clients_do_not_fill_the_captures(session: Cluster) -> None:
+def test_other_clients_do_not_fill_the_captures(model: Cluster) -> None:
     packet = "default/client default/web-0 tcp 8080"
-    inside = " ".join(capture_filter([way(session, packet, CapturePoint("pod", "n", "web-0"))]))
+    inside = " ".join(capture_filter([way(model, packet, CapturePoint("pod", "n", "web-0"))]))
     assert inside.startswith("((host 10.16.0.10) and (host 10.16.0.12) and (tcp port 8080 or icmp[0] = 3 or")
-    probe = " ".join(capture_filter([way(session, packet, CapturePoint("pod", "n", "web-0"))], 40000))
+    probe = " ".join(capture_filter([way(model, packet, CapturePoint("pod", "n", "web-0"))], 40000))
     assert "((tcp port 8080) and tcp portrange 40000-40029 or icmp[0] = 3 or" in probe
-    leaving = way(session, packet, CapturePoint("pod", "n", "client"), CapturePoint("outside", "n", ""))
+    leaving = way(model, packet, CapturePoint("pod", "n", "client"), CapturePoint("outside", "n", ""))
     outside = " ".join(capture_filter([leaving]))
     assert "10.16.0.10" not in outside  # a translation may have changed it
 
@@ -103,9 +95,9 @@ def test_other_clients_do_not_fill_the_captures(session: Cluster) -> None:
         ("default/client fd00:10:16::c tcp 80", "(ip6[64:4] % 7 = 0 or ip6[68:4] % 7 = 0)"),
     ],
 )  # fmt: skip
-def test_of_many_packets_some_are_watched(session: Cluster, packet: str, filtered: str) -> None:
+def test_of_many_packets_some_are_watched(model: Cluster, packet: str, filtered: str) -> None:
     busy = [replace(seen("a", n, n / 100), ports=(40_000, 80)) for n in range(50)]
-    path = way(session, packet, CapturePoint("pod", "n", "web-0"))
+    path = way(model, packet, CapturePoint("pod", "n", "web-0"))
     assert filtered in " ".join(capture_filter([path], rate=choose_sample_rate(busy)))
 
 
@@ -120,10 +112,10 @@ def test_of_many_packets_some_are_watched(session: Cluster, packet: str, filtere
     ],
 )
 def test_only_some_errors_refuse_a_connection(
-    session: Cluster, header: dict[str, Any], sequence: int, refused: bool
+    model: Cluster, header: dict[str, Any], sequence: int, refused: bool
 ) -> None:
     path = way(
-        session, "default/client default/web-0 tcp 8080", CapturePoint("pod", "a", "default/client", "c")
+        model, "default/client default/web-0 tcp 8080", CapturePoint("pod", "a", "default/client", "c")
     )
     answer = ObservedPacket(
         "a", "c", "", "10.16.0.12", "10.16.0.10", (8080, 40000), 40, (0, sequence), **header
@@ -132,8 +124,8 @@ def test_only_some_errors_refuse_a_connection(
     assert bool(path.refused) is refused
 
 
-def test_a_pod_that_is_the_endpoint_of_its_service(session: Cluster) -> None:
-    path = way(session, "default/client svc/default/hairpin tcp 80", CLIENT)
+def test_a_pod_that_is_the_endpoint_of_its_service(model: Cluster) -> None:
+    path = way(model, "default/client svc/default/hairpin tcp 80", CLIENT)
     own, service = "10.16.0.10", "10.96.0.101"
     ends = [
         (own, service, (40000, 80)),
@@ -150,10 +142,10 @@ def test_a_pod_that_is_the_endpoint_of_its_service(session: Cluster) -> None:
     assert loss_of(path) is None
 
 
-def test_a_packet_belongs_to_the_endpoint_that_conntrack_has(session: Cluster) -> None:
+def test_a_packet_belongs_to_the_endpoint_that_conntrack_has(model: Cluster) -> None:
     """OVN drops those to an address that no port has before any capture sees that address."""
     path, other = (
-        replace(way(session, "default/server svc/default/web tcp 80", CLIENT), endpoint=endpoint)
+        replace(way(model, "default/server svc/default/web tcp 80", CLIENT), endpoint=endpoint)
         for endpoint in ("10.16.0.12:8080", "10.16.0.99:8080")
     )
     seen = [ObservedPacket("a", "c", "", "10.16.0.11", "10.96.0.100", (40000, 80), 60, (1, 1), tcp_flags=SYN)]
@@ -171,10 +163,10 @@ def test_a_packet_belongs_to_the_endpoint_that_conntrack_has(session: Cluster) -
     ],
 )
 def test_connections_of_the_destination_are_left_out(
-    session: Cluster, packet: str, ports: tuple[int, int], headers: tuple[dict[str, Any], ...]
+    model: Cluster, packet: str, ports: tuple[int, int], headers: tuple[dict[str, Any], ...]
 ) -> None:
     """Two pods that ping each other, or are clients of each other at the same port."""
-    path = way(session, f"default/client default/web-0 {packet}", CLIENT)
+    path = way(model, f"default/client default/web-0 {packet}", CLIENT)
     client, server = "10.16.0.10", "10.16.0.12"
     seen = [
         ObservedPacket("a", "c", "", *ends, used, 84, (number, 0), **header)
@@ -188,12 +180,12 @@ def test_connections_of_the_destination_are_left_out(
     assert path.requests == [{(0, 0): 84}] and path.replies == [{}]
 
 
-def test_answers_to_other_pods_behind_the_same_address_are_left_out(session: Cluster) -> None:
+def test_answers_to_other_pods_behind_the_same_address_are_left_out(model: Cluster) -> None:
     def passed(interface: str, source: str, target: str, echo: int, number: int) -> ObservedPacket:
         icmp = IcmpHeader(4, 8 if target == server else 0, echo_id=echo)
         return ObservedPacket("a", interface, "", source, target, (0, 0), 84, (number, 1), icmp=icmp)
 
-    path = way(session, "default/client default/web-0 icmp", CLIENT, CapturePoint("outside", "a", ""))
+    path = way(model, "default/client default/web-0 icmp", CLIENT, CapturePoint("outside", "a", ""))
     server, shared = "10.16.0.12", "203.0.113.254"
     seen = [
         passed("c", "10.16.0.10", server, 7, 1),
@@ -207,8 +199,8 @@ def test_answers_to_other_pods_behind_the_same_address_are_left_out(session: Clu
     assert path.requests == [{(1, 1): 84}] * 2 and path.replies == [{(2, 1): 84}] * 2
 
 
-def test_a_full_capture_does_not_mean_that_nothing_was_sent(session: Cluster) -> None:
-    full = way(session, "default/client default/web-0 tcp 8080", CapturePoint("pod", "n", "client"))
+def test_a_full_capture_does_not_mean_that_nothing_was_sent(model: Cluster) -> None:
+    full = way(model, "default/client default/web-0 tcp 8080", CapturePoint("pod", "n", "client"))
     full.requests, full.replies, full.capture_overflow = [{}], [{}], True
     assert "Too much traffic" in plain(follow_lines([full])[0])
 
@@ -227,24 +219,22 @@ def dropped(where: str, new: int, match: str, rule: str = "blocked by an ACL") -
     return RuleDrops("b", where, "", rule, "", None, new, 0, 1.0, 0, new, 1.0, flow)
 
 
-def test_a_rule_that_names_the_address_is_the_cause(
-    session: Cluster, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_rule_that_names_the_address_is_the_cause(model: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     rows = [
         dropped("ovn-default web-0.default", 3, "reg14=0x3,metadata=0x1", "port security"),
         dropped("ovn-default ls_in_acl", 4, "ip,metadata=0x1,nw_dst=10.16.0.10"),
     ]
     monkeypatch.setattr(switch, "read_drop_counters", lambda *_, **__: DropReport(0.0, rows))
-    lost = found(way(session, "default/client default/web-0", CLIENT, SENT, RECEIVED, SERVER), (3, 3, 3, 0))
+    lost = found(way(model, "default/client default/web-0", CLIENT, SENT, RECEIVED, SERVER), (3, 3, 3, 0))
     assert lost.title == "b drops them: blocked by an ACL."
 
 
-def test_a_pod_that_sends_to_an_old_mac_address(session: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_pod_that_sends_to_an_old_mac_address(model: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     row = replace(dropped("ovn-default ls_in_l2_unknown", 3, "metadata=0x1"), reason="unknown_mac")
     monkeypatch.setattr(switch, "read_drop_counters", lambda *_, **__: DropReport(0.0, [row]))
     entry = "10.16.0.12 dev eth0 lladdr 0a:00:00:00:00:77 REACHABLE"
     node = Node(routing("default dev eth0", entry, "nsenter --net=c "))
-    path = way(session, "default/client default/web-0", CLIENT, SENT)
+    path = way(model, "default/client default/web-0", CLIENT, SENT)
     path.requests, path.replies, path.probe_packets = [{(n, n): 84 for n in range(3)}, {}], [{}, {}], 3
     lost = find_loss(
         path, LossEvidence(node, DropReport(0.0), kernels_of(node, (CLIENT.name, "a", "c", "eth0")))
@@ -262,12 +252,12 @@ def test_a_pod_that_sends_to_an_old_mac_address(session: Cluster, monkeypatch: p
     ("w", 3, True),
 ])  # fmt: skip
 def test_only_a_rule_that_may_have_dropped_them_is_the_cause(
-    session: Cluster, monkeypatch: pytest.MonkeyPatch, where: str, new: int, named: bool
+    model: Cluster, monkeypatch: pytest.MonkeyPatch, where: str, new: int, named: bool
 ) -> None:
     drop = dropped(where, new, "ip,metadata=0x1")
     monkeypatch.setattr(switch, "COUNTER_DELAY_SECONDS", 0)
     monkeypatch.setattr(switch, "read_drop_counters", lambda *_, **__: DropReport(0.0, [drop]))
-    lost = found(way(session, "default/client default/web-0", CLIENT, SENT, RECEIVED, SERVER), (3, 3, 3, 0))
+    lost = found(way(model, "default/client default/web-0", CLIENT, SENT, RECEIVED, SERVER), (3, 3, 3, 0))
     assert ("blocked by an ACL" in lost.title) is named
     assert named or lost.title == "Open vSwitch on b receives them but does not forward them."
 
@@ -286,22 +276,22 @@ def test_only_a_rule_that_may_have_dropped_them_is_the_cause(
     ids=["node", "gateway"],
 )
 def test_the_next_hop_does_not_answer(
-    session: Cluster, here: CapturePoint, outside: CapturePoint, enter: str, name: str
+    model: Cluster, here: CapturePoint, outside: CapturePoint, enter: str, name: str
 ) -> None:
     entries = "172.18.0.10 dev eth0 lladdr 0a:00:00:00:00:01 STALE\n172.18.0.1 dev eth0 FAILED"
     node = Node(routing("default via 172.18.0.1 dev eth0", entries, enter))
-    lost = found(way(session, "default/client default/web-0", CLIENT, here, outside), (3, 3, 0), node)
+    lost = found(way(model, "default/client default/web-0", CLIENT, here, outside), (3, 3, 0), node)
     assert (lost.key, lost.facts["place"], lost.facts["address"]) == ("kernel.silent_hop", name, "172.18.0.1")
 
 
 def test_two_interfaces_of_a_node_have_the_same_logical_port(
-    session: Cluster, monkeypatch: pytest.MonkeyPatch
+    model: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """As an interrupted CNI request leaves them."""
     run = CommandRun(("ovs-vsctl",), PodRef("kube-system", "b", "openvswitch"), "", exit_code=0)
     ports = tuple(SwitchPort(name, 1, "", "web-0.default") for name in ("w", "old"))
     monkeypatch.setattr(switch, "switch_ports", lambda *_: SwitchPorts("b", ports, run))
-    path = way(session, "default/client default/web-0", CLIENT, SENT, RECEIVED, SERVER)
+    path = way(model, "default/client default/web-0", CLIENT, SENT, RECEIVED, SERVER)
     lost = found(path, (3, 3, 3, 0))
     assert lost.title.startswith("w, old on b have the same iface-id, web-0.default")
 
@@ -315,10 +305,10 @@ def test_two_interfaces_of_a_node_have_the_same_logical_port(
         ("default dev net1", "", "kernel.wrong_route"),
     ],
 )
-def test_why_a_pod_sends_nothing(session: Cluster, route: str, neighbours: str, key: str | None) -> None:
+def test_why_a_pod_sends_nothing(model: Cluster, route: str, neighbours: str, key: str | None) -> None:
     pod = Node(routing(route, neighbours, "nsenter --net=c "))
     kernels = kernels_of(pod, (CLIENT.name, "a", "c", "eth0"))
-    why = check_silent_source(way(session, "default/client default/web-0", CLIENT, SERVER), kernels)
+    why = check_silent_source(way(model, "default/client default/web-0", CLIENT, SERVER), kernels)
     assert (why and why.key) == key
 
 
@@ -343,10 +333,10 @@ def test_replies_to_an_old_mac_address() -> None:
     assert found_with(request, replace(reply, eth_dst=request.eth_src)) is None
 
 
-def test_a_node_that_does_not_forward_ipv6(session: Cluster) -> None:
+def test_a_node_that_does_not_forward_ipv6(model: Cluster) -> None:
     node = Node({"ip -6 netconf": "inet6 all forwarding off\ninet6 ovn0 forwarding on"})
     kernel, outside = CapturePoint("node", "a", "ovn0", "ovn0"), CapturePoint("outside", "a", "")
-    lost = found(way(session, "default/client fd00:10:16::c icmp", CLIENT, kernel, outside), (3, 3, 0), node)
+    lost = found(way(model, "default/client fd00:10:16::c icmp", CLIENT, kernel, outside), (3, 3, 0), node)
     assert (lost.key, lost.facts["setting"]) == ("kernel.no_forwarding", "net.ipv6.conf.all.forwarding")
 
 
@@ -365,25 +355,25 @@ def test_packets_without_identification_are_known_again(protocol: str) -> None:
 
 
 @pytest.mark.parametrize(("used", "is_full"), [("65536", True), ("65000", False)])
-def test_a_full_conntrack_table_of_the_kernel(session: Cluster, used: str, is_full: bool) -> None:
+def test_a_full_conntrack_table_of_the_kernel(model: Cluster, used: str, is_full: bool) -> None:
     files = "cat /proc/sys/net/netfilter/nf_conntrack_"
     node = Node({f"{files}count": used, f"{files}max": "65536"})
     kernel, outside = CapturePoint("node", "a", "ovn0", "ovn0"), CapturePoint("outside", "a", "")
-    lost = found(way(session, "default/client default/web-0", CLIENT, kernel, outside), (3, 3, 0), node)
+    lost = found(way(model, "default/client default/web-0", CLIENT, kernel, outside), (3, 3, 0), node)
     assert ("a drops new connections: its kernel tracks 65,536" in lost.title) is is_full
 
 
-def test_a_gateway_that_brings_no_answer(session: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
-    followed = way(session, "default/client default/web-0 tcp 80", CLIENT, SERVER)
+def test_a_gateway_that_brings_no_answer(model: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    followed = way(model, "default/client default/web-0 tcp 80", CLIENT, SERVER)
     node = Node({})
-    monkeypatch.setattr(node, "inventory", session.inventory, raising=False)
+    monkeypatch.setattr(node, "inventory", model.inventory, raising=False)
     assert found(followed, (3, 3), node).title == "default/web-0 receives them but sends no reply."
     followed.points[1] = CapturePoint("pod", "b", "default/server", "s")  # it has another address
     assert found(followed, (3, 3), node).title.startswith("The gateway default/server receives them")
 
 
-def test_few_packets_of_a_client_tell_no_cause(session: Cluster) -> None:
-    path = way(session, "default/client default/web-0", CLIENT, SERVER)
+def test_few_packets_of_a_client_tell_no_cause(model: Cluster) -> None:
+    path = way(model, "default/client default/web-0", CLIENT, SERVER)
     path.requests, path.replies = [{(n, n): 84 for n in range(4)}, {}], [{}, {}]
     lost = loss_of(path)
     assert lost is not None and lost.title == "Too few packets to determine a cause: 4 of 30."
@@ -392,13 +382,13 @@ def test_few_packets_of_a_client_tell_no_cause(session: Cluster) -> None:
     assert loss_of(path) is None  # a single one may have been missed
 
 
-def test_a_made_up_mac_address_is_not_shown(session: Cluster) -> None:
-    traced = trace_to_follow(session, parse_line("default/underlay 192.168.100.1 icmp"), Cancel())
+def test_a_made_up_mac_address_is_not_shown(model: Cluster) -> None:
+    traced = trace_to_follow(model, parse_line("default/underlay 192.168.100.1 icmp"), Cancel())
     assert PathCapture(traced, []).line == "default/underlay -> 192.168.100.1 icmp"
 
 
-def test_the_endpoint_with_a_loss_is_shown_first(session: Cluster) -> None:
-    good, bad = (way(session, "default/client default/web-0 icmp", CLIENT, SERVER) for _ in range(2))
+def test_the_endpoint_with_a_loss_is_shown_first(model: Cluster) -> None:
+    good, bad = (way(model, "default/client default/web-0 icmp", CLIENT, SERVER) for _ in range(2))
     for one in (good, bad):
         one.requests, one.replies, one.probe_packets = [{(1, 1): 28}] * 2, [{(2, 2): 28}] * 2, 3
     bad.loss = Gap(1, "no_reply", 1, 1).caused_by(cause("no_answer", name="default/web-0"))
@@ -407,14 +397,14 @@ def test_the_endpoint_with_a_loss_is_shown_first(session: Cluster) -> None:
     assert "its ARP, MAC, routes, firewall and tc were not tested" in shown[-1]
 
 
-def test_no_node_was_watched(session: Cluster) -> None:
-    path = way(session, "default/client default/web-0", CLIENT, SENT)
+def test_no_node_was_watched(model: Cluster) -> None:
+    path = way(model, "default/client default/web-0", CLIENT, SENT)
     path.requests, path.replies, path.unwatched = [{}, {}], [{}, {}], {"a": "The connection ended."}
     assert "No node on the path could be watched." in plain(follow_lines([path])[0])
 
 
-def test_a_node_that_was_not_watched_lost_nothing(session: Cluster) -> None:
-    followed = way(session, "default/client default/web-0", CLIENT, SENT, RECEIVED, SERVER)
+def test_a_node_that_was_not_watched_lost_nothing(model: Cluster) -> None:
+    followed = way(model, "default/client default/web-0", CLIENT, SENT, RECEIVED, SERVER)
     followed.unwatched = {"b": "No exec there."}
     lost = found(followed, (3, 3, 0, 0))
     assert lost.title == "They continue to b, which could not be watched: No exec there."
@@ -425,8 +415,8 @@ def test_a_node_that_was_not_watched_lost_nothing(session: Cluster) -> None:
     assert doubt is not None and doubt.key == "follow.target_not_watched"
 
 
-def test_replies_are_not_known_to_arrive_if_the_source_was_not_watched(session: Cluster) -> None:
-    followed = way(session, "default/client default/web-0", CLIENT, SENT, RECEIVED, SERVER)
+def test_replies_are_not_known_to_arrive_if_the_source_was_not_watched(model: Cluster) -> None:
+    followed = way(model, "default/client default/web-0", CLIENT, SENT, RECEIVED, SERVER)
     followed.unwatched = {"a": "No exec there."}
     followed.requests = [{}, {}, {(1, 1): 84}, {(1, 1): 84}]
     followed.replies = [{}, {}, {(2, 1): 84}, {(2, 1): 84}]
@@ -435,8 +425,8 @@ def test_replies_are_not_known_to_arrive_if_the_source_was_not_watched(session: 
 
 
 @pytest.mark.parametrize(("replies", "key"), [(30, None), (3, "follow.entry_not_watched")])
-def test_replies_that_return_by_another_node(session: Cluster, replies: int, key: str | None) -> None:
-    followed = way(session, "default/client 203.0.113.1 udp 53", CLIENT, CapturePoint("outside", "a", ""))
+def test_replies_that_return_by_another_node(model: Cluster, replies: int, key: str | None) -> None:
+    followed = way(model, "default/client 203.0.113.1 udp 53", CLIENT, CapturePoint("outside", "a", ""))
     followed.requests = [{(1, number): 84 for number in range(30)}] * 2
     followed.replies = [{(2, number): 84 for number in range(replies)}, {}]
     assert loss_of(followed) is None
@@ -444,8 +434,8 @@ def test_replies_that_return_by_another_node(session: Cluster, replies: int, key
     assert (doubt and doubt.key) == key
 
 
-def test_segments_that_a_network_card_joined_are_no_loss(session: Cluster) -> None:
-    followed = way(session, "default/client default/web-0 tcp 80", CLIENT, SERVER)
+def test_segments_that_a_network_card_joined_are_no_loss(model: Cluster) -> None:
+    followed = way(model, "default/client default/web-0 tcp 80", CLIENT, SERVER)
     segments = {(1, 5000): 1400, (2, 6360): 1400, (3, 7720): 1400}
     followed.requests, followed.replies = [segments, {(1, 5000): 2760, (3, 7720): 1400}], [{(9, 9): 40}] * 2
     assert loss_of(followed) is None
@@ -506,8 +496,8 @@ def test_only_a_firewall_rule_that_dropped_about_as_many(packets: int, named: st
     ("address", "name"),
     [("10.16.0.12", "ipv4.icmp_echo_ignore_all"), ("fd00:10:16::c", "ipv6.icmp.echo_ignore_all")],
 )
-def test_a_pod_that_ignores_pings(session: Cluster, address: str, name: str) -> None:
-    path = way(session, f"default/client {address} icmp", CLIENT)
+def test_a_pod_that_ignores_pings(model: Cluster, address: str, name: str) -> None:
+    path = way(model, f"default/client {address} icmp", CLIENT)
     node = Node({f"nsenter --net=w cat /proc/sys/net/{name.replace('.', '/')}": "1\n"})
     stacks = kernels_of(node, ("w", "b", "w"), family=path.packet.family).stacks
     found = check_receiver_settings(stacks, "w", path)
@@ -515,9 +505,9 @@ def test_a_pod_that_ignores_pings(session: Cluster, address: str, name: str) -> 
 
 
 @pytest.mark.parametrize(("address", "named"), [("10.16.0.99", True), ("10.16.0.12", False)])
-def test_a_node_that_translates_the_address_itself(session: Cluster, address: str, named: bool) -> None:
+def test_a_node_that_translates_the_address_itself(model: Cluster, address: str, named: bool) -> None:
     """As kube-proxy lets it."""
-    path = way(session, "default/client default/web-0 tcp 8080", CLIENT)
+    path = way(model, "default/client default/web-0 tcp 8080", CLIENT)
     first = "src=10.16.0.10 dst=10.16.0.12"
     tracked = f"tcp 6 82 SYN_SENT {first} sport=9 dport=8080 [UNREPLIED] src={address} dst=10.16.0.10 sport=80 dport=9"
     node = Node({f"grep -m 20 {first} .*dport=8080  /proc/net/nf_conntrack": tracked})
@@ -568,11 +558,11 @@ def test_a_cause_is_on_the_given_node_or_at_an_end(
     assert (finding and finding.key) == key
 
 
-def test_the_result_has_the_loss_as_a_finding(session: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
-    path = way(session, "default/client default/web-0", CLIENT, SERVER)
+def test_the_result_has_the_loss_as_a_finding(model: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    path = way(model, "default/client default/web-0", CLIENT, SERVER)
     path.loss = found(path, (3, 3))
     monkeypatch.setattr("ko_tui.backend.commands.follow.query.follow", lambda *_, **__: (path,))
-    result = to_json(Follow(("default/client", "default/web-0")).execute(session, Cancel(), Frontend()))
+    result = to_json(Follow(("default/client", "default/web-0")).execute(model, Cancel(), Frontend()))
     assert result["ok"] is False
     assert result["findings"][0]["key"] == "follow.no_answer"
     assert result["findings"][0]["facts"]["gap"] == {
@@ -587,10 +577,10 @@ def test_the_result_has_the_loss_as_a_finding(session: Cluster, monkeypatch: pyt
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(("replies_received", "is_lost"), [(30, True), (33, False)])
 def test_a_capture_that_ends_early_is_not_a_loss(
-    session: Cluster, replies_received: int, is_lost: bool
+    model: Cluster, replies_received: int, is_lost: bool
 ) -> None:
     """Seen on an overloaded kernel lab: the client's node received replies that the server's node had not captured."""
-    path = way(session, "default/client default/web-0 icmp", CLIENT, SENT, RECEIVED, SERVER)
+    path = way(model, "default/client default/web-0 icmp", CLIENT, SENT, RECEIVED, SERVER)
     path.requests = [{(1, n): 84 for n in range(count)} for count in (34, 34, 30, 30)]
     path.replies = [
         {(2, n): 84 for n in range(count)} for count in (replies_received, replies_received, 30, 30)

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import struct
-from collections.abc import Iterator, Sequence
-from contextlib import closing
+from collections.abc import Sequence
 from unittest import mock
 
 import pytest
@@ -22,7 +21,6 @@ from ko_tui.backend.model.packets.pcap import CapturedPacket
 from ko_tui.render.follow import verdict_lines
 from ko_tui.render.lines import plain
 from tests.support.followed_paths import CLIENT, SERVER, loss_of, way
-from tests.support.saved import open_model
 
 Segment = tuple[int, int, int]  # IP identification, sequence, bytes of data
 SYN, ACK = 0x02, 0x10
@@ -31,12 +29,6 @@ MSS = 1348
 HANDSHAKE: list[Segment] = [(1, FIRST - 1, 0), (2, FIRST, 0)]
 ENDS = bytes([10, 16, 0, 10]), bytes([10, 16, 0, 12])
 ETHERNET = 1
-
-
-@pytest.fixture(scope="module")
-def session() -> Iterator[Cluster]:
-    with closing(open_model()) as opened:
-        yield opened
 
 
 @pytest.fixture(autouse=True)
@@ -60,9 +52,9 @@ def captured(
     return ObservedPacket.from_decoded(decoded, node, interface, reported_at=0.0, tunnel_to=tunnel)
 
 
-def followed(session: Cluster, sent: Sequence[Segment], arrived: Sequence[Segment]) -> PathCapture:
+def followed(model: Cluster, sent: Sequence[Segment], arrived: Sequence[Segment]) -> PathCapture:
     """Return the result when some segments leave node a, and others arrive at node b."""
-    path = way(session, "default/client default/web-0 tcp 80", CLIENT, SERVER)
+    path = way(model, "default/client default/web-0 tcp 80", CLIENT, SERVER)
     spots = (
         ("a", "c", "", sent),
         ("a", "eth0", "b", sent),
@@ -85,71 +77,71 @@ def headline(path: PathCapture) -> str:
     return plain(verdict_lines(path)[0])
 
 
-def test_a_syn_holds_no_data(session: Cluster) -> None:
-    path = followed(session, [*HANDSHAKE, (3, FIRST, MSS), (4, FIRST, MSS)], HANDSHAKE)
+def test_a_syn_holds_no_data(model: Cluster) -> None:
+    path = followed(model, [*HANDSHAKE, (3, FIRST, MSS), (4, FIRST, MSS)], HANDSHAKE)
     assert "2 of 4 packets" in headline(path)
 
 
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("burst", [0, 40])
-def test_retransmissions_show_an_mtu_black_hole(session: Cluster, burst: int) -> None:
+def test_retransmissions_show_an_mtu_black_hole(model: Cluster, burst: int) -> None:
     """Few packets are enough, and a fast start does not hide it."""
     acks = [(100 + n, FIRST, 0) for n in range(burst)]
     retransmissions = [(20 + n, FIRST, MSS) for n in range(6)]
-    path = followed(session, [*HANDSHAKE, *acks, (3, FIRST, 8000), *retransmissions], [*HANDSHAKE, *acks])
+    path = followed(model, [*HANDSHAKE, *acks, (3, FIRST, 8000), *retransmissions], [*HANDSHAKE, *acks])
     assert path.loss is not None
     assert "loses packets of 1400 bytes but carries those of 60" in path.loss.title
 
 
-def test_retransmissions_alone_do_not_tell_size_from_a_dead_tunnel(session: Cluster) -> None:
-    path = followed(session, [(20 + n, FIRST, MSS) for n in range(4)], [])
+def test_retransmissions_alone_do_not_tell_size_from_a_dead_tunnel(model: Cluster) -> None:
+    path = followed(model, [(20 + n, FIRST, MSS) for n in range(4)], [])
     assert path.loss is not None
     assert "Too few packets" in path.loss.title
 
 
-def test_small_segments_are_not_lost_for_their_size(session: Cluster) -> None:
-    path = followed(session, [*HANDSHAKE, *((20 + n, FIRST, 80) for n in range(4))], HANDSHAKE)
+def test_small_segments_are_not_lost_for_their_size(model: Cluster) -> None:
+    path = followed(model, [*HANDSHAKE, *((20 + n, FIRST, 80) for n in range(4))], HANDSHAKE)
     assert path.loss is not None
     assert "loses some of them" in path.loss.title
 
 
-def test_the_segment_behind_one_that_arrived_is_not_joined_to_it(session: Cluster) -> None:
-    path = followed(session, stream(2), stream(1))
+def test_the_segment_behind_one_that_arrived_is_not_joined_to_it(model: Cluster) -> None:
+    path = followed(model, stream(2), stream(1))
     assert "1 of 2 packets" in headline(path)
 
 
-def test_a_larger_retransmission_does_not_hide_a_loss(session: Cluster) -> None:
+def test_a_larger_retransmission_does_not_hide_a_loss(model: Cluster) -> None:
     again = (20, FIRST, 3 * MSS)
-    path = followed(session, [*stream(3), again], [again])
+    path = followed(model, [*stream(3), again], [again])
     assert "3 of 4 packets" in headline(path)
 
 
 @pytest.mark.parametrize("first", [FIRST, (1 << 32) - MSS - 1])
-def test_joined_segments_arrive_and_the_counts_are_explained(session: Cluster, first: int) -> None:
+def test_joined_segments_arrive_and_the_counts_are_explained(model: Cluster, first: int) -> None:
     sent = [(10 + n, (first + n * MSS) % (1 << 32), MSS) for n in range(4)]
-    shown = [plain(line) for line in verdict_lines(followed(session, sent, [(10, first, 4 * MSS)]))]
+    shown = [plain(line) for line in verdict_lines(followed(model, sent, [(10, first, 4 * MSS)]))]
     assert "arrive: 4 of 4" in shown[0]
     assert "were merged in transit" in shown[1]
 
 
-def test_pieces_of_a_split_segment_arrive(session: Cluster) -> None:
-    path = followed(session, [(10, FIRST, 4 * MSS)], stream(4))
+def test_pieces_of_a_split_segment_arrive(model: Cluster) -> None:
+    path = followed(model, [(10, FIRST, 4 * MSS)], stream(4))
     assert follow_result([path]).ok is True
     assert [len(packets) for packets in path.requests] == [1, 1, 4, 4]
 
 
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("lost", range(4))
-def test_a_segment_is_lost_with_any_of_its_pieces(session: Cluster, lost: int) -> None:
+def test_a_segment_is_lost_with_any_of_its_pieces(model: Cluster, lost: int) -> None:
     pieces = stream(4)
     again = (14, *pieces.pop(lost)[1:])
-    path = followed(session, [(10, FIRST, 4 * MSS), again], [*pieces, again])
+    path = followed(model, [(10, FIRST, 4 * MSS), again], [*pieces, again])
     assert path.loss is not None
     assert (Gap.of(path.loss).lost, path.points[Gap.of(path.loss).point].kind) == (1, "tunnel")
 
 
-def test_a_bond_and_its_nic_show_the_same_data(session: Cluster) -> None:
-    path = way(session, "default/client default/web-0 tcp 80", CLIENT, SERVER)
+def test_a_bond_and_its_nic_show_the_same_data(model: Cluster) -> None:
+    path = way(model, "default/client default/web-0 tcp 80", CLIENT, SERVER)
     whole = (10, FIRST, 4 * MSS)
     seen = [captured("a", "c", whole), captured("a", "bond0", whole, "b")]
     for node, nic, tunnel in (("a", "eth0", "b"), ("b", "eth0", "b"), ("b", "s", "")):
@@ -158,10 +150,10 @@ def test_a_bond_and_its_nic_show_the_same_data(session: Cluster) -> None:
     assert [len(packets) for packets in path.requests] == [1, 1, 4, 4]
 
 
-def test_pieces_may_be_joined_across_segments(session: Cluster) -> None:
+def test_pieces_may_be_joined_across_segments(model: Cluster) -> None:
     sent = [(10, FIRST, 3 * MSS), (13, FIRST + 3 * MSS, 3 * MSS)]
     arrived = [(10 + n, FIRST + n * MSS, 2 * MSS) for n in (0, 2, 4)]
-    assert follow_result([followed(session, sent, arrived)]).ok is True
+    assert follow_result([followed(model, sent, arrived)]).ok is True
 
 
 @pytest.mark.parametrize("lost", range(3))
@@ -177,10 +169,10 @@ def test_a_piece_selects_those_that_it_was_joined_to(selected: int) -> None:
     assert with_pieces({pieces[selected].id}, seen) == {piece.id for piece in pieces}
 
 
-def test_only_a_lasting_stall_ends_a_round(session: Cluster) -> None:
+def test_only_a_lasting_stall_ends_a_round(model: Cluster) -> None:
     sent = [*HANDSHAKE, *((20 + n, FIRST, MSS) for n in range(3))]
-    stalled = followed(session, sent, HANDSHAKE)
-    recovered = followed(session, sent, [*HANDSHAKE, sent[-1]])
+    stalled = followed(model, sent, HANDSHAKE)
+    recovered = followed(model, sent, [*HANDSHAKE, sent[-1]])
     paths = [stalled]
     capture = capture_round.CaptureRound(mock.Mock(), paths, capture_round.RoundOptions())
     ends = []
@@ -192,35 +184,35 @@ def test_only_a_lasting_stall_ends_a_round(session: Cluster) -> None:
     assert ends == [False, False, False, True]
 
 
-def test_every_fifth_segment_is_a_loss_at_full_speed(session: Cluster) -> None:
-    path = followed(session, stream(60), [segment for segment in stream(60) if segment[0] % 5])
+def test_every_fifth_segment_is_a_loss_at_full_speed(model: Cluster) -> None:
+    path = followed(model, stream(60), [segment for segment in stream(60) if segment[0] % 5])
     assert path.is_full_speed
     assert path.loss is not None and Gap.of(path.loss).lost == 12
 
 
-def test_lost_replies_at_full_speed_are_no_success(session: Cluster) -> None:
-    path = followed(session, stream(40), stream(40))
+def test_lost_replies_at_full_speed_are_no_success(model: Cluster) -> None:
+    path = followed(model, stream(40), stream(40))
     path.replies[-1] |= {(number, 5000 + number * MSS): 1400 for number in range(20)}
     assert follow_result([path]).ok is None
 
 
-def test_data_that_the_receiver_never_acknowledges_is_lost(session: Cluster) -> None:
+def test_data_that_the_receiver_never_acknowledges_is_lost(model: Cluster) -> None:
     attempts = [*HANDSHAKE, *((20 + n, FIRST, MSS) for n in range(4))]
-    path = followed(session, attempts, attempts)
+    path = followed(model, attempts, attempts)
     assert path.loss is not None and path.loss.key == "follow.ignored"
 
 
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(("arrived", "shown"), [(39, "✔ Delivered"), (39, "39 of 40"), (10, "Only 10 of 40")])
-def test_the_headline_has_the_counts_of_the_table(session: Cluster, arrived: int, shown: str) -> None:
-    assert shown in headline(followed(session, stream(40), stream(arrived)))
+def test_the_headline_has_the_counts_of_the_table(model: Cluster, arrived: int, shown: str) -> None:
+    assert shown in headline(followed(model, stream(40), stream(arrived)))
 
 
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(("arrived", "status", "keys"), [(39, 0, []), (10, 3, ["follow.partly_seen"])])
 def test_missing_packets_decide_the_exit_status(
-    session: Cluster, arrived: int, status: int, keys: list[str]
+    model: Cluster, arrived: int, status: int, keys: list[str]
 ) -> None:
-    result = follow_result([followed(session, stream(40), stream(arrived))])
+    result = follow_result([followed(model, stream(40), stream(arrived))])
     assert result.exit_status == status
     assert [finding.key for finding in result.findings] == keys

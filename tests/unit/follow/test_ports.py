@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
-from contextlib import closing
 
 import pytest
 
@@ -22,17 +20,10 @@ from ko_tui.backend.commands.follow.ports import (
 from ko_tui.backend.model.facts.routes import Link, parse_links
 from tests.support.folders import FIXTURES
 from tests.support.followed_paths import Node, kernels_of, way
-from tests.support.saved import open_model
 
 FOLDER = FIXTURES / "tc"
 V1 = CapturePoint("pod", "a", "default/client", "v1")
 V2 = CapturePoint("pod", "a", "default/web-0", "v2")
-
-
-@pytest.fixture(scope="module")
-def session() -> Iterator[Cluster]:
-    with closing(open_model()) as opened:
-        yield opened
 
 
 def evidence_of(
@@ -53,9 +44,9 @@ def evidence_of(
 
 
 def leg_of(
-    session: Cluster, lost: int, *, is_reply: bool = False, size: int = 84, protocol: str = "icmp"
+    model: Cluster, lost: int, *, is_reply: bool = False, size: int = 84, protocol: str = "icmp"
 ) -> Span:
-    path = way(session, f"default/client default/web-0 {protocol}", V1, V2)
+    path = way(model, f"default/client default/web-0 {protocol}", V1, V2)
     missing = {(number, number): size for number in range(lost)}
     return Span(path, int(is_reply), V1 if is_reply else V2, is_reply, missing, [])
 
@@ -75,20 +66,18 @@ def leg_of(
     ("bpf", 40, 20, False, {"filter": "pref 49152 bpf gact action drop"}),
 ])  # fmt: skip
 def test_a_qdisc_or_filter_is_the_cause_only_if_it_counted_the_packets(
-    session: Cluster, fixture: str, before: int, lost: int, is_reply: bool, facts: dict[str, str] | None
+    model: Cluster, fixture: str, before: int, lost: int, is_reply: bool, facts: dict[str, str] | None
 ) -> None:
-    finding = check_ports(
-        leg_of(session, lost, is_reply=is_reply), evidence_of(fixture, dropped_before=before)
-    )
+    finding = check_ports(leg_of(model, lost, is_reply=is_reply), evidence_of(fixture, dropped_before=before))
     assert (finding and {name: finding.facts[name] for name in facts or ()}) == facts
 
 
-def test_the_userspace_datapath_takes_packets_before_the_ingress_filters(session: Cluster) -> None:
-    assert check_ports(leg_of(session, 20), evidence_of("u32", master="")) is None
+def test_the_userspace_datapath_takes_packets_before_the_ingress_filters(model: Cluster) -> None:
+    assert check_ports(leg_of(model, 20), evidence_of("u32", master="")) is None
 
 
-def test_open_vswitch_is_not_blamed_behind_a_redirect(session: Cluster) -> None:
-    finding = check_diverting_filters(leg_of(session, 20), evidence_of("mirred"))
+def test_open_vswitch_is_not_blamed_behind_a_redirect(model: Cluster) -> None:
+    finding = check_diverting_filters(leg_of(model, 20), evidence_of("mirred"))
     assert finding is not None and finding.key == "follow.filter_or_switch"
 
 
@@ -98,9 +87,9 @@ def test_open_vswitch_is_not_blamed_behind_a_redirect(session: Cluster) -> None:
     [("u32", True, False), ("police", False, True), ("mirred", False, True), ("flower", False, False)],
 )
 def test_the_filters_that_a_probe_skips(
-    session: Cluster, fixture: str, is_lost: bool, is_doubted: bool
+    model: Cluster, fixture: str, is_lost: bool, is_doubted: bool
 ) -> None:
-    path = leg_of(session, 0).path
+    path = leg_of(model, 0).path
     finding = check_skipped_filters(path, evidence_of(fixture))
     assert (finding is not None, path.doubt is not None) == (is_lost, is_doubted)
 
@@ -111,9 +100,9 @@ def test_the_filters_that_a_probe_skips(
     [("icmp", 1378, True), ("icmp", 1300, False), ("tcp 80", 1400, True), ("tcp 80", 8052, False)],
 )
 def test_only_plain_packets_exceed_the_mtu_of_a_port(
-    session: Cluster, protocol: str, size: int, is_named: bool
+    model: Cluster, protocol: str, size: int, is_named: bool
 ) -> None:
-    finding = check_ports(leg_of(session, 9, size=size, protocol=protocol), evidence_of("netem", mtu=1300))
+    finding = check_ports(leg_of(model, 9, size=size, protocol=protocol), evidence_of("netem", mtu=1300))
     assert (finding.key if finding else None) == ("follow.port_mtu" if is_named else None)
 
 

@@ -34,17 +34,11 @@ DROPPED = ":trace default/server prod/api-6b9f7 tcp 80"
 JOURNEYS = {
     "status": Journey(("1", "down"), "StatusScreen"),
     "status-tables": Journey(("1", ":tables"), "OutputScreen"),
-    "node-pods": Journey((":nodes worker2", "enter"), "PodsScreen"),
     "pods": Journey(("2", "down"), "PodsScreen"),
-    "pod-groups": Journey((":group",), "PodsScreen"),
     "trace": Journey(("3",), "BuilderScreen"),
-    "trace-result": Journey((":trace default/client svc/kube-system/kube-dns udp 53",), "TraceScreen"),
     "trace-dropped": Journey((DROPPED,), "TraceScreen"),
-    "why-not": Journey((DROPPED, "w"), "TraceScreen"),
-    "fork": Journey((DROPPED, "w", "enter"), "TraceScreen"),
     "flows": Journey(("4", "down"), "PipelineScreen"),
     "pipeline-tables": Journey((":lflow ovn-default",), "FlowsScreen"),
-    "pipeline-flows": Journey((":lflow ovn-default ls_in_lb",), "FlowsScreen"),
     "why-port": Journey((":why prod/api-6b9f7 tcp 80",), "ObjectScreen"),
     "changes": Journey(("1", ":changes", "down"), "ChangesScreen"),
     "drops": Journey(("1", ":drops", "down"), "DropsScreen"),
@@ -55,6 +49,14 @@ JOURNEYS = {
     "netpol": Journey((":netpol",), "PoliciesScreen"),
     "sg": Journey((":sg",), "GroupsScreen"),
     "help": Journey(("question_mark",), "HelpScreen"),
+}
+SECOND_VISITS = {
+    "node-pods": Journey((":nodes worker2", "enter"), "PodsScreen"),
+    "pod-groups": Journey((":group",), "PodsScreen"),
+    "trace-result": Journey((":trace default/client svc/kube-system/kube-dns udp 53",), "TraceScreen"),
+    "why-not": Journey((DROPPED, "w"), "TraceScreen"),
+    "fork": Journey((DROPPED, "w", "enter"), "TraceScreen"),
+    "pipeline-flows": Journey((":lflow ovn-default ls_in_lb",), "FlowsScreen"),
 }
 
 
@@ -72,13 +74,8 @@ async def take_step(driven: Driven, step: str) -> None:
     await driven.settled()
 
 
-@pytest.mark.sample(cases=18)
-@pytest.mark.parametrize(
-    "name",
-    JOURNEYS,
-)
-async def test_journey(running: Running, snapshot: SnapshotAssertion, name: str) -> None:
-    journey = JOURNEYS[name]
+async def travel(running: Running, snapshot: SnapshotAssertion, name: str, journey: Journey) -> None:
+    """Take the steps of a journey, and compare the picture at its end."""
     timing = TIMING._replace(start_task=run_now)
     start = "pods" if name.startswith("pod") else "flows"  # Pods checks the whole cluster
     with time_machine.travel(NOW):
@@ -89,6 +86,17 @@ async def test_journey(running: Running, snapshot: SnapshotAssertion, name: str)
             pictures = Pictures(driven, snapshot)
             await pictures.take(name)
     assert not pictures.differ, "Look at the picture; if it is right, run make record."
+
+
+@pytest.mark.parametrize("name", JOURNEYS)
+async def test_journey(running: Running, snapshot: SnapshotAssertion, name: str) -> None:
+    await travel(running, snapshot, name, JOURNEYS[name])
+
+
+@pytest.mark.sample(cases=1)
+@pytest.mark.parametrize("name", SECOND_VISITS)
+async def test_second_visit(running: Running, snapshot: SnapshotAssertion, name: str) -> None:
+    await travel(running, snapshot, name, SECOND_VISITS[name])
 
 
 def test_every_place_has_a_journey() -> None:

@@ -36,8 +36,6 @@ WITH_JSON = {
 """Recorded as text and with ``--json``."""
 
 TEXT_ONLY = {
-    "status-wide": "status -o wide",
-    "pods-wide": "pods -l role=client -o wide",
     "trace-verbose": "trace default/server prod/api tcp 80 -v",
     "ovn-trace": "ovn-trace default/client default/server icmp --raw",
     "sbctl": "sbctl show",
@@ -55,6 +53,8 @@ TEXT_ONLY = {
     "config": "config --defaults",
 }
 """Commands without ``--json``. Those that need a live cluster are recorded with their refusal."""
+
+WIDE = {"status-wide": "status -o wide", "pods-wide": "pods -l role=client -o wide"}
 
 IN_CHINESE = {
     name: WITH_JSON[name] for name in ("trace-dropped", "why", "status", "explain-match", "changes")

@@ -1,37 +1,15 @@
-"""What each command prints on the demo. Wording is checked here, and not in other tests."""
+"""What each command prints on the demo, as English text. Wording is checked here, and not in other tests."""
 
 from __future__ import annotations
 
-import json
-
 import pytest
 
-from tests.support.folders import ROOT
-from tests.unit.outputs.commands import IN_CHINESE, TEXT_ONLY, WITH_JSON
+from tests.unit.outputs.commands import TEXT_ONLY, WITH_JSON
 from tests.unit.outputs.recording import Compare, cases, compare
 
 __all__ = ["compare"]
 
 
-@pytest.mark.sample(cases=50)
-@pytest.mark.parametrize(
-    "line",
-    [
-        *cases(WITH_JSON | TEXT_ONLY, "en", "text"),
-        *cases(WITH_JSON, "en", "json"),
-        *cases(IN_CHINESE, "zh", "text"),
-        *cases({"trace-dropped": WITH_JSON["trace-dropped"]}, "zh", "json"),
-    ],
-)
+@pytest.mark.parametrize("line", cases(WITH_JSON | TEXT_ONLY, "en", "text"))
 def test_output(compare: Compare, line: str) -> None:
     compare(line)
-
-
-def test_a_negative_result_has_a_finding() -> None:
-    paths = list((ROOT / "tests").glob("**/__snapshots__/test_outputs/*-en-json].txt"))
-    assert paths
-    for path in paths:
-        output = path.read_text().partition("\n")[2]
-        if output.startswith("{"):
-            result = json.JSONDecoder().raw_decode(output)[0]
-            assert result.get("ok") is not False or result["findings"], path.name

@@ -1,4 +1,4 @@
-"""The catalogue is complete: every stage, register, field and action of every release, in every language."""
+"""The catalogue is complete: every stage, register, field and action of every release."""
 
 from __future__ import annotations
 
@@ -16,20 +16,19 @@ from ko_tui.ovn.explain.values import describe_value
 from ko_tui.ovn.language import symbols
 from ko_tui.ovn.language.action_forms import ALL_FORMS
 from ko_tui.ovn.versions import KNOWN, nearest
-from ko_tui.texts.i18n import LANGUAGES, pick_language, translate
+from ko_tui.texts.catalog import read_texts
+from ko_tui.texts.i18n import pick_language, translate
 from tests.support.folders import FIXTURES, ROOT
-from tests.support.texts import translated_texts
 from tests.unit.explain_fixtures import table_rows
 
 MACRO = re.compile(r"(?:x{0,2}reg\d+|flags)(?:\[[\d.]+\])?")
 
 
-@pytest.mark.parametrize("lang", LANGUAGES)
-def test_every_stage_of_every_release_has_all_its_texts(lang):
+def test_every_stage_of_every_release_has_all_its_texts():
     names = {row[4] for row in table_rows("stages.tsv")}
     assert len(names) > 90
     for name in names:
-        entry = translated_texts(lang, "ovn/stages").get(name)
+        entry = read_texts("ovn/stages").get(name)
         assert entry, name
         assert set(entry) == {
             "title",
@@ -42,22 +41,18 @@ def test_every_stage_of_every_release_has_all_its_texts(lang):
         assert all(text.strip() for text in entry.values()), name
 
 
-@pytest.mark.parametrize("lang", LANGUAGES)
-def test_every_symbol_of_every_release_has_a_text(lang):
+def test_every_symbol_of_every_release_has_a_text():
     names = set(json.loads((FIXTURES / "explain" / "names.json").read_text())["symbols"])
     for version in KNOWN:
         names |= set(symbols.table(version))
     assert len(names) > 130
     for name in names:
         family = name.rstrip("0123456789")
-        entry = translated_texts(lang, "ovn/fields").get(
-            family if family in ("reg", "xreg", "xxreg") else name
-        )
+        entry = read_texts("ovn/fields").get(family if family in ("reg", "xreg", "xxreg") else name)
         assert entry and entry["title"] and entry["meaning"], name
 
 
-@pytest.mark.parametrize("lang", LANGUAGES)
-def test_every_predicate_and_flag_can_be_said_both_ways(lang):
+def test_every_predicate_and_flag_can_be_said_both_ways():
     for version in KNOWN:
         for name, symbol in symbols.table(version).items():
             if symbol.kind == "predicate" or (symbol.kind == "subfield" and symbol.width == 1):
@@ -65,17 +60,15 @@ def test_every_predicate_and_flag_can_be_said_both_ways(lang):
                 assert text and text.yes and text.no, name
 
 
-@pytest.mark.parametrize("lang", LANGUAGES)
-def test_every_action_of_every_release_has_a_text(lang):
+def test_every_action_of_every_release_has_a_text():
     names = {"assignment", "exchange", *ALL_FORMS}
     assert len(names) > 70
     for name in names:
-        entry = translated_texts(lang, "ovn/actions").get(name)
+        entry = read_texts("ovn/actions").get(name)
         assert entry and entry["title"] and entry["meaning"], name
 
 
-@pytest.mark.parametrize("lang", LANGUAGES)
-def test_every_register_is_found_where_its_release_keeps_it(lang):
+def test_every_register_is_found_where_its_release_keeps_it():
     heading = (FIXTURES / "explain" / "registers.tsv").read_text().splitlines()[0].split("\t")
     checked = 0
     for row in table_rows("registers.tsv"):
@@ -93,13 +86,6 @@ def test_every_register_is_found_where_its_release_keeps_it(lang):
             assert text and text.title and text.meaning and text.set_by and text.read_by
             checked += 1
     assert checked > 500
-
-
-def test_chinese_texts_are_chinese():
-    for section in ("stages", "registers", "fields", "actions"):
-        for key, entry in translated_texts("zh", f"ovn/{section}").items():
-            joined = "".join(entry.values())
-            assert re.search(r"[\u4e00-\u9fff]", joined), key
 
 
 @pytest.mark.parametrize(

@@ -7,9 +7,7 @@ import pytest
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.cli.entry import main
-from ko_tui.cli.messages import confirm
 from ko_tui.ovn.verdict import Verdict
-from ko_tui.texts.i18n import set_language, tr
 from tests.support.folders import FIXTURES
 from tests.support.saved import ON_MODEL, open_model
 
@@ -95,10 +93,3 @@ def test_a_given_endpoint_makes_no_service(packet: str, reached: str, note: str)
 def test_there_is_no_way_in(packet: str, why: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main([ON_MODEL, "trace", "203.0.113.1", *packet.split()]) != 0
     assert why in capsys.readouterr().err
-
-
-def test_a_confirmation_with_values_is_translated(capsys: pytest.CaptureFixture[str]) -> None:
-    set_language("zh")
-    confirm(tr("Sends a few packets as {source}.", source="default/a"), target="a", given="a")
-    set_language("en")
-    assert "以 default/a 的身份发送几个报文。" in capsys.readouterr().err

@@ -33,14 +33,6 @@ CLIENT = Packet(
 CLIENT6 = replace(CLIENT, ip_src="fd00::4", ip_dst="fd00::5")
 
 
-def test_udp_microflow() -> None:
-    assert CLIENT.microflow() == (
-        'inport == "client.default" && ip.ttl == 64 && eth.src == 00:00:00:00:00:01 && '
-        "eth.dst == 00:00:00:00:00:02 && ip4.src == 10.16.0.4 && ip4.dst == 10.96.0.10 && "
-        "udp.src == 40000 && udp.dst == 53"
-    )
-
-
 @pytest.mark.parametrize(
     ("packet", "logical", "openflow"),
     [

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -17,14 +16,7 @@ from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.trace.comparison import TraceComparison, compare
 from ko_tui.render.lines import plain
 from ko_tui.render.trace.fork import fork_rows
-from tests.support.saved import ON_MODEL, open_model
-
-
-@pytest.fixture(scope="module")
-def model() -> Iterator[Cluster]:
-    found = open_model()
-    yield found
-    found.close()
+from tests.support.saved import ON_MODEL
 
 
 def compared(model: Cluster, *lines: str) -> TraceComparison:

@@ -18,7 +18,6 @@ from ko_tui.ovn.output.ofproto_trace import OfBlock, parse
 from ko_tui.ovn.output.ovn_trace import parse as parse_logical
 from ko_tui.ovn.output.sent_packets import OuterHeader, read_tunnel, sent_packets
 from ko_tui.ovn.ovs_flow import read_flow
-from ko_tui.texts.i18n import set_language
 from tests.support.folders import FIXTURES
 from tests.support.rendered import holds_lookups
 
@@ -194,16 +193,6 @@ def test_a_tunnel_of_either_datapath() -> None:
 
 def test_a_packet_leaves_its_tunnel() -> None:
     assert describe_datapath_actions("tnl_pop(6081)") == ["decapsulate the tunnel packet"]
-
-
-def test_what_the_datapath_does_in_chinese() -> None:
-    set_language("zh")
-    actions = "clone(set(ipv4(src=10.0.0.1,ttl=63)),ct(commit,zone=7,nat(dst=10.0.0.9))),recirc(0x3)"
-    assert describe_datapath_actions(actions) == [
-        "对一份副本：设置源地址 10.0.0.1、TTL 63",
-        "对一份副本：在连接跟踪区域 7 记录连接，目的改写为 10.0.0.9",
-        "并作为 0x3 再经过一次交换机",
-    ]
 
 
 def test_what_a_clone_changes_is_the_clone_s() -> None:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -11,14 +9,6 @@ from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
 from ko_tui.errors import UsageError
 from ko_tui.screens.trace.fields import request_of, values_of
-from tests.support.saved import open_model
-
-
-@pytest.fixture(scope="module")
-def model() -> Iterator[Cluster]:
-    session = open_model()
-    yield session
-    session.close()
 
 
 @pytest.mark.sample(cases=4)

@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import json
-from collections.abc import Iterator
-
 import pytest
 from msgspec import structs
 
@@ -17,38 +14,7 @@ from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
 from ko_tui.ovn.effects import Effect
-from tests.support.saved import ON_MODEL, open_model
-
-
-@pytest.fixture(scope="module")
-def session() -> Iterator[Cluster]:
-    opened = open_model()
-    yield opened
-    opened.close()
-
-
-def test_a_service_without_a_port_brings_its_first(session: Cluster) -> None:
-    plan = prepare_trace(session, parse_line("default/client svc/kube-system/kube-dns udp"))
-    assert plan.packet.dst_port == 53
-    assert any(r.field == "dst port" and "using the first port" in r.why for r in plan.reasons)
-
-
-def test_a_service_without_a_protocol_brings_its_first_port(session: Cluster) -> None:
-    plan = prepare_trace(session, parse_line("default/client svc/kube-system/kube-dns"))
-    assert (plan.packet.protocol, plan.packet.dst_port) == ("udp", 53)
-    pinged = trace_request(session, parse_line("default/client svc/kube-system/kube-dns icmp"))
-    assert "do not reply to ping" in pinged.explained.headline
-
-
-@pytest.mark.parametrize(
-    ("named", "meant"),
-    [
-        ("kube-system/kube-dns", "svc/kube-system/kube-dns"),
-        ("kube-ovn-worker2", "node/kube-ovn-worker2"),
-    ],
-)
-def test_a_service_or_node_needs_no_kind(session: Cluster, named: str, meant: str) -> None:
-    assert prepare_trace(session, parse_line(f"default/client {named} udp 53")).destination.key == meant
+from tests.support.saved import ON_MODEL
 
 
 @pytest.mark.sample(cases=1)
@@ -56,15 +22,15 @@ def test_a_service_or_node_needs_no_kind(session: Cluster, named: str, meant: st
     ("end", "backend"),
     [("svc/default/web", "10.16.0.12"), ("10.96.0.100", "10.16.0.12"), ("svc/default/web", "web-0")],
 )
-def test_an_endpoint_without_a_port_has_the_service_s(session: Cluster, end: str, backend: str) -> None:
-    plan = prepare_trace(session, parse_line(f"default/client {end} tcp 80 backend={backend}"))
+def test_an_endpoint_without_a_port_has_the_service_s(model: Cluster, end: str, backend: str) -> None:
+    plan = prepare_trace(model, parse_line(f"default/client {end} tcp 80 backend={backend}"))
     assert plan.lb_dst == "10.16.0.12:8080"
-    assert "10.16.0.12:8080" in trace_whole_path(session, plan).explained.hops[1].note
+    assert "10.16.0.12:8080" in trace_whole_path(model, plan).explained.hops[1].note
 
 
-def test_a_service_of_another_protocol_says_what_it_serves(session: Cluster) -> None:
+def test_a_service_of_another_protocol_says_what_it_serves(model: Cluster) -> None:
     with pytest.raises(UsageError) as met:
-        prepare_trace(session, parse_line("default/client svc/default/web udp"))
+        prepare_trace(model, parse_line("default/client svc/default/web udp"))
     assert "80/TCP" in met.value.next_step
 
 
@@ -78,10 +44,10 @@ def test_a_service_of_another_protocol_says_what_it_serves(session: Cluster) -> 
         ("ff02::fb", "33:33:00:00:00:fb"),
     ],
 )
-def test_broadcast_and_multicast_do_not_go_to_the_router(session: Cluster, address: str, mac: str) -> None:
-    plan = prepare_trace(session, parse_line(f"default/client {address} udp 5353"))
+def test_broadcast_and_multicast_do_not_go_to_the_router(model: Cluster, address: str, mac: str) -> None:
+    plan = prepare_trace(model, parse_line(f"default/client {address} udp 5353"))
     assert plan.packet.eth_dst == mac
-    assert len(trace_whole_path(session, plan).explained.trace.outputs) > 5
+    assert len(trace_whole_path(model, plan).explained.trace.outputs) > 5
 
 
 def test_the_select_id_reaches_ovn_trace(capsys: pytest.CaptureFixture[str]) -> None:
@@ -90,30 +56,20 @@ def test_the_select_id_reaches_ovn_trace(capsys: pytest.CaptureFixture[str]) -> 
     assert main([ON_MODEL, "trace", "default/client", "8.8.8.8", "icmp", "--select-id", "70000"]) == 2
 
 
-def test_the_reply(session: Cluster, capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_reply(model: Cluster, capsys: pytest.CaptureFixture[str]) -> None:
     assert main([ON_MODEL, "trace", "default/client", "default/server", "tcp", "80", "--reply", "--raw"]) == 0
     assert "tcp.src == 80" in (raw := capsys.readouterr().out) or "tp_src=80" in raw
-    there = trace_request(session, parse_line("default/client default/server tcp 80"))
-    back = trace_request(session, reply_request(session, there.leg))
+    there = trace_request(model, parse_line("default/client default/server tcp 80"))
+    back = trace_request(model, reply_request(model, there.leg))
     assert back.explained.effect is Effect.PASSES
     assert back.explained.trace.outputs == ["client.default"]
 
 
-def test_the_reply_of_a_hairpin_is_not_made_up(session: Cluster) -> None:
-    there = trace_request(session, parse_line("default/client svc/default/hairpin tcp 80"))
+def test_the_reply_of_a_hairpin_is_not_made_up(model: Cluster) -> None:
+    there = trace_request(model, parse_line("default/client svc/default/hairpin tcp 80"))
     assert there.explained.trace.outputs == ["client.default"]
     with pytest.raises(UsageError, match="returned to its sender"):
-        reply_request(session, there.leg)
-
-
-def test_json_says_what_was_asked_where_and_when(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main([ON_MODEL, "trace", "default/client", "default/server", "tcp", "80", "--json"]) == 0
-    traced = json.loads(capsys.readouterr().out)["traced"]
-    asked = parse_line(traced["line"])
-    assert (asked.source, asked.destination, asked.dst_port) == ("default/client", "default/server", 80)
-    assert traced["cluster"] == "model-1.12.kosnap"
-    assert traced["saved_at"] and traced["at"].endswith("Z") and traced["engine"] == "local"
-    assert traced["datapath"] == "ovn-default" and 'inport == "client.default"' in traced["microflow"]
+        reply_request(model, there.leg)
 
 
 @pytest.mark.parametrize(
@@ -127,35 +83,35 @@ def test_json_says_what_was_asked_where_and_when(capsys: pytest.CaptureFixture[s
     ],
 )
 def test_a_request_to_a_dhcp_server_comes_from_where_a_client_sends_it(
-    session: Cluster, line: str, source: str, port: int
+    model: Cluster, line: str, source: str, port: int
 ) -> None:
-    packet = prepare_trace(session, parse_line(line)).packet
+    packet = prepare_trace(model, parse_line(line)).packet
     assert (packet.ip_src, packet.src_port) == (source, port)
 
 
-def test_ovn_answers_a_dhcp_request_without_a_word_about_its_source(session: Cluster) -> None:
-    result = trace_request(session, parse_line("default/dhcp-pod 255.255.255.255 udp 67"))
+def test_ovn_answers_a_dhcp_request_without_a_word_about_its_source(model: Cluster) -> None:
+    result = trace_request(model, parse_line("default/dhcp-pod 255.255.255.255 udp 67"))
     assert result.explained.is_answered
     assert not result.explained.notes and not result.explained.next_steps
 
 
 @pytest.mark.parametrize("address", ["10.16.0.13", "fd00:10:16::d"])
-def test_a_pod_has_its_ipv6_address_too(session: Cluster, address: str) -> None:
+def test_a_pod_has_its_ipv6_address_too(model: Cluster, address: str) -> None:
     assert (
-        prepare_trace(session, parse_line(f"default/client {address} tcp 80")).destination.key
+        prepare_trace(model, parse_line(f"default/client {address} tcp 80")).destination.key
         == "default/web-1"
     )
 
 
 def test_a_pod_of_another_cni_is_traced_by_its_kube_ovn_nic(
-    session: Cluster, monkeypatch: pytest.MonkeyPatch
+    model: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Kube-OVN as a secondary CNI (Harvester): its annotations are those of the attachment alone."""
-    real = session.source.get(PODS, "default", "multi")
+    real = model.source.get(PODS, "default", "multi")
     notes = {name: value for name, value in real.annotations.items() if not name.startswith("ovn.")}
     pod = structs.replace(real, metadata=structs.replace(real.metadata, annotations=notes))
-    monkeypatch.setattr(session.source, "get", lambda *_: pod)
+    monkeypatch.setattr(model.source, "get", lambda *_: pod)
     assert (
-        prepare_trace(session, parse_line("default/multi 10.20.0.6 icmp")).packet.inport
+        prepare_trace(model, parse_line("default/multi 10.20.0.6 icmp")).packet.inport
         == "multi.default.net1.default.ovn"
     )

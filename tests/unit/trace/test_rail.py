@@ -30,7 +30,6 @@ from ko_tui.render.trace.packet import state_lines
 from ko_tui.render.trace.rail import row_line
 from ko_tui.render.trace.stage_card import brief_card
 from ko_tui.render.trace.verdict import note_lines
-from tests.support.saved import open_model
 from tests.unit.explain_fixtures import VERSIONS, traces
 
 OLD, NEW = VERSIONS
@@ -42,11 +41,6 @@ RAIL_AND_HEAD_ROWS = 10  # of 24
 @cache
 def recorded(name: str, version: str = NEW) -> Rail:
     return make_rail(explain_trace(parse(traces(version)[f"trace-{name}"])))
-
-
-@pytest.fixture(scope="module")
-def model() -> Cluster:
-    return open_model()
 
 
 def traced(session: Cluster, line: str) -> Connection:
@@ -197,12 +191,6 @@ def test_the_stages_of_a_usual_path_fit_80x24(model: Cluster, line: str) -> None
     result = traced(model, line)
     *rows, _receiver = make_rail(result.explained).rows(Weight.CRUCIAL)
     assert len(head_lines(result, 80, 0, {})) + len(rows) <= RAIL_AND_HEAD_ROWS
-
-
-def test_the_tunnel_is_before_the_egress_pipeline_of_the_receiver(model: Cluster) -> None:
-    rail = make_rail(traced(model, "default/server prod/api tcp 80").explained)
-    (index,) = filter(rail.crosses_tunnel, rail.path)
-    assert (rail.stages[index].stage.name, rail.stages[index].node) == ("ls_out_pre_acl", "kube-ovn-worker2")
 
 
 def test_a_wrong_route_opens_on_the_routing_stage(model: Cluster) -> None:

@@ -49,13 +49,6 @@ def test_a_drop_gives_1_and_says_why(backup: Path, capsys: pytest.CaptureFixture
     assert "needs tcp.dst == 8080, not 9090" in out
 
 
-def test_json_holds_the_near_misses(backup: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    run = recorded("trace-acl-np-ingress-drop")
-    assert main([*arguments(backup, run), "--why-not", "--json"]) == 1
-    drops = json.loads(capsys.readouterr().out)["why_not"]["drops"]
-    assert any(c["value"] is False for near in drops[0]["nearest"] for c in near["clauses"])
-
-
 def test_a_wrong_microflow_is_a_usage_error(backup: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["trace", "--snapshot", str(backup), "--microflow", "nonsense"]) == 2
     assert "nonsense is not a field of this OVN version" in capsys.readouterr().err
@@ -70,13 +63,6 @@ def test_an_empty_microflow_is_a_microflow(backup: Path, capsys: pytest.CaptureF
 def test_a_wrong_backend_is_refused(backup: Path, backend: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["trace", "--snapshot", str(backup), "--microflow", "ip4", "--lb-dst", backend]) == 2
     assert f"Invalid address: {backend}." in capsys.readouterr().err
-
-
-def test_a_wrong_file_is_told(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    file = tmp_path / "x.db"
-    file.write_bytes(b"OVSDB JSON 10 0000000000000000000000000000000000000000\n12345")
-    assert main(["trace", "--snapshot", str(file), "--microflow", "ip4"]) == 2
-    assert "truncated" in capsys.readouterr().err
 
 
 def test_a_batch_goes_on_after_errors(

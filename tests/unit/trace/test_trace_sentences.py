@@ -12,8 +12,6 @@ from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
-from ko_tui.render.lines import plain
-from ko_tui.render.trace.stages import trace_lines
 from tests.support.saved import open_model
 
 
@@ -27,21 +25,6 @@ def model() -> Iterator[Cluster]:
 
 def traced(session: Cluster, line: str) -> ExplainedTrace:
     return trace_request(session, parse_line(line)).explained
-
-
-@pytest.mark.sample(cases=1)
-@pytest.mark.parametrize(
-    ("line", "nodes"),
-    [
-        ("default/client default/server icmp", ("kube-ovn-worker",)),
-        ("default/client default/web-0 tcp 8080", ("kube-ovn-worker", "kube-ovn-worker2")),
-        # A policy of the receiver drops it where the receiver is; a missing route, where the sender is.
-        ("default/server prod/api-6b9f7 tcp 80", ("kube-ovn-worker", "kube-ovn-worker2")),
-        ("default/client vpc2/tenant-a icmp", ("kube-ovn-worker",)),
-    ],
-)
-def test_the_nodes_on_the_way(model: Cluster, line: str, nodes: tuple[str, ...]) -> None:
-    assert traced(model, line).nodes == nodes
 
 
 def first(explained: ExplainedTrace, name: str) -> ExplainedStage:
@@ -103,13 +86,6 @@ def test_a_range_of_one_port_is_that_port(model: Cluster) -> None:
     rule = first(traced(model, "default/client prod/db-0 tcp 5432"), "ls_out_acl")
     assert rule.match is not None
     assert rule.match.text.endswith("the TCP destination port is 5432")
-
-
-def test_a_printed_stage_has_its_table_and_registers(model: Cluster) -> None:
-    explained = traced(model, "default/client default/web-0 tcp 80 src-ip=10.16.0.99")
-    texts = [plain(line) for line in trace_lines(explained, 80)]
-    assert any("Table    port security: Checks" in text for text in texts)
-    assert any("Sets     reg0[15]=1" in text for text in texts)
 
 
 def test_what_is_allowed_for_the_gateway_is_no_network_policy(model: Cluster) -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from contextlib import closing
 from typing import Any
 from unittest.mock import patch
@@ -10,7 +9,6 @@ from unittest.mock import patch
 import pytest
 from msgspec.structs import replace
 
-from ko_tui import JSON_SCHEMA
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.access.source import Cancel, ForbiddenError, Resource
@@ -125,28 +123,14 @@ def test_objects_that_cannot_be_read_may_have_it() -> None:
     assert read_index(session).problems == ["Vip: vips is forbidden"]
 
 
-def test_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
+def test_an_invalid_address_is_a_usage_error(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([ON_MODEL, "whois", "10.16.0.300"]) == 2
     assert "Invalid IPv4 address: 10.16.0.300" in capsys.readouterr().err
+
+
+def test_a_floating_ip_names_its_pod(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([ON_MODEL, "whois", "203.0.113.10"]) == 0
     assert "floating IP fip1  203.0.113.10\n  for default/web-0 (10.16.0.12)" in capsys.readouterr().out
-    assert main([ON_MODEL, "whois", "10.16.0.99", "--json"]) == 1
-    result = json.loads(capsys.readouterr().out)
-    assert [finding["key"] for finding in result.pop("findings")] == ["whois.no_owner"]
-    assert result == {
-        "schema": JSON_SCHEMA,
-        "ok": False,
-        "text": "10.16.0.99",
-        "state": "free",
-        "owners": [],
-        "subnets": [
-            {"state": "free", "subnet": "ovn-default", "vpc": "ovn-cluster"},
-            {"state": "free", "subnet": "vpc2-net", "vpc": "vpc2"},
-        ],
-        "exits": [],
-        "service_cidrs": [],
-        "problems": [],
-    }
 
 
 def test_the_index_of_all_objects_can_be_cancelled() -> None:

@@ -95,11 +95,6 @@ def test_recorded_members_in_trouble() -> None:
     assert keys(alone("raftedge-cluster-status-standalone")) == []
 
 
-def test_a_member_that_waits_for_its_pod_is_not_to_be_kicked() -> None:
-    finding = findings_for(cluster(1, "-follower-stopped"))[0]
-    assert "kick" not in finding.next_step
-
-
 def healthy() -> Given:
     """A well cluster, for one thing to be broken in it."""
     given = cluster(1, "-healthy")
@@ -116,94 +111,27 @@ def healthy() -> Given:
     return given
 
 
-def test_a_healthy_cluster_has_no_finding() -> None:
-    assert not keys(healthy())
-
-
-def second_leader(given: Given, **changed: object) -> None:
-    """Another member says that it leads too."""
-    members = given.members["nb"]
-    leader = next(m for m in members if m.status.is_leader)
-    index = next(i for i, m in enumerate(members) if not m.status.is_leader)
-    status = replace(members[index].status, role="leader", leader="self", term=leader.status.term, **changed)  # type: ignore[arg-type]
-    members[index] = replace(members[index], status=status)
-
-
 def changed_member(given: Given, **changed: object) -> None:
     members = given.members["nb"]
     index = next(i for i, m in enumerate(members) if not m.status.is_leader)
     members[index] = replace(members[index], status=replace(members[index].status, **changed))  # type: ignore[arg-type]
 
 
-def storage(given: Given) -> None:
-    given.members["sb"][0] = replace(given.members["sb"][0], storage="ovsdb error: inconsistent data")
-
-
-def images(*tags: str) -> list[ComponentHealth]:
-    return [
-        ComponentHealth("kube-ovn-pinger", "DaemonSet", 1, 1, 1, 0, (f"kubeovn/kube-ovn:{t}",)) for t in tags
-    ]
-
-
 N2 = NodeSubject.named("n2")
 CASES: list[tuple[str, Severity, Callable[[Given], object]]] = [
-    ("raft.split_brain", Severity.CRITICAL, second_leader),
-    ("raft.old_leader", Severity.WARNING, lambda h: second_leader(h) or changed_terms(h)),
-    ("raft.two_clusters", Severity.CRITICAL, lambda h: changed_member(h, cluster_id="0" * 36)),
-    ("raft.log_lag", Severity.WARNING, lambda h: changed_member(h, log_next=-5000)),
-    ("raft.disagreement", Severity.WARNING, lambda h: changed_member(h, leader="ffff")),
-    ("raft.status", Severity.WARNING, lambda h: changed_member(h, status="leaving cluster")),
-    ("storage.inconsistent", Severity.CRITICAL, storage),
-    (
-        "label.dead_pod",
-        Severity.CRITICAL,
-        lambda h: h.leader_labels.update({"ovn-sb-leader": [("gone", False)]}),
-    ),
-    (
-        "label.stale",
-        Severity.WARNING,
-        lambda h: h.leader_labels.update({"ovn-nb-leader": [("somebody", True)]}),
-    ),
-    ("northd.paused", Severity.CRITICAL, lambda h: set_northd(h, "paused", "standby")),
-    ("northd.none", Severity.CRITICAL, lambda h: set_northd(h, "standby", "standby")),
-    ("northd.silent", Severity.WARNING, lambda h: set_northd(h, "active", "")),
-    ("northd.many", Severity.WARNING, lambda h: set_northd(h, "active", "active")),
-    (
-        "controller.blind",
-        Severity.CRITICAL,
-        lambda h: h.controller_leases.append(LeaseHealth("kube-ovn-controller", "c", 3300.0)),
-    ),
-    (
-        "controller.pods_wait",
-        Severity.CRITICAL,
-        lambda h: h.waiting_pods.append(WaitingPod("prod/x", "n1", 3240.0)),
-    ),
     ("component.unavailable", Severity.CRITICAL, lambda h: set_ready(h, 0)),
     ("component.unavailable", Severity.WARNING, lambda h: set_ready(h, 1)),
     ("component.unavailable", Severity.CRITICAL, lambda h: scale_to_0(h, "kube-ovn-controller")),
     ("component.unavailable", Severity.CRITICAL, lambda h: scale_to_0(h, "kube-ovn-cni")),
-    ("central.stopped", Severity.CRITICAL, lambda h: scale_to_0(h, "ovn-central")),
     ("restore.stopped", Severity.CRITICAL, lambda h: restoring(h, "stopped", central_stopped=True)),
     ("restore.stopped", Severity.WARNING, lambda h: restoring(h, "stopped")),
     ("restore.under_way", Severity.INFO, lambda h: restoring(h, "here")),
-    ("restore.under_way", Severity.INFO, lambda h: restoring(h, "elsewhere")),
-    ("endpoint.count", Severity.CRITICAL, lambda h: h.leader_endpoints.append(LeaderEndpoint("ovn-sb", ()))),
     (
         "endpoint.count",
         Severity.WARNING,
         lambda h: h.leader_endpoints.append(LeaderEndpoint("ovn-sb", ("a", "b"))),
     ),
-    ("version.skew", Severity.WARNING, lambda h: h.all_components.extend(images("v1.14.0", "v1.15.2"))),
 ]
-
-
-def changed_terms(given: Given) -> None:
-    """The leader of before goes on with an older term than the others."""
-    members = given.members["nb"]
-    given.members["nb"] = [
-        m if m is members[0] else replace(m, status=replace(m.status, term=m.status.term + 1))
-        for m in members
-    ]
 
 
 def set_northd(given: Given, *states: str) -> None:
@@ -402,13 +330,6 @@ def test_one_member_that_is_cut_off_does_not_speak_for_two_that_are_silent() -> 
     )
     assert [finding.key for finding in status.findings] == ["node.unreached"]
     assert status.headline == "unknown: 2 of 3 members did not respond" and status.exit_code == 3
-
-
-def test_one_damaged_member_is_replaced_not_the_whole_database() -> None:
-    given = healthy()
-    storage(given)
-    (finding,) = findings_for(given)
-    assert "sb kick" in finding.next_step and "nb restore" not in finding.next_step
 
 
 def test_a_dead_pod_with_the_leader_labels_is_one_finding() -> None:

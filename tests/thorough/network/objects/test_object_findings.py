@@ -9,11 +9,10 @@ import pytest
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.access.snapshot.source import SnapshotSource
 from ko_tui.backend.access.source import Listing, Resource
-from ko_tui.backend.commands.ko.diagnose.checks import diagnose
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.checks import check_all
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.row_subjects import uncompared
@@ -137,20 +136,6 @@ GONE = {"name": "gone", "external_ids": ["map", []]}
 
 
 @pytest.mark.parametrize(
-    ("table", "row", "kind", "name"),
-    [
-        ("Logical_Switch", "attach-net", "Subnet", "attach-net"),
-        ("Logical_Router_Port", "vpc2-vpc2-net", "Subnet", "vpc2-net"),
-        ("Logical_Router", "vpc2", "Vpc", "vpc2"),
-    ],
-)
-def test_an_object_without_a_row_is_missing(table: str, row: str, kind: str, name: str) -> None:
-    findings = collect_health(changed_model(("nb", table, row, GONE))).findings
-    causes = [(f.cause.kind, f.cause.path) for f in findings if f.cause and f.severity is Severity.CRITICAL]
-    assert causes == [(kind, name)]
-
-
-@pytest.mark.parametrize(
     ("table", "record", "columns", "evidence"),
     [
         (
@@ -185,18 +170,6 @@ def test_the_status_names_what_connects_no_subnet(
     assert finding.evidence == evidence
 
 
-def test_nat_rules_without_their_row() -> None:
-    session = changed_model()
-    rows = session.rows("nb", "NAT", ("_uuid",)).value
-    other = {"external_ip": "203.0.113.99"}
-    changes = [("nb", "NAT", str(row["_uuid"]), other) for row in rows]
-    findings = collect_health(changed_model(*changes)).findings  # type: ignore[arg-type]
-    assert {f.title for f in findings} == {
-        "OvnFip fip1 is not in effect",
-        "OvnSnatRule snat1 is not in effect",
-    }
-
-
 def test_gateways_and_vpcs_that_do_not_work(monkeypatch: pytest.MonkeyPatch) -> None:
     central = {"gatewayType": "centralized", "gatewayNode": "kube-ovn-worker:172.18.0.3, lost:172.18.0.9"}
     gone = {"gatewayType": "centralized", "gatewayNode": "lost, kube-ovn-worker9"}
@@ -214,25 +187,6 @@ def test_gateways_and_vpcs_that_do_not_work(monkeypatch: pytest.MonkeyPatch) -> 
         ),
         ("Vpc vpc2 is not ready", "its status gives no reason"),
     ]
-
-
-def test_a_default_router_without_policies() -> None:
-    """The status and diagnose tell it once."""
-    session = changed_model(("nb", "Logical_Router", "ovn-cluster", {"policies": ["set", []]}))
-    for checks in (collect_health(session).findings, diagnose(session).checks):
-        (found,) = [check for check in checks if check.key == "router.policies"]
-        assert found.evidence == "0 policies, 4 routes" and found.severity is Severity.WARNING
-
-
-def test_a_node_without_a_bridge_to_a_physical_network() -> None:
-    """kube-ovn-worker2 has an underlay pod and the external gateway, the others have neither."""
-    session = changed_model()
-    rows = session.rows("sb", "Chassis", ("_uuid",)).value
-    unmapped = {"other_config": ["map", [["ovn-bridge-mappings", "provider:br-provider"]]]}
-    changes = [("sb", "Chassis", str(row["_uuid"]), unmapped) for row in rows]
-    (finding,) = collect_health(changed_model(*changes)).findings  # type: ignore[arg-type]
-    assert finding.title == "Node kube-ovn-worker2 is not connected to physical network external"
-    assert finding.evidence == "ovn-bridge-mappings lacks external"
 
 
 def test_policies_that_kube_ovn_ignores_are_not_missing() -> None:

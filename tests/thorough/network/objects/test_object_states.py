@@ -146,12 +146,6 @@ def test_an_address_that_a_pod_has_is_never_offered_for_release() -> None:
     assert summary(objects) == [("ip.unrecorded", "shop/launcher")]
 
 
-def test_two_ip_objects_with_one_address() -> None:
-    taken = stuck_objects()[PINNED_POD].after.objects["IP//a1.tenant-a"]["spec"]["ipAddress"]
-    objects = edited(PINNED_POD, {"IP//p1.shop": {"spec|subnet": "ten-a-net", "spec|ipAddress": taken}})
-    assert summary(objects) == [("address.duplicate", "p1.shop"), ("ip.unrecorded", "shop/p1")]
-
-
 @pytest.mark.parametrize(
     ("used", "free", "keys"),
     [(1, 9, []), (2, 9, ["subnet.counter"]), (1, 0, ["subnet.counter", "subnet.full"])],

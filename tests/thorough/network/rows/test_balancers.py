@@ -15,6 +15,7 @@ from tests.support.differences import check_all_rows, row_differences
 from tests.support.read_failures import hiding_reads
 from tests.support.row_changes import VENDOR, Change, altered, detached, with_vip, without
 
+PARTS = 6
 BALANCER = "Load_Balancer"
 SWITCH = "Logical_Switch"
 WEB = "10.103.213.232:80"
@@ -94,9 +95,10 @@ def test_pod_depends_on_a_service_that_its_switch_lacks(cluster: ChangedCluster)
 
 
 @pytest.mark.sample(cases=1)
-def test_failed_read_does_not_hide_a_detached_balancer(cluster: ChangedCluster) -> None:
+@pytest.mark.parametrize("part", range(PARTS))
+def test_failed_read_does_not_hide_a_detached_balancer(cluster: ChangedCluster, part: int) -> None:
     detached(SWITCH, "ovn-default", OWN)(cluster)
-    assert not hiding_reads(cluster.session, Why("default/client"))
+    assert not hiding_reads(cluster.session, Why("default/client"), slice(part, None, PARTS))
 
 
 def test_old_port_is_noted(cluster: ChangedCluster) -> None:

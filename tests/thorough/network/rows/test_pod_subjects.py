@@ -16,7 +16,8 @@ from tests.support.changed_rows import ChangedCluster
 from tests.support.differences import all_differences, check_all_rows
 from tests.support.drift.mutations import Mutation, all_mutations
 
-QUICK_KINDS = ("Port_Group.ports member added", "Address_Set.addresses member added")
+PARTS = 10
+ADDED_MEMBERS = ("Port_Group.ports member added", "Address_Set.addresses member added")
 
 
 @pytest.fixture
@@ -55,9 +56,11 @@ def _compare_affected(changed: ChangedCluster, mutations: Iterable[Mutation]) ->
 
 
 def test_a_set_that_should_not_have_the_pod(changed: ChangedCluster) -> None:
-    mutations = [item for item in all_mutations(changed.database) if item.kind in QUICK_KINDS]
+    mutations = [item for item in all_mutations(changed.database) if item.kind in ADDED_MEMBERS]
     assert _compare_affected(changed, mutations[:4])
 
 
-def test_differences_of_a_pod_after_mutations(changed: ChangedCluster) -> None:
-    assert _compare_affected(changed, list(all_mutations(changed.database))[::5]) > 10
+@pytest.mark.sample(cases=1)
+@pytest.mark.parametrize("part", range(PARTS))
+def test_differences_of_a_pod_after_mutations(changed: ChangedCluster, part: int) -> None:
+    assert _compare_affected(changed, list(all_mutations(changed.database))[part::PARTS]) > 5

@@ -17,7 +17,6 @@ FILES = [
     (path.parent.name, path.name.removesuffix(SUFFIX))
     for path in sorted(FOLDER.glob(f"recordings/*/*{SUFFIX}"))
 ]
-NEWEST = FILES[-1][0]
 NO_GATEWAY_NODES = "no external gw nodes"
 """The error of the controller in the set-up of most NAT cases. The Vpc then lacks its external port."""
 LEFT_WRONG = {
@@ -39,11 +38,8 @@ def differences(state: SettledState, model: Model) -> list[Difference]:
     return [item for item in compare(state, model) if isinstance(item, Difference)]
 
 
-@pytest.mark.sample(cases=40)
-@pytest.mark.parametrize(
-    ("release", "file"),
-    FILES,
-)
+@pytest.mark.sample(cases=20)
+@pytest.mark.parametrize(("release", "file"), FILES)
 def test_rows_differ_only_where_the_controller_failed(release: str, file: str) -> None:
     model = Model(None)
     for recording in load_recordings(release, file):

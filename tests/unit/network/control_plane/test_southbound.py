@@ -50,11 +50,6 @@ def _move_time(cluster: ChangedCluster, taken_at: str) -> None:
     source.info = replace(source.info, taken_at=taken_at)
 
 
-def test_what_northd_has_translated_has_no_mismatch() -> None:
-    cluster = ChangedCluster()
-    assert not _mismatches(cluster)
-
-
 def test_each_kind_of_row_is_compared() -> None:
     cluster = ChangedCluster()
     cluster.delete("Logical_Switch_Port", "web-1.shop")

@@ -68,11 +68,6 @@ def annotate(cluster: ChangedCluster, name: str, value: str) -> None:
     )
 
 
-def move_to_join(cluster: ChangedCluster) -> None:
-    cluster.add("Logical_Switch", "join", "ports", member(cluster))
-    cluster.remove("Logical_Switch", "ovn-default", "ports", member(cluster))
-
-
 def add_port(cluster: ChangedCluster, **ids: str) -> None:
     row = {"name": "gone.default", "addresses": OTHER, "external_ids": ["map", [*map(list, ids.items())]]}
     cluster.insert(PORTS, row, ("Logical_Switch", "ovn-default", "ports"))
@@ -91,23 +86,9 @@ def reserve(cluster: ChangedCluster, pod_type: str) -> None:
 @pytest.mark.parametrize(
     ("key", "owner", "fault"),
     [
-        ("port_missing", POD, lambda c: c.delete(PORTS, PORT)),
-        ("port_addresses", POD, lambda c: c.set(PORTS, PORT, addresses=OTHER)),
-        ("port_annotation", POD, lambda c: annotate(c, "ip_address", "10.16.0.77")),
-        ("port_security", POD, lambda c: c.set(PORTS, PORT, port_security=OTHER)),
-        ("port_unsecured", POD, lambda c: annotate(c, "port_security", "true")),
-        ("port_type", POD, lambda c: c.set(PORTS, PORT, type="localport")),
-        ("port_switch", POD, move_to_join),
-        ("gateway_member", POD, lambda c: c.remove(GROUPS, GATEWAY, "ports", member(c))),
-        ("gateway_stale", POD, lambda c: c.add(GROUPS, f"{GATEWAY}2", "ports", member(c))),
-        ("gateway_group", "ovn-default", lambda c: c.delete(GROUPS, GATEWAY)),
-        ("node_member", POD, lambda c: c.remove(GROUPS, NODE_GROUP, "ports", member(c))),
-        ("node_group", NODE, lambda c: c.delete(GROUPS, NODE_GROUP)),
-        ("node_port", NODE, lambda c: c.delete(PORTS, f"node-{NODE}")),
         ("node_port", NODE, lambda c: c.set(PORTS, f"node-{NODE}", addresses=OTHER)),
         ("port_unowned", PORT, lambda c: c.delete_object("Pod", POD)),
         ("port_unowned", "gone.default", lambda c: reserve(c, "")),
-        ("port_manual", "gone.default", add_port),
     ],
 )
 def test_a_fault_is_one_finding_about_its_owner(

@@ -17,7 +17,7 @@ ALSO_SHOWN = {
 }
 
 
-@pytest.mark.sample(cases=1)
+@pytest.mark.sample(cases=30)
 @pytest.mark.parametrize("fault", [*FAULTS, *HEALTHY], ids=lambda fault: fault.name)
 def test_recorded_run(fault: Fault) -> None:
     recording = Recording.load(fault.name)
