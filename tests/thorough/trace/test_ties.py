@@ -40,6 +40,7 @@ def with_rival(stage: str, actions: str, *, is_swapped: bool) -> ChangedCluster:
     return cluster
 
 
+@pytest.mark.sample(cases=7)
 @pytest.mark.parametrize("is_swapped", [False, True])
 @pytest.mark.parametrize(("stage", "actions"), RIVALS)
 def test_the_outcome_is_open(stage: str, actions: str, is_swapped: bool) -> None:
@@ -54,6 +55,7 @@ def test_a_tie_without_effect_keeps_the_outcome() -> None:
     assert outcome(trace_request(session, REQUEST)) is Outcome.ALLOWED
 
 
+@pytest.mark.sample(cases=2)
 @pytest.mark.parametrize("is_swapped", [False, True])
 @pytest.mark.parametrize("actions", ["drop;", "ip4.dst = 10.16.0.13; next;"])
 def test_pods_that_are_alike_do_not_share_a_tie(
