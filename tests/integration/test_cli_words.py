@@ -1,4 +1,4 @@
-"""The tests of ``tests/unit/cli/test_cli_words.py`` that start a process or open a socket."""
+"""The command line with a closed stream, a closed pipe, or no terminal."""
 
 from __future__ import annotations
 

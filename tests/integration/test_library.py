@@ -1,4 +1,4 @@
-"""The tests of ``tests/unit/test_library.py`` that start a process or open a socket."""
+"""``ko_tui.ovn`` as a library: the examples of its documentation run, and it imports little."""
 
 from __future__ import annotations
 
@@ -19,21 +19,13 @@ def run(code: str, directory: Path) -> str:
     return done.stdout
 
 
-def test_the_example_of_the_docs_runs(tmp_path: Path) -> None:
-    example = re.search(r"```python\n(.*?)```", (ROOT / "docs/integrations.md").read_text(), re.DOTALL)
-    assert example is not None
-    assert len(example[1].splitlines()) <= 10
-    assert run(example[1], tmp_path).startswith("OVN forwards it to api-6b9f7.prod")
-
-
-def test_the_example_of_a_query_runs(tmp_path: Path) -> None:
-    examples = re.findall(r"```python\n(.*?)```", (ROOT / "docs/integrations.md").read_text(), re.DOTALL)
-    assert run(examples[1], tmp_path) == "True found default/web-0\n"
-
-
-def test_the_example_of_sets_runs(tmp_path: Path) -> None:
-    examples = re.findall(r"```python\n(.*?)```", (ROOT / "docs/integrations.md").read_text(), re.DOTALL)
-    assert run(examples[2], tmp_path) == "[range(80, 81)]\n"
+def test_the_examples_of_the_docs_run(tmp_path: Path) -> None:
+    text = (ROOT / "docs/integrations.md").read_text()
+    trace, query, sets = re.findall(r"```python\n(.*?)```", text, re.DOTALL)
+    assert len(trace.splitlines()) <= 10
+    assert run(trace, tmp_path).startswith("OVN forwards it to api-6b9f7.prod")
+    assert run(query, tmp_path) == "True found default/web-0\n"
+    assert run(sets, tmp_path) == "[range(80, 81)]\n"
 
 
 def test_the_example_of_the_docstring_runs(tmp_path: Path) -> None:

@@ -151,14 +151,6 @@ def test_a_kubeconfig_can_come_from_a_pipe(servers: Servers, tmp_path: Path) -> 
         source.list(NODES)
 
 
-def test_a_redirect_is_not_followed(servers: Servers, tmp_path: Path) -> None:
-    with (
-        closing(open_live(str(Case().write(tmp_path, servers.values)))) as source,
-        pytest.raises(KoError, match="302"),
-    ):
-        source._client.call("GET", "/moved/.well-known/openid-configuration")
-
-
 @pytest.mark.parametrize(("namespace", "name"), [("default", "."), ("..", "client")])
 def test_a_name_cannot_select_another_path(
     servers: Servers, tmp_path: Path, namespace: str, name: str

@@ -1,4 +1,4 @@
-"""The tests of ``tests/unit/cli/test_mcp.py`` that start a process or open a socket."""
+"""``ko-tui mcp`` as a process, with real clients."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The tests of ``tests/unit/util/test_shared_files.py`` that start a process or open a socket."""
+"""Several processes write the history and the audit log at the same time, and no line is lost."""
 
 from __future__ import annotations
 

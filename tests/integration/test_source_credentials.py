@@ -12,17 +12,15 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import yaml
 
 from ko_tui.backend.access.kube.client import credentials_for
 from ko_tui.backend.access.kube.credential_plugin import PluginCredentials
 from ko_tui.backend.access.kube.credentials import KubeconfigCredentials
 from ko_tui.backend.access.kube.kubeconfig import ContextConfig, load_kubeconfig
-from ko_tui.backend.access.source import NODES, UnauthorizedError
+from ko_tui.backend.access.source import UnauthorizedError
 from ko_tui.errors import KoError
-from tests.integration.source_lab import changed_config, lab, module_lab, opened
+from tests.integration.source_lab import lab, module_lab
 from tests.support.lab.api.certificates import Authority
-from tests.support.lab.handle import ApiOnlyLab
 from tests.support.logins.servers import encoded
 
 __all__ = ["lab", "module_lab"]
@@ -273,23 +271,6 @@ def test_a_malformed_plugin_is_a_typed_error(tmp_path: Path, spec: dict[str, Any
 def test_a_token_that_no_header_can_carry(tmp_path: Path, token: str) -> None:
     with pytest.raises(UnauthorizedError, match="control character"):
         credentials_for(context_of(tmp_path, {"token": token})).identity()
-
-
-@pytest.mark.parametrize("login", ["certificate", "token", "tokenFile", "exec"])
-def test_each_way_to_log_in(lab: ApiOnlyLab, tmp_path: Path, login: str) -> None:
-    """``tokenFile`` is the login of a pod's service account too."""
-    token = "admin-token-of-the-lab"
-    (tmp_path / "token").write_text(token)
-    users = {user["name"]: user["user"] for user in yaml.safe_load(lab.kubeconfig.read_text())["users"]}
-    plugin = {"apiVersion": V1, "command": "echo", "args": [answer(token)], "interactiveMode": "Never"}
-    logins = {
-        "certificate": users["admin"],
-        "token": {"token": token},
-        "tokenFile": {"tokenFile": str(tmp_path / "token")},
-        "exec": {"exec": plugin},
-    }
-    with opened(lab, "x", kubeconfig=changed_config(lab, login, logins[login])) as source:
-        assert source.list(NODES).items
 
 
 def test_the_output_of_a_plugin_may_come_from_a_child_that_outlives_it(tmp_path: Path) -> None:

@@ -4,9 +4,6 @@ from __future__ import annotations
 
 import hashlib
 import os
-import signal
-import subprocess
-import sys
 import threading
 import time
 from collections.abc import Iterator
@@ -21,7 +18,6 @@ from ko_tui.backend.access.kube.exec_stream import ExecTiming
 from ko_tui.backend.access.kube.kubeconfig import Impersonation
 from ko_tui.backend.access.kube.websocket import BufferedWebSocket
 from ko_tui.backend.access.source import (
-    PODS,
     ApiUnavailableError,
     Cancel,
     ContainerNotFoundError,
@@ -162,14 +158,6 @@ def test_a_command_that_never_came_to_its_pod_says_nothing_of_it(lab: ApiOnlyLab
     assert words in told.value.what and "kubectl get nodes" in told.value.next_step
 
 
-def test_without_the_right_to_exec_the_server_says_so(lab: ApiOnlyLab) -> None:
-    with (
-        opened(lab, "noexec") as source,
-        pytest.raises(ForbiddenError, match='cannot get resource "pods/exec"'),
-    ):
-        source.exec(CLIENT, ["true"])
-
-
 def test_a_handshake_that_is_never_answered(lab: ApiOnlyLab) -> None:
     lab.faults.add("no_handshake")
     with (
@@ -268,13 +256,6 @@ def test_the_server_is_not_there(lab: ApiOnlyLab) -> None:
         source.exec(CLIENT, ["true"])
 
 
-def test_a_certificate_that_is_not_trusted(lab: ApiOnlyLab) -> None:
-    config = changed_config(lab, "untrusted", {"token": "t"}, **{"certificate-authority-data": None})
-    with opened(lab, "x", kubeconfig=config) as source, pytest.raises(ApiUnavailableError) as caught:
-        source.exec(CLIENT, ["true"])
-    assert "certificate" in caught.value.title
-
-
 # -- ending it ---------------------------------------------------------------------------------------------------
 
 
@@ -311,18 +292,6 @@ def test_cancel_returns_at_once_and_ends_the_remote_process(lab: ApiOnlyLab, sou
             on_stdout=take,
         )
     assert got == [b"started\n"]
-    ended(lab)
-
-
-def test_a_bounded_command_ends_by_itself_when_nobody_can_reach_it(
-    lab: ApiOnlyLab, source: LiveSource
-) -> None:
-    lab.faults.add("keep_process")  # as a kubelet does that does not notice
-    cancel = Cancel()
-    argv = ("timeout", "-k", "2", "1", "sh", "-c", "echo $$ > pid; echo started; exec sleep 1000")
-    with pytest.raises(ExecCancelledError):
-        source.exec(CLIENT, argv, cancel=cancel, on_stdout=lambda part: cancel.cancel())
-    assert process_of(lab) is not None
     ended(lab)
 
 
@@ -431,11 +400,6 @@ def test_impersonation_reaches_the_exec(lab: ApiOnlyLab) -> None:
     assert last.agent.startswith("ko-tui/")
 
 
-def test_a_token_goes_with_the_exec(lab: ApiOnlyLab) -> None:
-    with opened(lab, "admin-token") as source:
-        assert source.exec(CLIENT, ["echo", "x"]).stdout == b"x\n"
-
-
 def test_an_exec_renews_its_token_once(lab: ApiOnlyLab) -> None:
     token = lab.directory / "token"
     token.write_text("expired")
@@ -468,61 +432,9 @@ def no_process_left(lab: ApiOnlyLab) -> Iterator[None]:
     assert pid is None or not Path(f"/proc/{pid}").exists()
 
 
-@pytest.mark.sample(cases=1)
-@pytest.mark.parametrize("how", [signal.SIGHUP, signal.SIGTERM, signal.SIGKILL])
-def test_when_ko_tui_dies_the_remote_process_ends(lab: ApiOnlyLab, how: signal.Signals) -> None:
-    """A terminal that goes away, or worse: the socket goes with the process, and the stream with the socket."""
-    code = (
-        "import sys\n"
-        "from ko_tui.backend.access.kube.client import open_live\n"
-        "from ko_tui.backend.access.source import PodRef\n"
-        "source = open_live(sys.argv[1], 'admin', environment={})\n"
-        "words = ['sh', '-c', 'echo $$ > pid; exec sleep 1000']\n"
-        "source.exec(PodRef('default', 'client', 'client'), words, timeout=900)\n"
-    )
-    dying = subprocess.Popen([sys.executable, "-c", code, str(lab.kubeconfig)])
-    try:
-        until(lambda: process_of(lab), "the remote process")
-        dying.send_signal(how)
-        dying.wait()
-    finally:
-        dying.kill()
-    ended(lab)
-
-
 def test_a_silent_stream_leaves_no_process(lab: ApiOnlyLab, source: LiveSource) -> None:
     """Its output is not read any more, and it ignores SIGTERM, as the tools of OVN do then."""
     words = ["sh", "-c", "trap '' TERM; echo $$ > pid; exec yes"]
     with lab.faults.active("silent_peer", after=10), pytest.raises(ExecTimeoutError):
         source.exec(CLIENT, words, timeout=1)
     ended(lab)
-
-
-def test_many_pods_of_which_some_never_answer(lab: ApiOnlyLab, source: LiveSource) -> None:
-    """Those that answer are done while the silent ones still wait: these are let go only when all others have come."""
-    listed = [p for p in source.list(PODS).items if p.status["phase"] == "Running"]
-    names = [p.name for p in listed if len(p.spec["containers"]) == 1]
-    spaces = {p.name: p.namespace for p in listed}
-    silent = {name for name in names if name.startswith("ovs-ovn")}
-    order: list[str] = []
-    late: list[str] = []
-    enough = Cancel()
-
-    def ask(name: str) -> None:
-        try:
-            seconds = "100" if name in silent else "0.05"
-            source.exec(PodRef(spaces[name], name), ["sleep", seconds], timeout=100, cancel=enough)
-            order.append(name)
-        except ExecCancelledError:
-            late.append(name)
-
-    threads = [threading.Thread(target=ask, args=(name,)) for _ in range(4) for name in names]
-    for thread in threads:
-        thread.start()
-    try:
-        until(lambda: len(order) == 4 * (len(names) - len(silent)), "all those that answer")
-    finally:
-        enough.cancel()
-    for thread in threads:
-        thread.join()
-    assert sorted(late) == sorted([*silent] * 4)

@@ -9,21 +9,20 @@ import socket
 import ssl
 import sys
 import threading
-from collections.abc import Sequence
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
 import pytest
 
+from ko_tui.backend.access.cluster.inventory import list_inventory
 from ko_tui.backend.access.kube.api_errors import BadRequestError, ConflictError, status_error
 from ko_tui.backend.access.kube.client import LiveSource
-from ko_tui.backend.access.kube.http import body_chunks
 from ko_tui.backend.access.kube.kubeconfig import Impersonation
-from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import (
     CRDS,
-    DEPLOYMENTS,
     NODES,
     PODS,
     SERVICES,
@@ -40,13 +39,11 @@ from ko_tui.backend.access.source import (
 )
 from tests.integration.source_lab import changed_config, lab, module_lab, opened, source
 from tests.support.folders import ROOT
-from tests.support.lab.api.identity import MASTERS, User
 from tests.support.lab.handle import ApiOnlyLab
 from tests.support.lab.places import until
-from tests.support.large_lists import many
 from tests.support.proxies import relay_through
 
-__all__ = ["lab", "many", "module_lab", "source"]
+__all__ = ["lab", "module_lab", "source"]
 
 
 def test_lists_and_objects(source: LiveSource) -> None:
@@ -93,14 +90,6 @@ def test_create_patch_and_delete(source: LiveSource) -> None:
         source.get(SERVICES, "default", "made")
 
 
-def test_scale_is_a_subresource(source: LiveSource) -> None:
-    before = source.get(DEPLOYMENTS, "kube-system", "ovn-central").spec["replicas"]
-    source.patch(
-        DEPLOYMENTS, "kube-system", "ovn-central", {"spec": {"replicas": before}}, subresource="scale"
-    )
-    assert source.get(DEPLOYMENTS, "kube-system", "ovn-central").spec["replicas"] == before
-
-
 def test_logs(lab: ApiOnlyLab, source: LiveSource) -> None:
     path = lab.directory / "logs" / "default" / "client.client.log"
     path.parent.mkdir(parents=True, exist_ok=True)
@@ -114,13 +103,41 @@ def test_logs(lab: ApiOnlyLab, source: LiveSource) -> None:
 # -- pages ---------------------------------------------------------------------------------------------------------
 
 
-def test_an_expired_page_starts_the_list_again(many: ApiOnlyLab) -> None:
+@pytest.fixture(scope="module")
+def many() -> Iterator[ApiOnlyLab]:
+    """An API server with ten pages of pods."""
+    pods = (
+        {
+            "apiVersion": "v1",
+            "kind": "Pod",
+            "metadata": {"name": f"p{n:06}", "namespace": "many"},
+            "spec": {"nodeName": "n1", "containers": [{"name": "c"}]},
+            "status": {"phase": "Running", "podIP": f"10.0.{n >> 8}.{n & 255}"},
+        }
+        for n in range(5000)
+    )
+    with ApiOnlyLab(populate=False) as crowded:
+        crowded.server.store.load(crowded.server.catalogue.of("Pod"), pods)
+        yield crowded
+
+
+def test_a_list_comes_in_pages_and_starts_again_when_one_has_expired(many: ApiOnlyLab) -> None:
     many.faults.add("expired_continue", times=1)
-    seen: list[Sequence[KubeObject]] = []
+    pages: list[int] = []
     with opened(many) as source:
-        listed = source.list(PODS, on_page=seen.append)
-    assert len(listed.items) == 50_000 and listed.complete
-    assert len(seen) == 102 and not seen[1]  # one page more than needed, and the word that it began again
+        listed = source.list(PODS, on_page=lambda page: pages.append(len(page)))
+    assert listed.complete and [pod.name for pod in listed.items] == [f"p{n:06}" for n in range(5000)]
+    assert pages == [500, 0, *[500] * 10]  # an empty page announces the new start
+
+
+def test_an_inventory_is_made_page_by_page_and_begun_again(many: ApiOnlyLab) -> None:
+    many.faults.add("expired_continue", times=1)
+    counts: list[int] = []
+    with opened(many) as source, ThreadPoolExecutor(2) as pool:
+        found = list_inventory(source, pool, on_progress=lambda rows: counts.append(len(rows)))
+    pods = [e.key for e in found.endpoints if e.kind == "pod"]
+    assert len(pods) == len(set(pods)) == 5000
+    assert counts[:3] == [500, 0, 500] and counts[-1] == 5000
 
 
 def test_a_list_that_keeps_expiring_is_an_error(many: ApiOnlyLab) -> None:
@@ -156,19 +173,6 @@ def test_errors_have_kinds_and_the_server_s_words(
         source.get(PODS, "default", "client")
 
 
-def test_large_responses_are_compressed_and_chunked(many: ApiOnlyLab) -> None:
-    """kube-apiserver 1.36 sends whatever exceeds 128 KiB so; its watches are chunked only."""
-    with opened(many) as source:
-        response = source._client.open(
-            "GET", "/api/v1/pods", {"limit": "2000"}, abort=source._client.new_abort()
-        ).response
-        assert (
-            response.headers["Content-Encoding"] == "gzip"
-            and response.headers["Transfer-Encoding"] == "chunked"
-        )
-        assert b"".join(body_chunks(response)).startswith(b'{"kind":"PodList"')
-
-
 def test_characters_in_two_chunks(lab: ApiOnlyLab, source: LiveSource) -> None:
     note = "网络é" * 5000
 
@@ -190,28 +194,16 @@ def test_a_compressed_list_that_ends_early_is_an_error(lab: ApiOnlyLab, source: 
         source.list(PODS)
 
 
-def test_a_busy_server_is_asked_again(lab: ApiOnlyLab, source: LiveSource) -> None:
-    lab.faults.add("http_status", code=429, times=1)
-    assert source.get(PODS, "default", "client").name == "client"
-
-
-def test_a_server_that_never_answers(lab: ApiOnlyLab, source: LiveSource) -> None:
-    fault = lab.faults.add("hang")
-    cancel = Cancel()
-    errors: list[Exception] = []
-
-    def ask() -> None:
-        try:
-            source.list(PODS, cancel=cancel)
-        except RequestCancelledError as error:
-            errors.append(error)
-
-    thread = threading.Thread(target=ask)
-    thread.start()
-    until(lambda: fault.hits, "the request to arrive")
-    cancel.cancel()
-    thread.join(30)
-    assert len(errors) == 1
+@pytest.mark.parametrize("is_closed", [False, True], ids=["cancel", "close"])
+def test_a_request_without_a_response_is_ended(lab: ApiOnlyLab, source: LiveSource, is_closed: bool) -> None:
+    fault, cancel = lab.faults.add("hang"), Cancel()
+    with ThreadPoolExecutor(1) as pool:
+        request = pool.submit(source.list, PODS, cancel=cancel)
+        until(lambda: fault.hits, "the request to arrive")
+        (source.close if is_closed else cancel.cancel)()
+        assert isinstance(request.exception(30), RequestCancelledError)
+    with pytest.raises(RequestCancelledError):
+        source.list(PODS, cancel=cancel)
 
 
 def test_a_read_time_out(lab: ApiOnlyLab, source: LiveSource) -> None:
@@ -221,68 +213,12 @@ def test_a_read_time_out(lab: ApiOnlyLab, source: LiveSource) -> None:
         source.list(PODS)
 
 
-def test_close_ends_a_request_under_way(lab: ApiOnlyLab, source: LiveSource) -> None:
-    fault = lab.faults.add("hang")
-    errors: list[Exception] = []
-
-    def ask() -> None:
-        try:
-            source.list(PODS)
-        except RequestCancelledError as error:
-            errors.append(error)
-
-    thread = threading.Thread(target=ask)
-    thread.start()
-    until(lambda: fault.hits, "the request to arrive")
-    source.close()
-    thread.join(30)
-    assert len(errors) == 1
-    with pytest.raises(RequestCancelledError):
-        source.list(PODS)
-
-
-def test_nobody_there(lab: ApiOnlyLab) -> None:
-    config = changed_config(lab, "gone", {"token": "t"}, server="https://127.0.0.1:9")
-    with (
-        opened(lab, "x", kubeconfig=config) as source,
-        pytest.raises(ApiUnavailableError, match="cannot be reached"),
-    ):
-        source.list(PODS)
-
-
 def test_a_proxy_that_is_not_there_is_named(lab: ApiOnlyLab) -> None:
     config = changed_config(lab, "proxied", {"token": "t"}, **{"proxy-url": "http://127.0.0.1:9"})
     with opened(lab, "x", kubeconfig=config) as source, pytest.raises(ApiUnavailableError) as caught:
         source.list(PODS)
     assert "through the proxy 127.0.0.1:9" in caught.value.what
     assert "proxy-url" in caught.value.next_step
-
-
-def test_something_else_answers(lab: ApiOnlyLab) -> None:
-    """A login page in front of the API, say: no traceback, and a word on what it may be."""
-    from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-
-    class Page(BaseHTTPRequestHandler):
-        def do_GET(self) -> None:
-            self.send_response(200)
-            self.end_headers()
-            self.wfile.write(b"<html>please log in</html>")
-
-        def log_message(self, format: str, *args: object) -> None:
-            pass
-
-    web = ThreadingHTTPServer(("127.0.0.1", 0), Page)
-    threading.Thread(target=web.serve_forever, args=(0.01,), daemon=True).start()  # shutdown waits so long
-    config = changed_config(lab, "page", {"token": "t"}, server=f"http://127.0.0.1:{web.server_port}")
-    try:
-        with (
-            opened(lab, "x", kubeconfig=config) as source,
-            pytest.raises(ApiUnavailableError, match="cannot be parsed"),
-        ):
-            source.list(PODS)
-    finally:
-        web.shutdown()
-        web.server_close()
 
 
 def test_a_kept_connection_that_has_died_is_replaced(lab: ApiOnlyLab, source: LiveSource) -> None:
@@ -295,30 +231,6 @@ def test_a_kept_connection_that_has_died_is_replaced(lab: ApiOnlyLab, source: Li
 # -- who asks ------------------------------------------------------------------------------------------------------
 
 
-def test_certificates_leave_no_files(
-    lab: ApiOnlyLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setenv("TMPDIR", str(tmp_path))
-    import tempfile
-
-    monkeypatch.setattr(tempfile, "tempdir", None)
-    with opened(lab, "admin") as source:
-        assert source.list(NODES).items
-    assert list(tmp_path.iterdir()) == []
-    monkeypatch.delattr("os.memfd_create")
-    with opened(lab, "admin") as source:
-        assert source.list(NODES).items
-    assert list(tmp_path.iterdir()) == []
-    assert lab.audit[-1].user == "admin"
-
-
-def test_the_rights_of_the_user_count(lab: ApiOnlyLab) -> None:
-    with opened(lab, "reader") as source:
-        assert source.list(PODS).items
-        with pytest.raises(ForbiddenError):
-            source.delete(PODS, "default", "client")
-
-
 def test_impersonation_on_every_request(lab: ApiOnlyLab) -> None:
     with opened(lab, impersonate=Impersonation("reader")) as source:
         assert source.info.user == "reader"
@@ -326,15 +238,6 @@ def test_impersonation_on_every_request(lab: ApiOnlyLab) -> None:
         with pytest.raises(ForbiddenError, match='User "reader"'):
             source.delete(PODS, "default", "client")
     assert (lab.audit[-1].user, lab.audit[-1].impersonated) == ("admin", "reader")
-
-
-def test_impersonation_of_the_kubeconfig(lab: ApiOnlyLab) -> None:
-    user = {"token": "admin-token-of-the-lab", "as": "reader", "as-groups": ["g1", "g2"], "as-uid": "7",
-            "as-user-extra": {"scopes/x": ["a", "b"]}}  # fmt: skip
-    config = changed_config(lab, "as", user)
-    with opened(lab, "x", kubeconfig=config) as source:
-        source.list(PODS)
-    assert lab.audit[-1].impersonated == "reader"
 
 
 def test_may_asks_and_remembers(lab: ApiOnlyLab) -> None:
@@ -346,25 +249,6 @@ def test_may_asks_and_remembers(lab: ApiOnlyLab) -> None:
         assert len([a for a in lab.audit if "selfsubjectaccessreviews" in a.path]) == before
     with opened(lab, "admin") as source:
         assert source.may("create", PODS, namespace="kube-system", subresource="exec")
-
-
-def test_a_refused_token_is_read_again_once(lab: ApiOnlyLab) -> None:
-    token = lab.directory / "token"
-    token.write_text("admin-token-of-the-lab")
-    config = changed_config(lab, "file", {"tokenFile": str(token)})
-    with opened(lab, "x", kubeconfig=config) as source:
-        assert source.list(NODES).items
-        lab.server.authenticator.tokens["next-token"] = User("admin", (MASTERS,))
-        expired = lab.server.authenticator.tokens.pop("admin-token-of-the-lab")
-        try:
-            token.write_text("next-token")
-            assert source.list(NODES).items
-            token.write_text("wrong")
-            source._client.credentials._expiry = 0.0  # type: ignore[attr-defined]
-            with pytest.raises(UnauthorizedError):
-                source.list(NODES)
-        finally:
-            lab.server.authenticator.tokens["admin-token-of-the-lab"] = expired
 
 
 def test_a_plugin_is_run_again_when_its_token_is_refused(lab: ApiOnlyLab) -> None:

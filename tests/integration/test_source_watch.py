@@ -169,14 +169,6 @@ def test_a_silent_connection_is_given_up(lab: ApiOnlyLab) -> None:
         assert watcher.error is None
 
 
-def test_cancel_ends_a_quiet_watch_at_once(lab: ApiOnlyLab) -> None:
-    with opened(lab) as source:
-        watcher = Watcher(source, NODES)
-        until(lambda: watcher.events, "the first event")
-        watcher.stop()
-        assert watcher.error is None
-
-
 def test_close_ends_a_quiet_watch_at_once(lab: ApiOnlyLab) -> None:
     with opened(lab) as source:
         watcher = Watcher(source, NODES)

@@ -36,8 +36,6 @@ from tests.support.lab.handle import ApiOnlyLab
 from tests.support.lab.places import until
 from tests.support.lab.topology import NAMESPACE, WORKER
 
-OURS = f"{MANAGED_BY_LABEL}={MANAGER}"
-
 
 @pytest.fixture(autouse=True)
 def state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:

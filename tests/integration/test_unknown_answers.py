@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from ko_tui.backend.access.kube import client
-from tests.lab.command_line import CommandLine
+from tests.lab.command_line import CommandLine, Done
 from tests.lab.conftest import line
 from tests.support.lab.handle import ApiOnlyLab
 
@@ -64,10 +64,16 @@ def lab() -> Iterator[ApiOnlyLab]:
         yield found
 
 
-@pytest.mark.sample(cases=1)
+@pytest.mark.sample(cases=12)
+@pytest.mark.parametrize("command", COMMANDS)
 @pytest.mark.parametrize("fault", FAULTS)
 def test_nothing_is_claimed(
-    lab: ApiOnlyLab, line: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, fault: str
+    lab: ApiOnlyLab,
+    line: CommandLine,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    fault: str,
+    command: str,
 ) -> None:
     run = client.run_exec
 
@@ -79,8 +85,7 @@ def test_nothing_is_claimed(
     if kind == "silent_peer":
         monkeypatch.setattr(client, "run_exec", impatient)
     with lab.faults.active(kind, **conditions):
-        wrong = list(verdicts(lab, line, tmp_path, COMMANDS))
-    assert not wrong, "\n".join(wrong)
+        assert_unknown(line(lab, *command.format(folder=tmp_path).split()))
 
 
 def test_leftovers_are_unknown_without_the_pods(lab: ApiOnlyLab, line: CommandLine) -> None:
@@ -88,18 +93,13 @@ def test_leftovers_are_unknown_without_the_pods(lab: ApiOnlyLab, line: CommandLi
         assert line(lab, "--kube-ovn-namespace", "kube-system", "cleanup").status == 3
 
 
+@pytest.mark.sample(cases=5)
+@pytest.mark.parametrize("command", COMMANDS)
 def test_nothing_is_claimed_of_a_namespace_without_kube_ovn(
-    lab: ApiOnlyLab, line: CommandLine, tmp_path: Path
+    lab: ApiOnlyLab, line: CommandLine, tmp_path: Path, command: str
 ) -> None:
-    commands = [f"--kube-ovn-namespace nosuch {command}" for command in COMMANDS]
-    wrong = list(verdicts(lab, line, tmp_path, commands))
-    assert not wrong, "\n".join(wrong)
+    assert_unknown(line(lab, "--kube-ovn-namespace", "nosuch", *command.format(folder=tmp_path).split()))
 
 
-def verdicts(lab: ApiOnlyLab, line: CommandLine, folder: Path, commands: Iterable[str]) -> Iterator[str]:
-    """Run the commands, and yield the output of those that give a verdict or do not end with status 3."""
-    for command in commands:
-        done = line(lab, *command.format(folder=folder).split())
-        claim = CLAIMS.search(done.out + done.err)
-        if done.status != 3 or claim:
-            yield f"{command}: {done.status} {claim and claim[0]}\n{done.out[:600]}{done.err[-600:]}"
+def assert_unknown(done: Done) -> None:
+    assert (done.status, CLAIMS.findall(done.out + done.err)) == (3, []), done

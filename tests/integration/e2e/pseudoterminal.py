@@ -8,39 +8,15 @@ import pty
 import select
 import signal
 import struct
-import sys
 import termios
 import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import NoReturn
 
 import pyte
 
 from tests.integration.e2e.terminal import PROGRAM
 from tests.support.folders import ROOT
-
-
-def start(command: Sequence[str]) -> NoReturn:
-    """Become ``command``."""
-    os.execv(command[0], command)
-
-
-def load_program() -> None:
-    """Import what every run of the program needs."""
-    import ko_tui.app
-    import ko_tui.backend.access.session  # noqa: F401
-    from ko_tui.screens.registry import every_command
-
-    every_command()
-
-
-def start_loaded(command: Sequence[str]) -> NoReturn:
-    """Run the program in this process, which has its modules: a third of the work, for thousands of runs."""
-    from ko_tui.__main__ import main
-
-    sys.argv = ["ko-tui", *command[len(PROGRAM) :]]
-    main()
 
 
 def set_size(terminal: int, size: tuple[int, int]) -> None:
@@ -57,7 +33,6 @@ class Pseudoterminal:
         command: Sequence[str] = (*PROGRAM, "--demo"),
         *,
         size: tuple[int, int] = (80, 24),
-        run: Callable[[Sequence[str]], NoReturn] = start,
     ) -> None:
         self.written = b""  # all that the program has written
         self.status: int | None = None  # with which it ended
@@ -66,7 +41,6 @@ class Pseudoterminal:
         self._emulator = pyte.ByteStream(self._picture)
         self.pid, self._terminal = pty.fork()
         if not self.pid:
-            status = 1
             try:
                 for name in [name for name in os.environ if name.startswith(("TMUX", "XDG_", "KUBE"))]:
                     del os.environ[name]
@@ -75,11 +49,9 @@ class Pseudoterminal:
                 os.environ |= {"TERM": "xterm-256color", "LANG": "C.UTF-8"}
                 os.chdir(directory)
                 set_size(0, size)
-                run(command)
-            except SystemExit as ended:
-                status = int(ended.code or 0)
+                os.execv(command[0], command)
             finally:
-                os._exit(status)
+                os._exit(1)
         os.set_blocking(self._terminal, False)
 
     def __enter__(self) -> Pseudoterminal:

@@ -1,23 +1,12 @@
-"""Type random bytes into the program, and count the runs that end other than by its own keys.
-
-``python -m tests.integration.e2e.random_input [RUNS [FIRST_SEED]]`` prints the seed of every run that found a
-defect, and what it was; the same seed types the same bytes again. The start, the size of the terminal and its
-changes differ too.
-"""
+"""Type random bytes into the program. The seed also chooses the size of the terminal and its changes."""
 
 from __future__ import annotations
 
 import random
 import re
-import sys
-import tempfile
-import time
-from collections import Counter
-from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import NoReturn
 
-from tests.integration.e2e.pseudoterminal import Pseudoterminal, load_program, start, start_loaded
+from tests.integration.e2e.pseudoterminal import Pseudoterminal
 
 PIECES = 30
 OURS = b"\x1b[?2004h"  # written once the program reads every key
@@ -108,11 +97,11 @@ def piece(chance: random.Random) -> bytes:
     return chance.choice(TYPED)
 
 
-def defect(seed: int, directory: Path, run: Callable[[Sequence[str]], NoReturn] = start) -> str:
+def defect(seed: int, directory: Path) -> str:
     """Run the program with the input of ``seed``; return what went wrong, "" when nothing did."""
     chance = random.Random(seed)
     sizes = ((80, 24), (80, 24), (132, 43), (40, 10), (200, 60), (20, 5), (1, 1))
-    with Pseudoterminal(directory, size=chance.choice(sizes[:-1]), run=run) as terminal:
+    with Pseudoterminal(directory, size=chance.choice(sizes[:-1])) as terminal:
         if chance.random() < 0.8:  # else it is typed while the program starts
             while OURS not in terminal.written and not terminal.ended():
                 terminal.read(0.05)
@@ -141,25 +130,3 @@ def defect(seed: int, directory: Path, run: Callable[[Sequence[str]], NoReturn] 
     if not left:
         return f"no key ends it:\n{screen}"
     return f"status {status}" if status else ""
-
-
-def main(runs: int = 500, first: int = 1) -> int:
-    """Type into ``runs`` runs of the program; return 1 when one found a defect."""
-    load_program()
-    found: Counter[str] = Counter()
-    began = time.monotonic()
-    for seed in range(first, first + runs):
-        with tempfile.TemporaryDirectory() as folder:
-            if what := defect(seed, Path(folder), start_loaded):
-                found[what.partition("\n")[0]] += 1
-                print(f"seed {seed}: {what}", flush=True)
-        if (seed - first) % 50 == 49:
-            print(f"{seed - first + 1} runs, {found.total()} with a defect", flush=True)
-    print(f"{runs} runs in {time.monotonic() - began:.0f} s, {found.total()} with a defect")
-    for what, times in found.most_common():
-        print(f"{times:4} {what}")
-    return 1 if found else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(*map(int, sys.argv[1:])))

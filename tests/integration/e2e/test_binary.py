@@ -29,7 +29,8 @@ def bastion(tmp_path_factory: pytest.TempPathFactory) -> list[str]:
     listing = ("apt-get", "indextargets", "--format", "$(REPO_URI)", "Label: Debian")
     own_mirror = subprocess.run(listing, check=True, capture_output=True, text=True).stdout.split()[:1]
     subprocess.run(
-        ["mmdebstrap", "--quiet", "--variant=essential", "bullseye", root, *own_mirror], check=True
+        ["mmdebstrap", "--quiet", "--variant=extract", "--include=?essential", "bullseye", root, *own_mirror],
+        check=True,
     )
     subprocess.run(["make", "binary"], cwd=ROOT, check=True, capture_output=True)
     shutil.copy(ROOT / "dist/ko-tui", root / "usr/bin")

@@ -60,6 +60,7 @@ def test_a_closed_terminal_ends_it(tmp_path: Path, command: list[str]) -> None:
     until(ended(pid), "the program to end")
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP])
 def test_a_terminating_signal_restores_the_terminal(tmp_path: Path, number: signal.Signals) -> None:
     with Terminal(DEMO, tmp_path) as terminal:

@@ -16,7 +16,9 @@ pytestmark = pytest.mark.e2e
 
 
 @pytest.mark.sample(cases=1)
-@pytest.mark.parametrize("seed", [2, 8])
+@pytest.mark.parametrize(
+    "seed", [2, 8, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(10, 30))]
+)
 def test_random_bytes(tmp_path: Path, seed: int) -> None:
     assert not defect(seed, tmp_path)
 

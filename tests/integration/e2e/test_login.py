@@ -34,11 +34,14 @@ echo '{{"kind": "ExecCredential", "apiVersion": "{API}/v1beta1", "status": {{"to
 def logged_in(lab: ApiOnlyLab, home: Path, *options: str) -> Iterator[Pseudoterminal]:
     plugin = {"apiVersion": f"{API}/v1beta1", "command": "sh", "args": ["-c", SCRIPT]}
     kubeconfig = changed_config(lab, "prompting", {"exec": plugin})
-    with Pseudoterminal(home, [*PROGRAM, "--kubeconfig", kubeconfig, "--context", "x", *options]) as terminal:
+    config = home / "config.toml"
+    config.write_text('start = "openflow"')  # Status waits for databases, which this lab lacks
+    command = [*PROGRAM, "--config", str(config), "--kubeconfig", kubeconfig, "--context", "x", *options]
+    with Pseudoterminal(home, command) as terminal:
         terminal.until(lambda screen: "Code 1:" in screen)
         assert ALTERNATE_SCREEN not in terminal.written
         terminal.type(b"42\n")
-        terminal.until(lambda screen: " ago" in screen or "Dropping now" in screen)
+        terminal.until(lambda screen: "now ·" in screen or " ago" in screen)
         yield terminal
 
 

@@ -1,34 +1,21 @@
-"""Press random keys in the program until one of them ends it.
-
-``python -m tests.integration.screens.random_keys [SESSIONS [FIRST_SEED]]`` runs sessions on the demo snapshot, each
-with a seed of its own, and prints the seed of every session that a defect ended; with ``-v`` the traceback too.
-"""
+"""Press random keys on the demo. The same seed presses the same keys."""
 
 from __future__ import annotations
 
 import asyncio
-import os
 import random
-import sys
-import tempfile
-import time
-import traceback
-from collections import Counter
-from pathlib import Path
 
 from textual.screen import Screen
 from textual.widget import Widget
 
 from ko_tui.app import KoTuiApp
-from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import open_session
 from ko_tui.config import Settings
 from ko_tui.errors import KoError
 from ko_tui.screens.frame.notices import Notices
 from ko_tui.screens.frame.tasks import InternalError
 from ko_tui.terminal.key_reader import KeyReader
 from ko_tui.widgets.prompt import PromptLine
+from tests.integration.screens.conftest import open_demo
 
 KEYS = 60
 # Without q and ctrl+q, which end a session as they should.
@@ -63,14 +50,10 @@ def keys(seed: int, count: int = KEYS) -> list[str]:
     return [chance.choice(kind) for kind in kinds]
 
 
-def demo() -> Cluster:
-    return open_session(SessionOptions(demo=True))
-
-
 async def session(seed: int, count: int = KEYS) -> None:
     """Run one session. Raises what ended it, and Unexpected for a defect that was shown."""
     chance = random.Random(-seed)
-    app = KoTuiApp(demo, settings=Settings(start=chance.choice(("pods", "status", "trace", "flows"))))
+    app = KoTuiApp(open_demo, settings=Settings(start=chance.choice(("pods", "status", "trace", "flows"))))
     mistakes: list[InternalError] = []
     shown = Notices.show_error
 
@@ -108,33 +91,3 @@ async def session(seed: int, count: int = KEYS) -> None:
         Widget.mount_composed_widgets = mount  # type: ignore[method-assign]
     if mistakes:
         raise mistakes[0]
-
-
-def main(sessions: int = 500, first: int = 1) -> int:
-    """Run ``sessions`` sessions; return 1 when a defect ended one."""
-    ended: Counter[str] = Counter()
-    began = time.monotonic()
-    with tempfile.TemporaryDirectory() as folder:
-        os.environ.update(HOME=folder, KO_TUI_STATE=f"{folder}/state", KUBECONFIG=f"{folder}/none")
-        os.chdir(Path(folder))
-        for seed in range(first, first + sessions):
-            try:
-                asyncio.run(session(seed))
-            except Exception as error:
-                cause = error.__cause__ or error
-                where = traceback.extract_tb(cause.__traceback__)
-                ours = [frame for frame in where if "ko_tui" in frame.filename] or where
-                place = f"{Path(ours[-1].filename).name}:{ours[-1].lineno} {ours[-1].name}"
-                ended[f"{type(cause).__name__} {place}: {str(cause)[:120]}"] += 1
-                print(f"seed {seed}: {type(cause).__name__} {place}", flush=True)
-                if "-v" in sys.argv:
-                    traceback.print_exception(cause)
-        os.chdir("/")
-    print(f"{sessions} sessions in {time.monotonic() - began:.0f} s, {ended.total()} ended by a defect")
-    for what, times in ended.most_common():
-        print(f"{times:4} {what}")
-    return 1 if ended else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(*(int(word) for word in sys.argv[1:] if word.isdigit())))

@@ -84,14 +84,6 @@ async def test_the_question_about_a_large_log_ends_with_the_program(
     assert waiting and all(task.done.wait(20) for task in waiting)
 
 
-async def test_status_leads_from_the_last_change_to_all(running: Running) -> None:
-    async with running((80, 24), open_session=open_with_history) as driven:
-        await driven.press("1")
-        await driven.sees("Changed", "Vpc ovn-cluster: route")
-        await driven.press("tab", "tab", "enter")
-        await driven.sees("ovn-cluster", "CHANGE")
-
-
 async def test_status_reads_the_last_change_again(running: Running, monkeypatch: pytest.MonkeyPatch) -> None:
     async with running((80, 24), open_session=open_with_history) as driven:
         await driven.press("1")

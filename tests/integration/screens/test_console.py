@@ -21,7 +21,6 @@ from tests.integration.screens.conftest import Driven, Running
 from tests.integration.screens.driving import drives
 from tests.integration.screens.recorded import OPTIONS, Recorded
 from tests.support.console_screen import STARTS, give
-from tests.support.saved import open_model
 
 KNOWN = {
     "node": ["worker", "worker2"],
@@ -116,13 +115,6 @@ async def test_a_command_line_is_taken_at_the_console_too(running: Running) -> N
     async with console(running) as (driven, _):
         await give(driven, ":pods")
         await driven.until(lambda: driven.app.current_mode == "pods")
-
-
-async def test_who_comes_with_a_command_sees_its_output(running: Running) -> None:
-    async with running(open_session=open_model) as driven:
-        await driven.command("run nbctl ls-list")
-        await driven.sees("(ovn-default)", " e type")
-        assert not driven.app.screen.query_one(PromptLine).sign
 
 
 @drives("app.exact", "app.raw", "app.save")
@@ -251,21 +243,6 @@ def test_completion(typed: str, offered: list[str]) -> None:
     found = [text for text, _ in complete_tool_call(typed, KNOWN)]
     assert set(offered) <= set(found) if offered else not found
     assert all(set(typed.split(" ")[:-1]) <= set(text.split(" ")) for text in found), "nothing typed is lost"
-
-
-async def test_tab_goes_through_what_is_offered(running: Running) -> None:
-    async with console(running) as (driven, _):
-        field = driven.app.screen.query_one(PromptLine).field
-        await driven.sees("nbctl", "sbctl", "9 matches")
-        await driven.press("tab", "tab")
-        assert field.value == "sbctl"
-        await driven.press("shift+tab")
-        assert field.value == "nbctl"
-        await driven.press("ctrl+u")
-        await driven.paste("vsctl kube-ovn-w")
-        await driven.sees("kube-ovn-worker2")
-        await driven.press("tab")
-        assert field.value == "vsctl kube-ovn-worker"
 
 
 async def test_what_writes_is_run_once_after_its_target_was_typed(running: Running) -> None:

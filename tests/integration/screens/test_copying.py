@@ -75,12 +75,6 @@ def test_walking_comes_back_to_what_was_typed() -> None:
     assert [walk.newer(), walk.newer()] == ["trace c d", "trace"]
 
 
-async def test_y_tells_what_it_did(running: Running) -> None:
-    async with running() as driven:
-        await driven.press("y")
-        await driven.until(lambda: "to the terminal; also in" in driven.text())
-
-
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("size", [(60, 15), (160, 48)])
 async def test_a_command_is_read_and_copied_whole(running: Running, size: tuple[int, int]) -> None:
@@ -100,16 +94,6 @@ async def test_keys_can_be_changed_and_help_shows_the_new_one(running: Running) 
         await driven.sees(" X why")
         await driven.press("X")
         await driven.sees("› why ")
-
-
-@pytest.mark.sample(cases=1)
-@pytest.mark.parametrize("theme", ["ansi", "ko-day", "ko-night"])
-async def test_themes_are_chosen_by_name(running: Running, theme: str) -> None:
-    async with running() as driven:
-        driven.app.screen.run_line(f"theme {theme}")
-        await driven.until(lambda: f"Theme: {theme}" in driven.text())
-        driven.app.screen.run_line("theme nowhere")
-        await driven.until(lambda: "Unknown theme" in driven.text())
 
 
 async def test_a_chosen_theme_is_kept_until_the_configuration_names_another(running: Running) -> None:

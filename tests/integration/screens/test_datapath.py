@@ -1,4 +1,4 @@
-"""From a trace to the OpenFlow of its nodes and back, on real switches, by keys."""
+"""From a trace to the OpenFlow, the counts and the probe that the demo has recorded."""
 
 from __future__ import annotations
 

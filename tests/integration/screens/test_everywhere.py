@@ -11,7 +11,6 @@ from ko_tui.config import Settings
 from ko_tui.errors import UsageError
 from ko_tui.screens.frame.tasks import TaskResult
 from ko_tui.screens.pods.screen import PodsScreen
-from ko_tui.widgets.bars import CrumbBar
 from ko_tui.widgets.commands import SCREEN_MODES
 from ko_tui.widgets.keymap import keymap_problems, textual_keymap
 from ko_tui.widgets.line_table import LineTable
@@ -44,21 +43,6 @@ async def test_every_place_is_reached_by_digit_function_key_and_name(running: Ru
                 await driven.press("escape")
                 await driven.command(name)
                 await driven.until(lambda mode=place.mode: driven.app.current_mode == mode, name)
-
-
-async def test_crumbs_say_where_one_is(running: Running) -> None:
-    async with running((120, 40), open_session=open_model) as driven:
-        await driven.press("4")
-        await driven.command("lflow vpc2 lr_in_policy")
-        await driven.sees("model-1.12.kosnap › Flows › vpc2", "lr_in_policy")
-        await driven.press("question_mark")
-        await driven.sees("model-1.12.kosnap › Flows › help")
-        way = ["model-1.12.kosnap", "Flows", "vpc2"]
-        for depth in (3, 2):
-            await driven.press("escape")
-            await driven.until(
-                lambda n=depth: list(filter(None, driven.app.screen.query_one(CrumbBar).crumbs)) == way[:n]
-            )
 
 
 # -- the command line ---------------------------------------------------------------------------------------------

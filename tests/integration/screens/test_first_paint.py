@@ -67,6 +67,7 @@ def test_nothing_of_the_cluster_is_imported_before_the_first_paint(tmp_path: Pat
     assert not later & imported
 
 
+@pytest.mark.sample(cases=2)
 @pytest.mark.parametrize("theme", ["ko-night", "ko-day", "ansi", "nord"])
 async def test_style_sheets_are_read_once(
     theme: str, running: Running, monkeypatch: pytest.MonkeyPatch
@@ -87,6 +88,7 @@ async def test_style_sheets_are_read_once(
         assert again == []
 
 
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(("width", "name"), [(80, "-narrow"), (160, "-wide")])
 async def test_the_first_layout_is_the_one_of_the_width(width: int, name: str, running: Running) -> None:
     async with running(size=(width, 40)) as driven:

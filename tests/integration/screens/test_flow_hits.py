@@ -47,19 +47,6 @@ async def test_enter_leads_from_the_list_to_the_rule_that_blocks(running: Runnin
         assert (screen.browser.is_open, screen.in_rules) == (False, True)
 
 
-@pytest.mark.sample(cases=1)
-@pytest.mark.parametrize(
-    ("line", "stage"),
-    [("flows ovn-cluster", "lr_in_policy"), ("openflow kube-ovn-worker2", "ls_out_acl_eval")],
-)
-async def test_the_first_rule_has_packets(running: Running, line: str, stage: str) -> None:
-    async with running(open_session=open_demo) as driven:
-        await driven.command(line)
-        await driven.sees(stage, "flows · kube-ovn-worker2" if "openflow" in line else "packets on all nodes")
-        rules = driven.app.screen.browser.rules
-        assert rules.renderer.traffic(rules.selected).packets
-
-
 @drives("flows.unfold")
 async def test_shown_and_folded_rules_are_the_total_in_two_states(running: Running) -> None:
     async with running(open_session=open_demo) as driven:

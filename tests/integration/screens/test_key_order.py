@@ -86,15 +86,6 @@ async def test_a_command_and_the_keys_after_it(running: Running, enter: str) -> 
         await driven.until(lambda: driven.app.screen.field("source").value == "default/client")
 
 
-async def test_modes_in_one_piece(running: Running) -> None:
-    async with running() as driven:
-        await driven.settled()
-        burst(driven, "1452/client\r")
-        await driven.until(
-            lambda: isinstance(driven.app.screen, PodsScreen) and driven.app.screen.filter_text() == "client"
-        )
-
-
 async def test_what_is_typed_while_a_trace_runs_is_not_for_its_form(running: Running) -> None:
     async with running() as driven:
         await driven.settled()

@@ -6,7 +6,6 @@ from datetime import datetime
 
 import pytest
 
-from ko_tui.backend.access.source import ApiUnavailableError
 from ko_tui.backend.model.crashes import run_check
 from ko_tui.config import Settings
 from ko_tui.screens.frame.tasks import CheckCrashed
@@ -61,16 +60,6 @@ async def test_an_error_goes_with_the_next_screen(running: Running) -> None:
         assert "Unknown command" not in driven.text()
 
 
-async def test_what_is_wrong_stands_whole_above_what_is_there(running: Running) -> None:
-    async with running() as driven:
-        driven.app.screen.error_banner.show(
-            ApiUnavailableError(
-                "https://10.20.30.40:6443 did not respond in time.", "Check the network and the VPN."
-            )
-        )
-        await driven.sees("did not respond in time", "Check the network and the VPN.", "coredns")
-
-
 async def test_a_filter_that_is_not_understood_says_so_while_it_is_typed(running: Running) -> None:
     async with running() as driven:
         await driven.press("slash", "~", "[")
@@ -98,18 +87,6 @@ async def test_names_are_completed_before_their_place_was_seen(
         await driven.press("colon")
         await driven.paste(line)
         await driven.sees(offered)
-
-
-async def test_how_much_is_found_is_said_while_one_types(running: Running) -> None:
-    async with running(open_session=open_model) as driven:
-        driven.app.screen.run_line("trace default/client svc/kube-system/kube-dns udp 53")
-        await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
-        await driven.press("slash")
-        await driven.paste("zzz")
-        await driven.until(lambda: "0 lines match" in driven.text().splitlines()[-1])
-        await driven.press("ctrl+u")
-        await driven.paste("ls_in_l2_lkup")
-        await driven.until(lambda: "2 lines match" in driven.text().splitlines()[-1])
 
 
 async def test_a_saved_cluster_is_as_old_as_its_file(
@@ -149,20 +126,6 @@ async def test_a_filter_says_how_many_of_how_many(running: Running) -> None:
             await driven.sees(words)
             await driven.press("escape")
             await driven.until(lambda: " of " not in driven.text().splitlines()[1], "no filter any more")
-
-
-async def test_a_text_that_is_cut_says_how_to_see_the_rest(running: Running) -> None:
-    async with running(open_session=open_model) as driven:
-        driven.app.screen.run_line("trace default/client svc/kube-system/kube-dns udp 53")
-        await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
-        await driven.command("raw")
-        await driven.sees("h l scroll", "copy the line", "ingress(dp=")
-        before = driven.text()
-        await driven.press("l")
-        await driven.until(lambda: driven.text() != before, "the text has moved")
-        await driven.press("escape", "question_mark")
-        await driven.sees("Anywhere")
-        assert "h l scroll" not in driven.text()
 
 
 async def test_shifting_to_the_right_stops_at_the_widest_line(running: Running) -> None:

@@ -192,18 +192,6 @@ async def test_flows_are_found_by_field_and_by_priority(running: Running) -> Non
             assert (0 not in found and len(found) > 3) if priorities is None else found == priorities, typed
 
 
-@drives("flows.filter")
-async def test_flows_are_found_by_their_object(running: Running) -> None:
-    async with pipeline(running, (160, 48), "lflow ovn-default ls_out_acl", FlowsScreen) as driven:
-        await driven.sees("prod/np1")
-        await driven.press("slash")
-        await driven.paste("NetworkPolicy prod")
-        await driven.press("enter")
-        await driven.sees("Owner NetworkPolicy prod/np1")
-        found = driven.app.screen.shown_flows()
-        assert found and all(driven.app.screen.loaded.rules.owners.of(f).owner.name == "np1" for f in found)
-
-
 async def test_flows_of_a_load_balancer_name_their_service(running: Running) -> None:
     async with pipeline(running, (160, 48), "lflow ovn-default ls_in_lb", FlowsScreen) as driven:
         await driven.sees("svc/kube-system/kube-dns")

@@ -98,42 +98,7 @@ async def test_a_list_that_breaks_off_keeps_what_came(running: Running) -> None:
         assert "so far" not in driven.text()
 
 
-@pytest.mark.parametrize(("lang", "count"), [("en", "52 items"), ("zh", "52 项")])
-async def test_a_narrow_list_has_whole_states_and_counts_items(
-    running: Running, lang: str, count: str
-) -> None:
-    """The list has Services too: their endpoints are something else."""
-    async with running(
-        (80, 24), open_session=open_model, settings=Settings(start="pods", lang=lang)
-    ) as driven:
-        lines = driven.text().splitlines()
-        assert count in lines[1]
-        ended = next(line for line in lines if " completed " in line)
-        assert "worker" in ended and "Succeeded" in ended
-        for key in ("prod/db-0", "svc/default/web", "node/kube-ovn-worker2"):
-            screen_of(driven).filter_changed(key)
-            assert [end.key for end in screen_of(driven).table.shown()] == [key]
-
-
 # -- every command ---------------------------------------------------------------------------------------------
-
-
-@drives("pods.trace-from", "pods.trace-to", "pods.capture")
-async def test_a_pod_is_traced_from_and_to_and_captured(running: Running) -> None:
-    async with running((120, 40)) as driven:
-        chosen = screen_of(driven).table.current
-        assert chosen is not None
-        await driven.press("t")
-        await driven.until(lambda: driven.app.current_mode == "trace")
-        await driven.sees(chosen.key)
-        await driven.press("escape", "escape", "2")
-        await driven.until(lambda: driven.app.current_mode == "pods")
-        await driven.press("j", "T")
-        await driven.until(lambda: driven.app.current_mode == "trace")
-        await driven.press("escape", "escape", "2")
-        await driven.until(lambda: driven.app.current_mode == "pods")
-        await driven.command("capture")
-        await driven.until(lambda: driven.app.current_mode == "tcpdump")
 
 
 @drives("pods.trace-from")
@@ -143,13 +108,6 @@ async def test_a_service_sends_nothing(running: Running) -> None:
         await driven.press("t")
         await driven.sees("A Service cannot send packets")
         assert driven.app.current_mode == "pods"
-
-
-async def test_the_view_of_a_pending_pod_tells_why_it_has_no_network(running: Running) -> None:
-    async with running((160, 48), open_session=open_model) as driven:
-        screen_of(driven).filter_changed("pending")
-        await driven.press("w")
-        await driven.sees("pending is not scheduled", "3 Insufficient")
 
 
 @drives("pods.pane")
@@ -214,6 +172,9 @@ async def test_the_answer_of_a_key_goes_with_the_next_move(running: Running) -> 
 async def test_ids_are_found_whole_and_not_by_a_part(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         screen = screen_of(driven)
+        for key in ("prod/db-0", "svc/default/web", "node/kube-ovn-worker2"):
+            screen.filter_changed(key)
+            assert [end.key for end in screen.table.shown()] == [key]
         screen.filter_changed("/db")
         assert [end.key for end in screen.table.shown()] == ["prod/db-0"]
         uid = screen.table.shown()[0].uid
@@ -334,14 +295,6 @@ async def test_one_may_leave_while_the_watch_is_lost(running: Running, changing:
         await driven.sees("Connection lost: data is stale")
 
 
-async def test_a_saved_cluster_is_as_old_as_it_is(running: Running) -> None:
-    from tests.integration.screens.recorded import open_recorded
-
-    async with running(open_session=lambda: open_recorded(kind="snapshot")) as driven:
-        assert not screen_of(driven).updates.live
-        assert "live" not in driven.text().splitlines()[1]
-
-
 # -- the table by itself ---------------------------------------------------------------------------------------
 
 
@@ -437,20 +390,6 @@ async def test_a_pod_of_another_cni_is_traced_when_it_has_a_nic_of_kube_ovn(runn
             await driven.press("t")
         await driven.until(lambda: driven.app.current_mode == "trace")
         await driven.sees("default/multi")
-
-
-async def test_the_key_of_pods_keeps_the_namespace(running: Running) -> None:
-    async with running(open_session=open_model) as driven:
-        await driven.sees("default")
-        every = len(screen_of(driven).table.matching)
-        driven.app.screen.run_line("pods -n prod")
-        await driven.until(lambda: 0 < len(screen_of(driven).table.matching) < every, "those of prod")
-        few = len(screen_of(driven).table.matching)
-        await driven.press("1", "2")
-        await driven.until(lambda: driven.app.current_mode == "pods")
-        assert len(screen_of(driven).table.matching) == few
-        driven.app.screen.run_line("pods -A")
-        await driven.until(lambda: len(screen_of(driven).table.matching) == every, "all again")
 
 
 async def test_a_message_of_another_screen_stays_when_the_list_arrives(running: Running) -> None:

@@ -13,7 +13,7 @@ from textual.widget import Widget
 
 from ko_tui.widgets.prompt import PromptLine
 from tests.integration.screens.conftest import Driven, Running
-from tests.integration.screens.random_keys import session
+from tests.integration.screens.random_keys import KEYS, session
 
 
 @pytest.fixture
@@ -109,7 +109,10 @@ async def test_a_palette_that_opens_behind_another_mode(running: Running, buildi
         await driven.until(lambda: len(driven.app.screen_stack) == 1)
 
 
-async def test_random_keys(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(
+    ("seed", "count"),
+    [(8, 30), (10, 30), (12, 30), *(pytest.param(seed, KEYS, marks=pytest.mark.long) for seed in range(40))],
+)
+async def test_random_keys(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, seed: int, count: int) -> None:
     monkeypatch.setenv("HOME", str(tmp_path))
-    for seed in (8, 10, 12):
-        await session(seed, 30)
+    await session(seed, count)

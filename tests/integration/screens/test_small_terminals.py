@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from textual.widgets import Input
 
 from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.frame.text import TextScreen
@@ -20,7 +21,13 @@ async def test_every_screen_fits(running: Running) -> None:
     async with running(size, open_session=open_demo) as driven:
         for one in SCREEN_MODES:
             await driven.go(one)
+            if isinstance(driven.app.focused, Input):  # there every key is text
+                await driven.press("escape")
+            await driven.until(lambda: "? help" in driven.text().splitlines()[-1], f"help in {one.mode}")
             await driven.settled()
+            for widget in driven.app.screen.query("LineView, Field"):
+                if widget.display and widget.region.area:
+                    assert driven.app.screen.region.contains_region(widget.region), (one.mode, widget)
             assert one.tab in fits(driven, size, one.mode).split("\n")[0]  # "" for one without a number
             for key in ("question_mark", "colon", "slash"):
                 await driven.press("escape", key)

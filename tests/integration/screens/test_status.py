@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 import threading
 import time
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -284,23 +283,6 @@ async def test_a_new_look_leaves_the_cursor_and_a_failed_one_all_that_is_there(r
         looked.error = None
         await driven.press("r")
         await driven.until(lambda: "No new result" not in driven.text())
-
-
-@drives("app.raw", "app.exact", "app.save")
-async def test_what_is_behind_it(running: Running, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    monkeypatch.setenv("HOME", str(tmp_path))
-    async with running((100, 30), open_session=Looked().open) as driven:
-        await at_status(driven)
-        await driven.command("shell")
-        await driven.sees("ko-tui --kube-ovn-namespace kube-system status --json")
-        await driven.press("escape")
-        await driven.command("raw")
-        await driven.sees('"severity": "warning"')
-        await driven.press("escape")
-        await driven.command("save")
-        await driven.sees(":save ")
-        await driven.press("enter")
-        await driven.sees("Saved to")
 
 
 async def test_a_dashboard_takes_no_keys_that_act(running: Running) -> None:

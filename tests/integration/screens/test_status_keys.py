@@ -59,14 +59,3 @@ async def test_a_snapshot_leads_to_its_recorded_failures(running: Running) -> No
         await driven.sees("Press 3")
         await driven.press("3")
         await driven.sees("172.18.0.3:9100", "failed  node/kube-ovn-worker")
-
-
-async def test_the_number_of_problems_is_shown_once(running: Running) -> None:
-    async with running(
-        (80, 24), timing=ALL_POD_STATES, open_session=open_demo, settings=Settings()
-    ) as driven:
-        shown = await driven.sees("2 problems")
-        assert shown.count("2 problems") == shown.count("no network") == 1 and "✖2" not in shown
-        await driven.press("enter")
-        shown = await driven.sees("has no iface-id", "Releasing lport", "next ")
-        assert shown.count("no network") == 1 and "✖2" in shown

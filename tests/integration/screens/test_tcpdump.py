@@ -12,6 +12,7 @@ from tests.integration.screens.driving import drives
 from tests.support.saved import open_model
 
 
+@pytest.mark.sample(cases=2)
 @pytest.mark.parametrize(
     ("lang", "words"),
     [

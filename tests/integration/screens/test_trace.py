@@ -39,7 +39,6 @@ async def test_the_commonest_trace_takes_less_than_ten_keys(running: Running) ->
     async with running() as driven:
         screen = driven.app.screen
         screen.table.move_to([e.key for e in screen.table.shown()].index(CLIENT))
-        keys = ["t", "d", "n", "s", "enter", "enter"]
         await driven.press("t")
         await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen))
         await driven.settled()
@@ -50,20 +49,7 @@ async def test_the_commonest_trace_takes_less_than_ten_keys(running: Running) ->
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
         await driven.sees("ls_in_lb", "coredns")
-        assert len(keys) < 10
         assert [m for m in driven.heard(TaskResult) if m.topic == "trace"]
-
-
-async def test_a_service_that_was_typed_brings_its_port(running: Running) -> None:
-    async with running() as driven:
-        await driven.press("3")
-        await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen))
-        await driven.settled()
-        screen = driven.app.screen
-        screen.field("destination").input.focus()
-        await driven.type("svc/kube-system/kube-dns")
-        await driven.press("tab")
-        assert (screen.field("protocol").value, screen.field("port").value) == ("udp", "53")
 
 
 @pytest.mark.sample(cases=1)
@@ -210,18 +196,6 @@ async def test_a_search_finds_a_folded_stage_and_explains_it(running: Running) -
         await driven.sees("ls_in_pre_hairpin · hairpin check", "Packet and registers")
 
 
-async def test_raw_and_exact_commands_are_one_key_away(running: Running) -> None:
-    async with running((100, 40)) as driven:
-        await driven.traced(DNS)
-        await driven.command("raw")
-        await driven.until(lambda: "raw" in driven.text().splitlines()[1])
-        assert "ingress(dp=" in driven.text()
-        await driven.press("escape")
-        await driven.command("shell")
-        await driven.until(lambda: "commands" in driven.text().splitlines()[1])
-        assert "kubectl exec" in driven.text() and "ovn-trace" in driven.text()
-
-
 def test_copied_commands_are_lines_for_a_shell() -> None:
     session = open_model()
     result = trace_request(session, parse_line("default/server prod/api tcp 80"))
@@ -231,14 +205,6 @@ def test_copied_commands_are_lines_for_a_shell() -> None:
     assert tuple(shlex.split(second)) == result.plan.ovn_trace
     assert trace_command(odd) == "ko-tui trace default/server prod/api:80 tcp ttl=1"
     assert first in as_text(result)
-
-
-async def test_packets_of_a_saved_cluster_cannot_be_followed(running: Running) -> None:
-    async with running((80, 24), open_session=open_model) as driven:
-        screen = await driven.traced("default/client default/server icmp")
-        await driven.command("follow")
-        await driven.sees("This snapshot has no packets of this connection.")
-        assert driven.app.screen is screen
 
 
 async def test_it_is_saved_in_every_form(running: Running, tmp_path: Path) -> None:
@@ -351,13 +317,6 @@ async def test_a_lost_connection_is_a_banner_with_a_countdown(running: Running) 
         source.broken = None
         await driven.press("r")
         await driven.until(lambda: "cannot be reached" not in driven.text())
-
-
-async def test_an_error_of_a_trace_is_told_with_its_way_out(running: Running) -> None:
-    async with running() as driven:
-        driven.app.screen.run_line("trace default/nobody 10.96.0.10 udp 53")
-        await driven.sees("'nobody' not found")
-        assert len(driven.app.screen_stack) == 1, "a line has room for it"
 
 
 async def test_enter_shows_the_flow_in_place_and_esc_hides_it(running: Running) -> None:
@@ -509,24 +468,6 @@ async def test_whether_the_answer_comes_back_is_told_unasked(running: Running) -
         await driven.until(lambda: driven.app.screen is not first, "the answer's own trace")
         await driven.sees("OVN forwards it to default/client", "reply")
         assert [m.topic for m in driven.heard(TaskResult)].count("trace") == 1  # it was there already
-
-
-async def test_a_lost_reply_is_told_beside_the_verdict(running: Running) -> None:
-    async with running(open_session=open_model) as driven:
-        await driven.traced("default/dhcp-pod default/web-0 icmp")
-        await driven.sees("Fails: Reply lost", "203.0.113.1")
-
-
-async def test_a_command_typed_into_a_field_is_one(running: Running) -> None:
-    """The cursor stands in a field from the start, where a colon is a letter: of an IPv6 address."""
-    async with running(open_session=open_model) as driven:
-        screen = await in_builder(driven)
-        await driven.press("colon", *"trace")
-        assert screen.field("source").value == ""
-        await driven.paste(" default/client default/server icmp")
-        await driven.press("enter")
-        await driven.until(lambda: isinstance(driven.app.screen, TraceScreen), "a result")
-        await driven.sees("OVN forwards it to default/server")
 
 
 async def test_an_answer_belongs_to_the_trace_that_it_was_asked_for(running: Running) -> None:

@@ -11,7 +11,6 @@ from typing import Any
 
 import pytest
 
-from ko_tui.cli.entry import main
 from tests.lab.command_line import CommandLine, Process
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
@@ -199,9 +198,3 @@ def test_a_whole_id_names_one_member_only(changed_lab: RunningLab, line: Command
     assert refused.status == 2 and "has no server" in refused.err
     asked = line(changed_lab, "nb", "kick", follower["server_id"], "--allow-write")
     assert asked.status == 2 and f"Remove server {follower['nick']}" in asked.err
-
-
-def test_read_only_needs_no_cluster(line: CommandLine, capsys: pytest.CaptureFixture[str]) -> None:
-    for more in ([], ["--allow-write", "--read-only-strict"]):
-        assert main(["--kubeconfig", "no-such-file", *more, "nb", "kick", "beef", "--yes", "beef"]) == 2
-        assert "read-only" in capsys.readouterr().err

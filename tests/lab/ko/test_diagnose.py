@@ -5,16 +5,16 @@ from __future__ import annotations
 import json
 import subprocess
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from ko_tui.backend.access.cluster import all_nodes
-from ko_tui.cli.entry import main
 from tests.lab.command_line import CommandLine
 from tests.support.lab.handle import ApiOnlyLab
+from tests.support.lab.places import until
 from tests.support.lab.recorded import chart_container
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import CONTROL, NAMESPACE, NODES, WORKER, WORKER2
@@ -23,6 +23,12 @@ pytestmark = pytest.mark.lab
 NAMES = {n.name for n in NODES}
 MISROUTED = ("default/web-0", "unreachable.dns")  # by a source route of the lab
 Object = dict[str, Any]
+
+
+@pytest.fixture(autouse=True)
+def short_second_reading(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Read a difference again soon: no controller is at work in the lab."""
+    monkeypatch.setattr("ko_tui.backend.model.settling.WAITS", (0.2, 0.2))
 
 
 def checks(line: CommandLine, lab: ApiOnlyLab, *words: str) -> tuple[int, list[Object]]:
@@ -143,48 +149,64 @@ def test_a_node_without_its_pod(words: tuple[str, ...], running_lab: RunningLab,
 # -- diagnose ---------------------------------------------------------------------------------------------------
 
 
-def test_a_well_cluster(running_lab: RunningLab, line: CommandLine) -> None:
-    scopes = {("all",): [MISROUTED], ("node", WORKER): [], ("subnet", "ovn-default"): [MISROUTED]}
-    for words, expected in scopes.items():
-        status, bad = checks(line, running_lab, "diagnose", *words, "--no-probes")
-        wrong = [c for c in bad if c["severity"] in ("critical", "warning", "unknown")]
-        assert [(c["object"], c["key"]) for c in wrong] == expected, json.dumps(wrong)  # not shortened
-        assert status == (1 if expected else 0)
-        assert [c["evidence"] for c in bad if group(c) == "pinger"] == ["no packets are sent in this mode"]
+@pytest.mark.sample(cases=1)
+@pytest.mark.parametrize("scope", ["all", "subnet ovn-default"])
+def test_a_well_cluster(running_lab: RunningLab, line: CommandLine, scope: str) -> None:
+    status, bad = checks(line, running_lab, "diagnose", *scope.split(), "--no-probes")
+    wrong = [c for c in bad if c["severity"] in ("critical", "warning", "unknown")]
+    assert (status, [(c["object"], c["key"]) for c in wrong]) == (1, [MISROUTED]), json.dumps(wrong)
+    assert [c["evidence"] for c in bad if group(c) == "pinger"] == ["no packets are sent in this mode"]
 
 
-def test_diagnose_includes_the_node_settings(running_lab: RunningLab, line: CommandLine) -> None:
-    found = json.loads(line(running_lab, "diagnose", "node", WORKER, "--no-probes", "--json").out)["checks"]
+def test_a_node_passes_with_its_settings_and_a_port_without_a_device(
+    running_lab: RunningLab, line: CommandLine
+) -> None:
+    place = running_lab.cluster.node_place(WORKER)
+    place.run("ovs-vsctl", "add-port", "br-int", "left-over")
+    try:
+        done = line(running_lab, "diagnose", "node", WORKER, "--no-probes", "--json")
+    finally:
+        place.run("ovs-vsctl", "del-port", "br-int", "left-over")
+    found = json.loads(done.out)["checks"]
+    assert done.status == 0 and not [c for c in found if c["severity"] in ("critical", "warning", "unknown")]
     for key in ("geneve.port", "cpu.governor"):
-        assert [check["object"] for check in found if check["key"] == key] == [WORKER]
+        assert [c["object"] for c in found if c["key"] == key] == [WORKER]
+    (broken,) = [c for c in found if c["key"] == "interface.errors"]
+    assert "left-over" in broken["evidence"] and broken["severity"] == "info"
 
 
-def test_a_service_without_endpoints_is_no_difference(running_lab: RunningLab, line: CommandLine) -> None:
-    """Only where OVN differs from Kubernetes may kube-ovn-controller still be at work, and be waited for."""
-    status = line(running_lab, "status", "--json").out
-    assert "service.empty" in status and "drift.service" not in status
-
-
+@pytest.mark.sample(cases=2)
+@pytest.mark.parametrize(
+    ("state", "expected"),
+    [
+        ("ready", "ok 3 of 3 available"),
+        ("not ready", "warning 2 of 3 available"),
+        ("WITHOUT_KUBE_PROXY", "skipped"),
+        ("deleted", "ok no DaemonSet"),
+    ],
+)
 def test_dns_and_who_serves_services(
-    own_api: ApiOnlyLab, line: CommandLine, monkeypatch: pytest.MonkeyPatch
+    own_api: ApiOnlyLab, line: CommandLine, monkeypatch: pytest.MonkeyPatch, state: str, expected: str
 ) -> None:
     """As kubectl ko looks at them: CoreDNS, kube-proxy, and WITHOUT_KUBE_PROXY."""
-
-    def found() -> dict[str, str]:
-        report = json.loads(line(own_api, "diagnose", "--no-probes", "--json").out)["checks"]
-        services = [c for c in report if c["title"] in ("coredns", "kube-proxy")]
-        return {c["title"]: f"{c['severity']} {c['evidence']}" for c in services}
-
-    assert found() == {"coredns": "ok 2 of 2 available", "kube-proxy": "ok 3 of 3 available"}
-    pods = own_api.server.store.all(own_api.server.controllers.pods, "kube-system")[0]
+    store = own_api.server.store
+    pods = store.all(own_api.server.controllers.pods, "kube-system")[0]
     proxy = next(p.name for p in pods if p.name.startswith("kube-proxy-"))
-    with not_ready(own_api, "Pod", proxy, "kube-system"):
-        assert found()["kube-proxy"] == "warning 2 of 3 available"
-    monkeypatch.setenv("WITHOUT_KUBE_PROXY", "true")
-    assert found()["kube-proxy"].startswith("skipped")
-    monkeypatch.delenv("WITHOUT_KUBE_PROXY")
-    own_api.server.store.delete(own_api.server.catalogue.of("DaemonSet"), "kube-system", "kube-proxy")
-    assert found()["kube-proxy"].startswith("ok no DaemonSet")
+    if state == "WITHOUT_KUBE_PROXY":
+        monkeypatch.setenv(state, "true")
+    elif state == "deleted":
+        store.delete(own_api.server.catalogue.of("DaemonSet"), "kube-system", "kube-proxy")
+    with not_ready(own_api, "Pod", proxy, "kube-system") if state == "not ready" else nullcontext():
+        if state == "not ready":
+            until(
+                lambda: (
+                    own_api.get("DaemonSet", "kube-proxy", "kube-system")["status"]["numberAvailable"] == 2
+                ),
+                "the status of the DaemonSet",
+            )
+        report = json.loads(line(own_api, "diagnose", "--no-probes", "--json").out)["checks"]
+    found = {c["title"]: f"{c['severity']} {c['evidence']}" for c in report}
+    assert found["coredns"] == "ok 2 of 2 available" and found["kube-proxy"].startswith(expected)
 
 
 def test_pingers_that_are_not_there_are_no_success(running_lab: RunningLab, line: CommandLine) -> None:
@@ -203,7 +225,6 @@ def test_strict_sends_nothing(running_lab: RunningLab, line: CommandLine) -> Non
 
 
 def test_what_is_wrong_is_found(running_lab: RunningLab, line: CommandLine) -> None:
-    cluster = running_lab.cluster
     words = ("diagnose", "node", WORKER, "--no-probes")
     with not_ready(running_lab, "Node", WORKER, ""):
         status, bad = checks(line, running_lab, *words)
@@ -214,14 +235,6 @@ def test_what_is_wrong_is_found(running_lab: RunningLab, line: CommandLine) -> N
         assert status == 1 and "ovn-sb" in next(c["title"] for c in bad if c["key"] == "endpoint.count")
     finally:
         running_lab.labels.follow()
-    place = cluster.node_place(WORKER)
-    place.run("ovs-vsctl", "add-port", "br-int", "left-over")
-    try:
-        status, bad = checks(line, running_lab, *words)
-        (broken,) = [c for c in bad if c["key"] == "interface.errors"]
-        assert status == 0 and "left-over" in broken["evidence"] and broken["severity"] == "info"
-    finally:
-        place.run("ovs-vsctl", "del-port", "br-int", "left-over")
 
 
 def test_a_dead_controller_of_a_node(running_lab: RunningLab, line: CommandLine) -> None:
@@ -322,9 +335,3 @@ def test_the_module_is_removed(
         assert not any(f.exists() for f in files(name)) and all(f.exists() for f in files("other.rpm"))
     for file in files("other.rpm"):
         file.unlink()
-
-
-@pytest.mark.parametrize("more", [[], ["--allow-write", "--read-only-strict"]])
-def test_read_only_needs_no_cluster(more: list[str], capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["--kubeconfig", "no-such-file", "tuning", "remove-stt", "centos", *more]) == 2
-    assert "read-only" in capsys.readouterr().err

@@ -13,7 +13,6 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import DEPLOYMENTS, PODS, Cancel
 from ko_tui.backend.commands.ko.reload.restart import COMPONENTS
 from ko_tui.backend.commands.rollout import RolloutStuckError, Waiter
-from ko_tui.cli.entry import main
 from tests.lab.command_line import CommandLine
 from tests.support.lab.api.runtime import Sandbox
 from tests.support.lab.places import until
@@ -129,12 +128,6 @@ def test_nothing_without_its_name(changed_lab: RunningLab, line: CommandLine) ->
         assert refused.status == 2 and "--yes kube-ovn" in refused.err
         assert "delete the pods of ovn-central; restart ovs-ovn" in refused.err
     assert before == {name: names(changed_lab, name) for name in NAMES}
-
-
-@pytest.mark.parametrize("more", [[], ["--allow-write", "--read-only-strict"]])
-def test_read_only_needs_no_cluster(more: list[str], capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["--kubeconfig", "no-such-file", "reload", *more, "--yes", "kube-ovn"]) == 2
-    assert "read-only" in capsys.readouterr().err
 
 
 def test_stopped_on_the_way(changed_lab: RunningLab, stuck: str, line: CommandLine) -> None:

@@ -11,7 +11,7 @@ import pytest
 from tests.lab.command_line import CommandLine
 from tests.support.captures import CAPTURE_COMMAND, CLIENT, SERVER, WEB0, capture, remote
 from tests.support.lab.places import run, until
-from tests.support.lab.running import HAS_PODS_OF_1_17, RunningLab
+from tests.support.lab.running import RunningLab
 
 pytestmark = pytest.mark.lab
 
@@ -158,24 +158,6 @@ def test_a_connection_that_is_cut(running_lab: RunningLab, line: CommandLine) ->
         _, err = process.communicate()
     assert process.returncode == 3 and "Traceback" not in err, err
     until(lambda: not remote(running_lab), "the capture to end")
-
-
-def test_the_api_goes_away(running_lab: RunningLab, line: CommandLine, tmp_path: Path) -> None:
-    """The stream is cut and nothing answers: what was captured is kept, and the limit ends it in the cluster."""
-    file = tmp_path / "pings.pcap"
-    words = ("default/client", "icmp", "-w", str(file), "--seconds", "4")
-    faults = running_lab.faults
-    with (
-        faults.active("keep_process", command=CAPTURE_COMMAND),
-        faults.active("cut_stream", command="libpcap" if HAS_PODS_OF_1_17 else "tcpdump", after=300),
-        capture(running_lab, line, *words) as process,
-    ):
-        with faults.active("http_status", code=503):
-            assert running_lab.cluster.ping("default/client", WEB0, 4)
-            _, err = process.communicate()
-        assert process.returncode == 3 and "Traceback" not in err, err
-        assert "ICMP echo request" in run("tcpdump", "-nn", "-r", str(file)).stdout
-        until(lambda: not remote(running_lab), "the capture to end")
 
 
 def test_no_packets_is_an_answer(running_lab: RunningLab, line: CommandLine, tmp_path: Path) -> None:

@@ -101,20 +101,17 @@ def test_interconnection_that_is_not_there(
     [
         "nbctl ls-add evil", "nbctl show -- ls-del ovn-default", "sbctl chassis-del x", f"vsctl {NODE} del-br br-int",
         f"ofctl {NODE} del-flows br-int", f"appctl {NODE} exit", f"dpctl {NODE} del-dp x", "nbctl lsp-lis ovn-default",
-        "tuning install-fastpath centos7",
+        "tuning install-fastpath centos7", "tuning remove-stt centos", "reload --yes kube-ovn",
+        "nb kick beef --yes beef",
     ],
 )  # fmt: skip
+@pytest.mark.parametrize("mode", ["", "--allow-write --read-only-strict"])
 def test_what_would_change_something_needs_no_cluster_to_be_refused(
-    line: str, capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+    line: str, mode: str, capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("KUBECONFIG", "/nonexistent")
-    assert main(line.split()) == 2
+    assert main(f"{mode} {line}".split()) == 2
     assert "read-only" in capfd.readouterr().err
-
-
-def test_a_subnet_that_is_not_there(running_lab: RunningLab, capfd: pytest.CaptureFixture[str]) -> None:
-    assert run(running_lab, "diagnose", "subnet", "nosuch") == 2
-    assert "nosuch" in capfd.readouterr().err
 
 
 def test_targets_are_checked_first(

@@ -36,6 +36,7 @@ from ko_tui.ovn.versions import nearest
 from tests.lab.differential.ovn import ScratchOvn
 from tests.support.saved import FIXTURES, MODEL_FILE
 
+# Not sampled: an old ovn-trace skips every cluster but the model.
 pytestmark = pytest.mark.parametrize("count", [5, pytest.param(50, marks=pytest.mark.long)])
 CLUSTERS = [MODEL_FILE, *map(str, sorted((FIXTURES / "clusters").glob("*.kosnap")))]
 STAGE = re.compile(
@@ -92,7 +93,6 @@ def proposals(served: Served, random: Random) -> Iterator[tuple[Rival, TraceRequ
                     yield rival, nearest_request(served.cluster, trace.leg, rival)
 
 
-@pytest.mark.sample(cases=7)
 def test_nearest_packet_takes_the_flow(served: Served, count: int) -> None:
     # Debian's 25.03.0 is older than the recordings, and skips the flows that set flags.network_id.
     connections = (
@@ -121,7 +121,6 @@ def decisions(text: str, is_same_switch: bool) -> Iterator[tuple[int, str, str, 
             yield int(table), name, priority, actions, match if is_acl else ""
 
 
-@pytest.mark.sample(cases=7)
 def test_fork_is_the_first_differing_decision(served: Served, count: int) -> None:
     random = Random(count)
     traces = served.random_traces(random, ("pod", "node"))

@@ -1,4 +1,4 @@
-""""""
+"""From a trace to the OpenFlow of its nodes and back, on real switches."""
 
 from __future__ import annotations
 

@@ -123,47 +123,46 @@ async def test_a_screen_pauses_after_429(
         assert await clock.pass_time(driven, 30, lambda: driven.app.screen.taken_at > read_at)
 
 
-async def test_an_acl_that_drops_all_dns_is_critical_within_a_refresh(
-    screen_on_lab: Opener, running_lab: RunningLab, clock: ScreenClock
-) -> None:
-    acl = ("ovn-default", "from-lport", "3100", "udp.dst == 53")
-    async with screen_on_lab("status") as driven:
-
-        def is_critical() -> bool:
-            screen = driven.app.screen
-            checks = screen.health.connections.checks if screen.health.connections else ()
-            lost = {pod for check in checks if check.target == "dns" for pod in check.failures}
-            # The lab's web-0 has no DNS from the start.
-            return "default/client" in lost and screen.model.headline().state == "critical"
-
-        assert not await clock.pass_time(driven, 45, is_critical)
-        writes = driven.app.screen.session.writes["sb"]
-        before = writes.state
-        running_lab.cluster.nbctl("--wait=sb", "acl-add", *acl, "drop")
-        try:
-            await driven.until(lambda: writes.state != before, "the write is announced")
-            assert await clock.pass_time(driven, 12.5, is_critical)
-        finally:
-            running_lab.cluster.nbctl("--wait=hv", "acl-del", *acl)
+def has_lost_dns(screen: Any) -> bool:
+    checks = screen.health.connections.checks if screen.health.connections else ()
+    lost = {pod for check in checks if check.target == "dns" for pod in check.failures}
+    # The lab's web-0 has no DNS from the start.
+    return "default/client" in lost and screen.model.headline().state == "critical"
 
 
+def has_disabled_port(screen: Any) -> bool:
+    return any(fault.key == "port.disabled" for fault in screen.health.checked.problems)
+
+
+DNS = "ovn-default from-lport 3100 udp.dst==53"
+BREAKS = {
+    "sb": (f"--wait=sb acl-add {DNS} drop", f"--wait=hv acl-del {DNS}", has_lost_dns),
+    "nb": (
+        "lsp-set-enabled server.default disabled",
+        "clear Logical_Switch_Port server.default enabled",
+        has_disabled_port,
+    ),
+}
+"""By the database whose write announces it: the commands that make and undo a fault, and its sign on the screen."""
+
+
+@pytest.mark.sample(cases=1)
+@pytest.mark.parametrize("database", BREAKS)
 async def test_an_idle_status_screen_shows_a_break_within_15_seconds(
-    screen_on_lab: Opener, running_lab: RunningLab, clock: ScreenClock
+    screen_on_lab: Opener, running_lab: RunningLab, clock: ScreenClock, database: str
 ) -> None:
+    fault, undo, is_shown = BREAKS[database]
     async with screen_on_lab("status") as driven:
-
-        def is_reported() -> bool:
-            return any(fault.key == "port.disabled" for fault in driven.app.screen.health.checked.problems)
-
-        assert not await clock.pass_time(driven, 45, is_reported)
-        writes = driven.app.screen.session.writes["nb"]
+        screen = driven.app.screen
+        assert not await clock.pass_time(driven, 45, lambda: is_shown(screen))
+        writes = screen.session.writes[database]
         before = writes.state
-        running_lab.cluster.nbctl("lsp-set-enabled", "server.default", "disabled")
+        running_lab.cluster.nbctl(*fault.split())
         try:
             await driven.until(lambda: writes.state != before, "the write is announced")
-            assert await clock.pass_time(driven, 12.5, is_reported)
+            assert await clock.pass_time(driven, 12.5, lambda: is_shown(screen))
         finally:
-            running_lab.cluster.nbctl("clear", "Logical_Switch_Port", "server.default", "enabled")
+            running_lab.cluster.nbctl(*undo.split())
 
 
 async def test_an_idle_pods_screen_shows_a_difference_soon_after_its_delay(

@@ -53,6 +53,14 @@ async def crawl(
             await crawler.stop()
 
 
+async def assert_no_defects(cluster: str, size: tuple[int, int], limits: Limits, *starts: str) -> None:
+    """Crawl from these starts, by default from all, and fail with the defects."""
+    report = Report()
+    await crawl(report, cluster, size, limits, starts)
+    assert report.states.total() > len(starts), "no key had an effect"
+    assert not report.defects, "\n".join([report.summary(), *report.lines()])
+
+
 class Crawler:
     """Explores one cluster at one size. New layouts come before variants, and long routes before short ones."""
 

@@ -1,4 +1,4 @@
-"""The tests of ``tests/thorough/why/test_pod_network.py`` that take long."""
+"""``why POD --all`` on the saved model: the exit status and the steps for each kind of pod."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The tests of ``tests/unit/ko/test_restore_steps.py`` that take long."""
+"""A restore or its undoing is killed or fails at each step, and is then resumed."""
 
 from __future__ import annotations
 

@@ -6,7 +6,7 @@ import pytest
 
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from tests.support.recorded_objects import object_findings
-from tests.support.recordings import RELEASES, State, load_recordings
+from tests.support.recordings import FOLDER, RELEASES, SUFFIX, State, load_recordings
 
 # The recorded cases with an object that the controller rejects, or with a reference that the case breaks.
 BROKEN = """
@@ -26,11 +26,16 @@ BROKEN = """
 """
 
 
-@pytest.mark.timeout(900)  # checks every state of four releases
-def test_only_broken_cases_of_the_recordings_have_findings() -> None:
-    def has_problem(state: State) -> bool:
-        return any(finding.key != NoEndpoints.key for finding in object_findings(state.objects.values()))
+FILES = sorted({path.name.removesuffix(SUFFIX) for path in FOLDER.glob(f"recordings/*/*{SUFFIX}")})
 
-    recordings = (recording for release in RELEASES for recording in load_recordings(release))
+
+def has_problem(state: State) -> bool:
+    return any(finding.key != NoEndpoints.key for finding in object_findings(state.objects.values()))
+
+
+@pytest.mark.sample(cases=3)
+@pytest.mark.parametrize("file", FILES)
+def test_only_broken_cases_of_the_recordings_have_findings(file: str) -> None:
+    recordings = [recording for release in RELEASES for recording in load_recordings(release, file)]
     cases = {item.case for item in recordings if has_problem(item.before) or has_problem(item.after)}
-    assert cases == set(BROKEN.split())
+    assert cases == {item.case for item in recordings} & set(BROKEN.split())

@@ -1,4 +1,4 @@
-"""A simulator that was brought up to date says what one made anew says."""
+"""An updated simulator gives the same traces as a new one for the same database."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The tests of ``tests/thorough/pods/test_pod_states.py`` that take long."""
+"""``ko-tui pods`` on the saved model: the state of each pod, the order of the rows, and the groups."""
 
 from __future__ import annotations
 
@@ -12,10 +12,7 @@ from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
 from ko_tui.backend.model.finding import Finding
 from ko_tui.cli.entry import main
 from tests.support.changed_model import NO_NODE, changed_model
-from tests.support.model_session import model
 from tests.support.saved import ON_MODEL
-
-__all__ = ["model"]
 
 
 def look(session: Cluster) -> list[dict[str, Finding]]:

@@ -1,4 +1,4 @@
-"""The tests of ``tests/thorough/ko/test_restore_journal.py`` that take long."""
+"""Any journal of a restore can be saved and loaded, also after a write that was cut off."""
 
 from __future__ import annotations
 

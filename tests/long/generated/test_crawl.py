@@ -1,0 +1,18 @@
+"""The whole crawl: no route of three keys leads to a screen that breaks a rule of the crawler."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.integration.screens.conftest import immediate_second_reading, own_files
+from tests.integration.screens.crawler.crawl import Limits, assert_no_defects
+from tests.integration.screens.crawler.starts import CLUSTERS, SIZES
+
+__all__ = ["immediate_second_reading", "own_files"]
+
+
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("size", SIZES, ids=lambda size: f"{size[0]}x{size[1]}")
+@pytest.mark.parametrize("cluster", CLUSTERS)
+async def test_three_keys_from_every_start(cluster: str, size: tuple[int, int]) -> None:
+    await assert_no_defects(cluster, size, Limits())
