@@ -8,8 +8,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.rollout import Waiter
 from tests.lab.command_line import CommandLine
+from tests.lab.sessions import opened_session
 from tests.support.lab.cluster import Lab
 
 if TYPE_CHECKING:
@@ -32,6 +34,13 @@ def changed_lab() -> Iterator[RunningLab]:
 
     with RunningLab() as lab:
         yield lab
+
+
+@pytest.fixture
+def session(running_lab: RunningLab) -> Iterator[Cluster]:
+    """A read-only session on the shared lab."""
+    with opened_session(running_lab) as opened:
+        yield opened
 
 
 @pytest.fixture

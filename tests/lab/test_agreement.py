@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -22,7 +22,9 @@ from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.backend.network.control_plane.subject import NorthboundRows
 from ko_tui.backend.network.ports.subject import Nic
 from tests.lab.command_line import CommandLine
+from tests.lab.sessions import opened_session
 from tests.support.broken_pods import BrokenPod
+from tests.support.generated_faults.states import run_json
 from tests.support.lab.cluster import Lab
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import WORKER
@@ -55,6 +57,16 @@ def without_default_route(lab: Lab) -> Iterator[None]:
 
 
 @contextmanager
+def without_address(lab: Lab) -> Iterator[None]:
+    lab.run_in_pod(POD, "ip", "addr", "del", "10.16.0.11/16", "dev", "eth0")
+    try:
+        yield
+    finally:
+        lab.run_in_pod(POD, "ip", "addr", "add", "10.16.0.11/16", "dev", "eth0")
+        lab.run_in_pod(POD, "ip", "route", "replace", "default", "via", "10.16.0.1")
+
+
+@contextmanager
 def with_other_mac(lab: Lab) -> Iterator[None]:
     (link,) = json.loads(lab.run_in_pod(POD, "ip", "-j", "link", "show", "eth0").stdout)
     lab.run_in_pod(POD, "ip", "link", "set", "eth0", "address", "02:00:00:00:00:77")
@@ -83,38 +95,52 @@ def with_stale_flows(lab: Lab) -> Iterator[None]:
         lab.start_controller(WORKER)
 
 
-@pytest.mark.sample(cases=1)
+@pytest.mark.sample(cases=2)
+@pytest.mark.parametrize("command", ["status", "pods POD", "why POD", "trace POD TO", "why TO", "snapshot"])
 @pytest.mark.parametrize(
     ("fault", "words", "key"),
     [
         (without_flows, TO_POD, "chassis.no_flows"),
         (without_default_route, TO_SERVICE, "pod.no_default_route"),
+        (without_address, TO_POD, "pod.address_removed"),
         (with_other_mac, TO_POD, "pod.mac"),
         (with_stale_flows, TO_POD, "chassis.disconnected"),
     ],
 )
 def test_commands_agree_with_real_packets(
-    running_lab: RunningLab, line: CommandLine, tmp_path: Path, fault: Any, words: tuple[str, ...], key: str
+    running_lab: RunningLab,
+    line: CommandLine,
+    tmp_path: Path,
+    fault: Any,
+    words: tuple[str, ...],
+    key: str,
+    command: str,
 ) -> None:
-    lab = running_lab.cluster
     saved = str(tmp_path / "cluster.kosnap")
-    commands = (
-        ("status",),
-        ("pods", POD),
-        ("why", POD),
-        ("trace", POD, *words),
-        ("why", *words),
-    )
-    with fault(lab):
-        assert lab.confirms(POD, *ADDRESSES[words], works=False)
-        answers = {command: line(running_lab, *command, "--json") for command in commands}
+    with fault(running_lab.cluster):
+        assert running_lab.cluster.confirms(POD, *ADDRESSES[words], works=False)
+        if command != "snapshot":
+            answer = line(
+                running_lab, *command.replace("POD", POD).replace("TO", " ".join(words)).split(), "--json"
+            )
+            assert answer.status != 0 and f'"{key}"' in answer.out
+            return
         line(running_lab, "snapshot", "save", saved)
-    for name, answer in answers.items():
-        assert answer.status != 0, name
-        assert f'"{key}"' in answer.out, name
+
     trace = TraceQuery((POD, *words)).run(open_session(SessionOptions(snapshot=saved)))
     assert not trace.ok
     assert key in [finding.key for finding in trace.findings]
+
+
+def test_a_removed_address_stops_both_directions_of_its_family(
+    running_lab: RunningLab, line: CommandLine
+) -> None:
+    with without_address(running_lab.cluster):
+        received = line(running_lab, "trace", "default/client", POD)
+        sent = line(running_lab, "trace", POD, "default/client")
+        assert line(running_lab, "trace", "default/client", POD, "family=6").status == 0
+    assert received.status == 1 and f"▶ ✖ {POD}\n" in received.out
+    assert sent.status == 1 and f"\n ✖ {POD}\n" in sent.out
 
 
 @contextmanager
@@ -132,30 +158,29 @@ def without_dns_servers(lab: Lab) -> Iterator[None]:
         ip("route", "replace", "default", "via", "10.16.0.1")
 
 
-def test_different_faults_of_both_dns_pods_are_an_outage(running_lab: RunningLab, line: CommandLine) -> None:
-    commands = (
-        ("status",),
-        ("pods", POD),
-        ("why", POD),
-        ("trace", POD, "svc/kube-system/kube-dns", "udp", "53"),
-    )
+@pytest.mark.sample(cases=1)
+@pytest.mark.parametrize(
+    "command", ["status", f"pods {POD}", f"why {POD}", f"trace {POD} svc/kube-system/kube-dns udp 53"]
+)
+def test_different_faults_of_both_dns_pods_are_an_outage(running_lab: RunningLab, command: str) -> None:
     with without_dns_servers(running_lab.cluster):
-        status, pods, why, trace = (json.loads(line(running_lab, *words, "--json").out) for words in commands)
-    (dns,) = (check for check in status["connections"]["checks"] if check["target"] == "dns")
-    assert (status["severity"], dns["reached"], dns["partly"]) == ("critical", 0, 0)
-    for answer in (pods, why):
+        answer = run_json(running_lab, *command.split()).document
+    if command == "status":
+        (dns,) = (check for check in answer["connections"]["checks"] if check["target"] == "dns")
+        assert (answer["severity"], dns["reached"], dns["partly"]) == ("critical", 0, 0)
+    elif command.startswith("trace"):
+        assert answer["verdict"] == "stops"
+    else:
         assert ("connection.dns", "critical") in [
             (item["key"], item["severity"]) for item in answer["findings"]
         ]
-    assert trace["verdict"] == "stops"
 
 
 def test_pods_that_come_and_go_between_two_reads_have_no_problem(running_lab: RunningLab) -> None:
-    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin")
     leaving = BrokenPod(running_lab, "leaving")
     coming = BrokenPod(running_lab, "coming")
     leaving.start()
-    with closing(open_session(options)) as session, session.question():
+    with opened_session(running_lab) as session, session.question():
         model = Model(session, is_narrow=True)
         nics = [find_endpoint(session, leaving.key, "")]
         leaving.stop()
@@ -178,8 +203,7 @@ def test_a_port_that_is_newer_than_the_northbound_copy_is_translated(
     monkeypatch.setattr(
         "ko_tui.backend.network.control_plane.translation.NORTHD_DELAY", 0.001
     )  # the lab's log is short
-    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin")
-    with closing(open_session(options)) as session, session.question():
+    with opened_session(running_lab) as session, session.question():
         session.database("nb")
         read_database_log(session, "nb")
         running_lab.cluster.nbctl("--wait=hv", "lsp-add", "ovn-default", "newer")

@@ -13,6 +13,7 @@ from ko_tui.app import KoTuiApp
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.config import Settings
+from ko_tui.ovn.effects import Effect
 from tests.integration.screens.conftest import Driven
 from tests.support.faults.making import at
 from tests.support.generated_faults.network import ConnectedLab, nat_command
@@ -170,6 +171,14 @@ CASES = (
         f"{SERVER}: ip route add fd00:10:16::b via fd00:10:16::84",
         status=3,
     ),
+    Case(
+        "kernel.unknown_rule",
+        POD,
+        f"{SERVER}: iptables -A INPUT -p tcp -m u32 --u32 0=0:0xffffffff -j DROP",
+        f"{SERVER}: iptables -F",
+        status=3,
+        names="--probe",
+    ),
     Case("arp_blocked", POD, BLOCK_ARP, UNDO_ACLS),
     Case("reply_lost", DNS, STATELESS, UNDO_ACLS, names="udp.src == 53"),
 )
@@ -192,7 +201,7 @@ def test_working_connection_is_delivered_within_30_execs(lab: RunningLab, target
     assert sum(request.path.endswith("/exec") for request in lab.audit[before:]) <= 30
 
 
-@pytest.mark.sample(cases=1)
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.reason)
 def test_loss_is_named_and_its_advice_runs(lab: RunningLab, case: Case) -> None:
     with changed(lab, case.change, case.undo):
@@ -206,31 +215,17 @@ def test_loss_is_named_and_its_advice_runs(lab: RunningLab, case: Case) -> None:
             assert at(lab, command)
 
 
-def test_unknown_condition_gives_no_verdict(lab: RunningLab) -> None:
-    with changed(
-        lab, f"{CLIENT}: iptables -A OUTPUT -m owner --uid-owner 7 -j DROP", f"{CLIENT}: iptables -F"
-    ):
-        answer = run_json(lab, "trace", CLIENT, *POD.split())
-    assert (answer.status, answer.document["reason"]) == (3, "kernel.unknown_rule")
-
-
-@pytest.mark.skipif(HAS_PODS_OF_1_17, reason="needs an image without nft: unset LAB_PODS")
-def test_nftables_table_is_not_taken_for_empty(lab: RunningLab) -> None:
-    with changed(
-        lab, f"{SERVER}: nft add table inet firewalld", f"{SERVER}: nft delete table inet firewalld"
-    ):
-        document = run_json(lab, "trace", CLIENT, *POD.split()).document
-    assert document["outcome"] == "not_checked"
-    assert [step["place"] for step in json_hops(document) if step["effect"] == "not_read"] == [SERVER]
-    assert "has nft" in str(json_hops(document))
-
-
-@pytest.mark.skipif(not HAS_PODS_OF_1_17, reason="needs LAB_PODS=1.17")
-def test_nftables_of_a_pod_are_read_if_the_image_has_nft(lab: RunningLab) -> None:
+def test_nftables_of_a_pod_are_read_only_if_the_image_has_nft(lab: RunningLab) -> None:
     table = "table inet own { chain c { type filter hook input priority 0; tcp dport 8080 drop; }; }"
     with changed(lab, f"{SERVER}: nft '{table}'", f"{SERVER}: nft delete table inet own"):
         assert not connects(lab, POD)
-        assert run_json(lab, "trace", CLIENT, *POD.split()).document["reason"] == "kernel.firewall"
+        document = run_json(lab, "trace", CLIENT, *POD.split()).document
+    if HAS_PODS_OF_1_17:
+        assert document["reason"] == "kernel.firewall"
+    else:
+        assert document["outcome"] == "not_checked"
+        assert [step["place"] for step in json_hops(document) if step["effect"] == "not_read"] == [SERVER]
+        assert "has nft" in str(json_hops(document))
 
 
 @pytest.mark.sample(cases=1)
@@ -299,8 +294,10 @@ async def test_screen_selects_the_row_that_loses_the_packet(lab: RunningLab) -> 
         driven = Driven(app, pilot, messages)
         await driven.settled()
         await driven.press("escape")
-        await driven.command(f"trace {CLIENT} {SERVER} tcp 81")
-        await driven.until(lambda: "TCP 81 is closed" in driven.text(), "the row of the socket")
+        screen = await driven.traced(f"{CLIENT} {SERVER} tcp 81")
+        await driven.until(lambda: screen.stages.current_step, "the selection of a row outside OVN")
+        step = screen.stages.current_step
+        assert (step.part, step.place, step.effect) == ("socket", SERVER, Effect.STOPS)
         await driven.until(lambda: "ss -lntup" in driven.text(), "the advice")
 
 
@@ -351,9 +348,13 @@ def test_paused_controller_explains_its_stale_flow(lab: RunningLab) -> None:
 )
 def test_host_name_passes_only_with_its_lookup(lab: RunningLab, server: str, outcome: str) -> None:
     spec = {"dnsPolicy": "None", "dnsConfig": {"nameservers": [server]}}
-    lab.patch("Pod", "server", "default", lambda pod: pod["spec"].update(spec))
-    assert connects(lab, f"{server} udp 53", attempts=2) is (server == "10.96.0.10")
-    assert run_json(lab, "trace", CLIENT, "web.default:80").document["outcome"] == outcome
+    before = lab.get("Pod", "server", "default")["spec"]
+    lab.patch("Pod", "server", "default", lambda pod: pod.update(spec=before | spec))
+    try:
+        assert connects(lab, f"{server} udp 53", attempts=2) is (server == "10.96.0.10")
+        assert run_json(lab, "trace", CLIENT, "web.default:80").document["outcome"] == outcome
+    finally:
+        lab.patch("Pod", "server", "default", lambda pod: pod.update(spec=before))
 
 
 def test_wrong_neighbour_of_a_userspace_tunnel_is_named(lab: RunningLab) -> None:
@@ -367,7 +368,7 @@ def test_wrong_neighbour_of_a_userspace_tunnel_is_named(lab: RunningLab) -> None
     assert (works, answer.status, answer.document["reason"]) == (False, 3, "tunnel_neighbour")
 
 
-@pytest.mark.long
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("command", [("status",), ("why", f"node/{NODE}")], ids=["status", "why"])
 def test_refused_nat_rules_are_reported_as_not_read(lab: RunningLab, command: tuple[str, ...]) -> None:
     with lab.faults.active("http_status", command="iptables", code=403, message="No iptables here") as fault:

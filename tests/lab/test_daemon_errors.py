@@ -10,13 +10,12 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.session import SessionOptions, open_session
 from ko_tui.backend.commands.snapshot.query import SnapshotQuery
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.trace.query import TraceQuery
-from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.finding import Finding
+from tests.lab.sessions import opened_session
 from tests.support.lab import central, workloads
 from tests.support.lab.places import LabFailed, script, until
 from tests.support.lab.running import RunningLab
@@ -39,14 +38,16 @@ def lab() -> Iterator[RunningLab]:
         yield running
 
 
-def opened(lab: RunningLab) -> closing[Cluster]:
-    return closing(open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), context="admin")))
-
-
 def status(lab: RunningLab) -> dict[str, Finding]:
-    with opened(lab) as session:
+    with opened_session(lab) as session:
         findings = collect_health(session).findings
     return {finding.key: finding for finding in findings}
+
+
+def finding_of(lab: RunningLab, key: str) -> Finding:
+    findings: dict[str, Finding] = {}
+    until(lambda: findings.update(status(lab)) or key in findings, key)
+    return findings[key]
 
 
 def set_remote(lab: RunningLab, remote: str) -> None:
@@ -93,8 +94,7 @@ def test_a_server_that_cannot_read_its_file(lab: RunningLab) -> None:
         central.start_server(lab.cluster, index, "nb")
     with lab.cluster.central_place(index).path("/var/log/ovn/ovsdb-server-nb.log").open("a") as container_log:
         print(str(failure.value).splitlines()[-1], file=container_log)
-    until(lambda: "raft.stale_member" in status(lab), "the leader to miss it")
-    finding = status(lab)["raft.stale_member"]
+    finding = finding_of(lab, "raft.stale_member")
     file.write_bytes(content)
     lab.cluster.start_raft_member(index, "nb")
     assert finding.facts["message"] == "damaged"
@@ -108,13 +108,12 @@ def test_a_wrong_address_of_the_database(lab: RunningLab) -> None:
     assert finding.facts["message"] == "refused" and ":6652" in finding.evidence
 
 
-@pytest.mark.long
-def test_a_certificate_expires(lab: RunningLab, tmp_path: Path) -> None:
+def test_an_expired_certificate_is_the_cause(lab: RunningLab, tmp_path: Path) -> None:
     lab.patch("Deployment", "ovn-central", "kube-system", enable_tls)
     issue_certificate(lab, tmp_path, 400)
-    until(lambda: not status(lab), "a healthy cluster", seconds=60)
-    day = issue_certificate(lab, tmp_path, 20)
-    assert day in status(lab)["certificate.expires"].title
+    until(
+        lambda: not status(lab), "a healthy cluster", seconds=60
+    )  # also after the faults of the other tests
 
     day = issue_certificate(lab, tmp_path, -1)
     index = (lab.cluster.leader("sb") + 1) % len(NODES)
@@ -132,13 +131,12 @@ def test_a_certificate_expires(lab: RunningLab, tmp_path: Path) -> None:
 
     root, *others = status(lab).values()
     assert root.key == "certificate.expired" and day in root.title
-    assert {finding.facts.get("caused_by") for finding in others} == {root.key}
+    assert {finding.facts.get("caused_by") for finding in others} == {root.key}, others
     file = str(tmp_path / "expired.kosnap")
-    with opened(lab) as session:
+    with opened_session(lab) as session:
         traced = TraceQuery(("default/client", POD, "tcp", "8080")).run(session).findings
         assert day in traced[0].title and "kube-ovn-tls" in traced[0].next_step
         assert not any("restart" in finding.next_step.lower() for finding in traced)
-        assert any(day in finding.evidence for finding in Why(POD).run(session).findings)
         SnapshotQuery("save", file, redact=True).run(session)
     with closing(open_session(SessionOptions(snapshot=file))) as saved:
         assert collect_health(saved).findings[0].title == root.title

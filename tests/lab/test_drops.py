@@ -9,13 +9,12 @@ from collections.abc import Iterator
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.drops.counters import DropReport, read_drop_counters
 from ko_tui.backend.commands.status.overview import read_overview
 from ko_tui.backend.model.flows.owners import NorthboundRows
 from ko_tui.backend.network.nodes.foreign_flows import ForeignDrop
 from tests.lab.command_line import CommandLine
+from tests.lab.sessions import opened_session
 from tests.support.drop_traffic import (
     KINDS,
     NO_ROUTE_BUT_FALLBACK,
@@ -36,9 +35,8 @@ pytestmark = pytest.mark.lab
 
 @pytest.fixture(scope="module")
 def session(running_lab: RunningLab) -> Iterator[Cluster]:
-    opened = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
-    yield opened
-    opened.close()
+    with opened_session(running_lab) as opened:
+        yield opened
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -144,11 +142,13 @@ def test_watch_adds_rates(running_lab: RunningLab, line: CommandLine) -> None:
     running.communicate()
 
 
-def test_a_node_that_cannot_be_read_is_named(running_lab: RunningLab, line: CommandLine) -> None:
-    opened = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
-    silent = opened.ovs("kube-ovn-worker2")
-    opened.close()
-    with running_lab.faults.active("no_handshake", pod=silent.name) as fault:
+def test_a_node_that_cannot_be_read_is_named(
+    running_lab: RunningLab, session: Cluster, line: CommandLine
+) -> None:
+    path = f"{session.ovs('kube-ovn-worker2').name}/exec"
+    with running_lab.faults.active(
+        "http_status", path=path, code=500, message="error dialing backend"
+    ) as fault:
         said = line(running_lab, "drops", "--for", "0.1s")
     assert fault.hits and "2 of 3 nodes read" in said.out and "kube-ovn-worker2 was not read: " in said.out
     assert said.status in (1, 3), said.out  # 1 when the other nodes dropped something meanwhile
@@ -179,12 +179,11 @@ def test_a_flow_that_ovn_did_not_create_is_a_problem(running_lab: RunningLab, co
     lab = running_lab.cluster
     node = lab.node_place("kube-ovn-worker")
     flow = "table=0,priority=500,tcp,nw_src=10.16.0.11,tp_dst=8099"
-    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin")
     node.run("ovs-ofctl", "add-flow", "br-int", f"cookie={cookie},{flow},actions=drop")
     try:
         assert not lab.ask("default/server", "10.16.0.13", 8099, seconds=0.3)
         lab.wait_for_counters()
-        with contextlib.closing(open_session(options)) as cluster:
+        with opened_session(running_lab) as cluster:
             overview = read_overview(cluster)
     finally:
         node.run("ovs-ofctl", "--strict", "del-flows", "br-int", flow)

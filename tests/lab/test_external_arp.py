@@ -5,15 +5,12 @@ Only Kube-OVN's ovn-northd has that flow: select it with OVN_PREFIX. With anothe
 
 from __future__ import annotations
 
-from contextlib import closing
-
 import pytest
 
-from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import open_session
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.paths.connection.round_trip import follow_connections
 from ko_tui.backend.paths.trace.request import parse_line
-from tests.support.lab.running import RunningLab
+from tests.support.lab.cluster import Lab
 
 pytestmark = pytest.mark.lab
 OPTIONS = ("bcast_arp_nd_req_flood", "bcast_arp_req_flood")
@@ -26,20 +23,18 @@ CONNECTIONS = {
 }
 
 
-@pytest.mark.sample(cases=1)
+@pytest.mark.sample(cases=2)
+@pytest.mark.parametrize("line", CONNECTIONS)
 @pytest.mark.parametrize("floods", ["false", "true"])
-def test_real_requests(running_lab: RunningLab, floods: str) -> None:
-    lab = running_lab.cluster
+def test_real_requests(lab_cluster: Lab, session: Cluster, floods: str, line: str) -> None:
+    lab, address = lab_cluster, CONNECTIONS[line]
     lab.nbctl("--wait=hv", "set", "NB_Global", ".", *(f"options:{name}={floods}" for name in OPTIONS))
-    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin")
     try:
-        for line, address in CONNECTIONS.items():
-            lab.run_outside("ip", "neigh", "flush", "to", address)
-            lab.run_outside("ping", "-c1", "-W1", address, check=False)
-            # A gratuitous ARP makes an entry only STALE.
-            is_resolved = "REACHABLE" in lab.run_outside("ip", "neigh", "show", address).stdout
-            with closing(open_session(options)) as session:
-                [result] = follow_connections(session, [parse_line(line)], None)
-            assert (result.diagnosis.find({"arp_not_flooded"}) is None) == is_resolved, line
+        lab.run_outside("ip", "neigh", "flush", "to", address)
+        lab.run_outside("ping", "-c1", "-W1", address, check=False)
+        # A gratuitous ARP makes an entry only STALE.
+        is_resolved = "REACHABLE" in lab.run_outside("ip", "neigh", "show", address).stdout
+        [result] = follow_connections(session, [parse_line(line)], None)
     finally:
         lab.nbctl("--wait=hv", "remove", "NB_Global", ".", "options", *OPTIONS)
+    assert (result.diagnosis.find({"arp_not_flooded"}) is None) == is_resolved

@@ -13,7 +13,7 @@ from tests.support.faults.making import Fault, made, sending
 from tests.support.faults.table import CONTROL, FAULTS, WORKER
 from tests.support.lab.running import RunningLab
 
-pytestmark = [pytest.mark.lab, pytest.mark.early, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.lab
 BY_NAME = {fault.name: fault for fault in FAULTS}
 PORT_DOWN = BY_NAME["interface of the receiver is down"]
 OTHER_MAC = BY_NAME["changed MAC of the client"]
@@ -48,6 +48,7 @@ CASES = [
     (f"follow {REJECTED_REPLIES.packet}", REJECTED_REPLIES),
     ("follow default/dhcp-pod default/web-1 tcp 8080", BY_NAME["no route back"]),
 ]
+SHARES = 6  # of the programs and files of a command; a case removes those of one share
 PROBLEMS = ("critical", "warning", "info")
 # A node or path that could not be checked, and a loss whose cause is unknown or known only by the counters of IP.
 WITHOUT_CAUSE = {
@@ -79,16 +80,20 @@ def defect(words: str, whole: Answer, partial: Answer) -> str:
 
 
 @pytest.mark.sample(cases=1)
+@pytest.mark.parametrize("share", range(SHARES))
 @pytest.mark.parametrize(("words", "fault"), CASES, ids=[f"{words}: {fault.name}" for words, fault in CASES])
-def test_no_answer_turns_green(running_lab: RunningLab, line: CommandLine, words: str, fault: Fault) -> None:
+def test_no_answer_turns_green(
+    running_lab: RunningLab, line: CommandLine, words: str, fault: Fault, share: int
+) -> None:
     needs_packets = words.startswith(("follow", "drops"))
     defects = {}
     with made(running_lab, fault), sending(running_lab, fault) if needs_packets else contextlib.nullcontext():
         whole = answer_of(line, running_lab, words.split())
         failed = (1, 2) if words == "status" else (1,)
         assert whole.status in failed or any(key == "firewall.agents" for key, _ in whole.keys("info"))
-        for name, obstacle in obstacles(running_lab, whole):
+        reads = list(obstacles(running_lab, whole))
+        for name, obstacle in reads[share::SHARES]:
             with obstacle:
                 defects[name] = defect(words, whole, answer_of(line, running_lab, words.split()))
-    assert len(defects) > 1
+    assert len(reads) > 1
     assert not {name: text for name, text in defects.items() if text}

@@ -6,8 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import open_session
+from tests.lab.sessions import opened_session
 from tests.support.faults.making import found, made, problem, sending
 from tests.support.faults.table import FAULTS, HEALTHY
 from tests.support.lab.running import RunningLab
@@ -29,9 +28,5 @@ def test_place_and_cause_are_found(
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     fault = next(one for one in (*FAULTS, *HEALTHY) if one.name == name)
-    session = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
-    try:
-        with made(running_lab, fault), sending(running_lab, fault):
-            assert not problem(fault, *found(session, fault))
-    finally:
-        session.close()
+    with opened_session(running_lab) as session, made(running_lab, fault), sending(running_lab, fault):
+        assert not problem(fault, *found(session, fault))

@@ -3,13 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import closing
 
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.drops.counters import read_drop_counters
 from ko_tui.backend.model.flows.counts import CountedFlows, FlowCounts, count_packets
 from ko_tui.backend.model.flows.logical import logical_flows
@@ -19,6 +16,7 @@ from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.ovn.output.dump_flows import Rate
 from ko_tui.render.flows.openflow_rules import OpenFlowRules
 from tests.lab.command_line import CommandLine
+from tests.lab.sessions import opened_session
 from tests.support.lab.cluster import Lab
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
@@ -49,9 +47,7 @@ def session(running_lab: RunningLab) -> Iterator[Cluster]:
             "acl-add", group, "to-lport", "2001", f"outport == @{group} && udp.dst == 53", "allow-related"
         )
     lab.sync()
-    with closing(
-        open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
-    ) as opened:
+    with opened_session(running_lab) as opened:
         yield opened
     for name in POLICIES:
         lab.nbctl("pg-del", f"{name}.default")

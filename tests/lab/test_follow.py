@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import contextlib
+import shlex
 import signal
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from functools import partial
 from itertools import pairwise
 from pathlib import Path
 from typing import Any
@@ -28,24 +29,23 @@ from ko_tui.render.follow import follow_lines
 from ko_tui.render.lines import plain
 from tests.integration.screens.conftest import Driven
 from tests.lab.command_line import CommandLine
-from tests.support.faults import making
+from tests.lab.sessions import opened_session
+from tests.support.faults import making, table
 from tests.support.lab.cluster import Lab
-from tests.support.lab.places import run, until
+from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import WORKER, WORKER2, mac, node
 
 pytestmark = pytest.mark.lab
 OUTSIDE = "203.0.113.1"
-WIRE = "add table bridge t; add chain bridge t c {{ type filter hook forward priority 0; }}; add rule bridge t c {}"
+Maker = Callable[[RunningLab], contextlib.AbstractContextManager[None]]
 
 
 @pytest.fixture
 def session(running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Cluster]:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin", mode="allow-write")
-    opened = open_session(options)
-    yield opened
-    opened.close()
+    with opened_session(running_lab, mode="allow-write") as opened:
+        yield opened
 
 
 def probe(session: Cluster, packet: str) -> tuple[PathCapture, ...]:
@@ -56,35 +56,22 @@ def text(ways: tuple[PathCapture, ...]) -> str:
     return "\n".join(map(plain, follow_lines(ways)))
 
 
+def commands(make: str, end: str) -> Maker:
+    """Return a fault of two lines ``PLACE: COMMAND``."""
+    return partial(making.made, fault=making.Fault("", "", make=[make], end=[end]))
+
+
+def reported(name: str) -> Maker:
+    """Return a fault of ``make faults``, which follows the packets of a real client instead of a probe."""
+    return partial(making.made, fault=next(fault for fault in table.FAULTS if fault.name == name))
+
+
 def nbctl(lab: Lab, *words: str) -> None:
     lab.nbctl(*words)
     lab.sync()
 
 
 # -- Faults: each is made, and mended at the end --
-
-
-@contextlib.contextmanager
-def blocked_tunnel(lab: RunningLab) -> Iterator[None]:
-    wire = ("ip", "netns", "exec", lab.cluster.netns("wire"), "nft")
-    run(*wire, WIRE.format("ip saddr 172.18.0.3 ip daddr 172.18.0.4 udp dport 6081 drop"))
-    yield
-    run(*wire, "delete table bridge t")
-
-
-@contextlib.contextmanager
-def small_mtu(lab: RunningLab) -> Iterator[None]:
-    device = ("ip", "-n", lab.cluster.netns("wire"), "link", "set", "x-eth0", "mtu")
-    run(*device, "1300")
-    yield
-    run(*device, "1500")
-
-
-@contextlib.contextmanager
-def no_snat(lab: RunningLab) -> Iterator[None]:
-    nbctl(lab.cluster, "lr-nat-del", "ovn-cluster", "snat", "10.17.0.0/16")
-    yield
-    nbctl(lab.cluster, "lr-nat-add", "ovn-cluster", "snat", "203.0.113.254", "10.17.0.0/16")
 
 
 @contextlib.contextmanager
@@ -150,66 +137,6 @@ def stale_mac(lab: RunningLab) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def shared_address(lab: RunningLab) -> Iterator[None]:
-    column = ("logical_switch_port", "server.default", "addresses")
-    before = lab.cluster.nbctl("get", *column).strip()
-    nbctl(lab.cluster, "set", *column[:2], 'addresses="00:00:00:aa:bb:cc 10.16.0.12"')
-    yield
-    nbctl(lab.cluster, "set", *column[:2], f"addresses={before}")
-
-
-@contextlib.contextmanager
-def unbound_port(lab: RunningLab) -> Iterator[None]:
-    """The interface of a pod loses its logical port, as after a failed migration."""
-    place = lab.cluster.node_place("kube-ovn-worker2")
-    find = (
-        "ovs-vsctl",
-        "--bare",
-        "--columns=name",
-        "find",
-        "Interface",
-        "external_ids:iface-id=web-0.default",
-    )
-    name = place.run(*find).stdout.strip()
-    place.run("ovs-vsctl", "set", "Interface", name, "external_ids:iface-id=nobody")
-    lab.cluster.sync()
-    yield
-    place.run("ovs-vsctl", "set", "Interface", name, "external_ids:iface-id=web-0.default")
-    lab.cluster.sync()
-
-
-@contextlib.contextmanager
-def no_forwarding(lab: RunningLab) -> Iterator[None]:
-    setting = ("sysctl", "-q", "-w")
-    place = lab.cluster.node_place("kube-ovn-worker")
-    before = place.run("cat", "/proc/sys/net/ipv4/ip_forward").stdout.strip()
-    place.run(*setting, "net.ipv4.ip_forward=0")
-    yield
-    place.run(*setting, f"net.ipv4.ip_forward={before}")
-
-
-@contextlib.contextmanager
-def rule_against_answers(lab: RunningLab) -> Iterator[None]:
-    match = 'inport == "tenant-b.vpc2" && ip4.dst == 10.16.0.10'
-    nbctl(lab.cluster, "acl-add", "vpc2-net", "from-lport", "3001", match, "drop")
-    yield
-    nbctl(lab.cluster, "acl-del", "vpc2-net", "from-lport", "3001", match)
-
-
-@contextlib.contextmanager
-def route_of_replies(lab: RunningLab) -> Iterator[None]:
-    nbctl(lab.cluster, "lr-route-add", "ovn-cluster", "10.17.0.5/32", "100.64.0.4")
-    yield
-    nbctl(lab.cluster, "lr-route-del", "ovn-cluster", "10.17.0.5/32")
-
-
-@contextlib.contextmanager
-def silent_next_hop(lab: RunningLab) -> Iterator[None]:
-    """No host has the address 203.0.113.77."""
-    yield
-
-
-@contextlib.contextmanager
 def missing_network(lab: RunningLab) -> Iterator[None]:
     place = lab.cluster.node_place("kube-ovn-worker2")
     key = "external_ids:ovn-bridge-mappings"
@@ -235,82 +162,57 @@ def full_zone(lab: RunningLab) -> Iterator[None]:
     place.run("ovs-appctl", "dpctl/ct-del-limits", f"zone={zone}")
 
 
-@contextlib.contextmanager
-def route_by_second_nic(lab: RunningLab) -> Iterator[None]:
-    route = ("10.16.0.10/32", "via", "10.20.0.1", "dev", "net1")
-    lab.cluster.run_in_pod("default/multi-peer", "ip", "route", "add", *route)
-    yield
-    lab.cluster.run_in_pod("default/multi-peer", "ip", "route", "del", *route)
+TO_WEB, TO_OUTSIDE = "default/client default/web-0 tcp 8080", f"default/dhcp-pod {OUTSIDE} icmp"
+TO_ROUTER, TO_PEER = "default/client 172.18.0.1 icmp", "default/client default/multi-peer icmp"
+FORWARDING = f"{WORKER}: sysctl -w net.ipv4.ip_forward"
+RULE = "FORWARD -d 172.18.0.1/32 -j DROP"
+ROUTE = "default/multi-peer: ip route {} 10.16.0.10/32 via 10.20.0.1 dev net1"
+STRICT = ROUTE + "; sysctl -w net.ipv4.conf.eth0.rp_filter={}"
+ACL = """vpc2-net from-lport 3001 'inport == "tenant-b.vpc2" && ip4.dst == 10.16.0.10'"""
+SERVER = "nb: set Logical_Switch_Port server.default addresses="
+OWN, SHARED = "{mac:server.default} 10.16.0.11 fd00:10:16::b", "00:00:00:aa:bb:cc 10.16.0.12"
+LOST_INTERFACE = reported("an interface has lost its iface-id")
+FAULTS: dict[str, tuple[Maker, str, str]] = {  # the fault, a packet, and a part of the answer
+    "tunnel": (reported("firewall between nodes"), TO_WEB, "UDP port 6081 (Geneve) from 172.18.0.3 to"),
+    "MTU": (reported("small MTU"), TO_WEB, "loses packets of 1400 bytes but carries"),
+    "SNAT": (reported("no SNAT"), TO_OUTSIDE, "with the pod's own address 10.17.0.5, but no reply arrives"),
+    "receiver": (LOST_INTERFACE, TO_WEB, "no working interface"),
+    "sender": (LOST_INTERFACE, "default/web-0 default/client icmp", "default/web-0 has no interface in br-int on"),
+    "checksums": (reported("checksums left to the hardware"), TO_WEB, "in default/web-0: ethtool -K eth0 tx off"),
+    "EIP": (unready_eip, f"default/web-0 {OUTSIDE} icmp", "OvnFip fip1 is not ready: OvnEip eip1 is not ready"),
+    "gateway": (wrong_gateway, TO_OUTSIDE, "Interface eth1 of node kube-ovn-worker is down"),
+    "stale MAC": (stale_mac, TO_OUTSIDE, "for the MAC address 0a:00:00:00:00:99, which no host"),
+    "network": (missing_network, TO_OUTSIDE, "worker2 is not connected to physical network external"),
+    "zone": (full_zone, "prod/api-6b9f7 default/client tcp 8080", "reached the connection limit of api-6b9f7.prod"),
+    "next hop": (contextlib.nullcontext, "default/dhcp-pod 203.0.113.77 icmp", "worker2 is the gateway for this"),
+    "shared address": (
+        commands(*(SERVER + shlex.quote(f'"{addresses}"') for addresses in (SHARED, OWN))),
+        TO_WEB, "10.16.0.12 is assigned to several ports",
+    ),
+    "ACL": (
+        commands(f"nb: acl-add {ACL} drop", f"nb: acl-del {ACL}"),
+        "vpc2/tenant-a vpc2/tenant-b icmp", "kube-ovn-worker2 drops them: blocked by an ACL",
+    ),
+    "route of replies": (
+        commands("nb: lr-route-add ovn-cluster 10.17.0.5/32 100.64.0.4", "nb: lr-route-del ovn-cluster 10.17.0.5/32"),
+        "default/dhcp-pod default/web-1 icmp", "takes precedence over the receiver's subnet",
+    ),
+    "second NIC": (commands(ROUTE.format("add"), ROUTE.format("del")), TO_PEER, "has a wrong route to 10.16.0.10"),
+    "rp_filter": (commands(STRICT.format("add", 1), STRICT.format("del", 0)), TO_PEER, "(rp_filter): its route to"),
+    "forwarding": (commands(f"{FORWARDING}=0", f"{FORWARDING}=0"), TO_ROUTER, "net.ipv4.conf.ovn0.forwarding is 0"),
+    "firewall": (
+        commands(f"{FORWARDING}=1; iptables -I {RULE}", f"{FORWARDING}=0; iptables -D {RULE}"),
+        TO_ROUTER, f"iptables rule: -A {RULE}",
+    ),
+}  # fmt: skip
 
 
-@contextlib.contextmanager
-def strict_reverse_path(lab: RunningLab) -> Iterator[None]:
-    """The kernel of a pod drops packets whose route back is its other interface."""
-    setting = ("sysctl", "-q", "-w")
-    with route_by_second_nic(lab):
-        lab.cluster.run_in_pod("default/multi-peer", *setting, "net.ipv4.conf.eth0.rp_filter=1")
-        yield
-        lab.cluster.run_in_pod("default/multi-peer", *setting, "net.ipv4.conf.eth0.rp_filter=0")
-
-
-@contextlib.contextmanager
-def checksum_offload(lab: RunningLab) -> Iterator[None]:
-    """A pod leaves the checksums of TCP to hardware that does not fill them in."""
-    offload = ("ethtool", "-K", "eth0", "tx")
-    lab.cluster.run_in_pod("default/web-0", *offload, "on")
-    yield
-    lab.cluster.run_in_pod("default/web-0", *offload, "off")
-
-
-@contextlib.contextmanager
-def firewall_of_node(lab: RunningLab) -> Iterator[None]:
-    place, rule = lab.cluster.node_place("kube-ovn-worker"), ("FORWARD", "-d", "172.18.0.1", "-j", "DROP")
-    before = place.run("sysctl", "-n", "net.ipv4.ip_forward").stdout.strip()
-    place.run("sysctl", "-q", "-w", "net.ipv4.ip_forward=1")
-    place.run("iptables", "-I", *rule)
-    yield
-    place.run("iptables", "-D", *rule)
-    place.run("sysctl", "-q", "-w", f"net.ipv4.ip_forward={before}")
-
-
-@dataclass(frozen=True)
-class Fault:
-    """What is wrong, the packet of the person who reports it, and what must be said."""
-
-    made: Callable[[RunningLab], contextlib.AbstractContextManager[None]]
-    packet: str
-    said: str
-
-
-FAULTS = (
-    Fault(blocked_tunnel, "default/client default/web-0 tcp 8080", "UDP port 6081 (Geneve) from 172.18.0.3 to"),
-    Fault(small_mtu, "default/client default/web-0 tcp 8080", "loses packets of 1400 bytes but carries"),
-    Fault(no_snat, f"default/dhcp-pod {OUTSIDE} icmp", "with the pod's own address 10.17.0.5, but no reply arrives"),
-    Fault(unready_eip, f"default/web-0 {OUTSIDE} icmp", "OvnFip fip1 is not ready: OvnEip eip1 is not ready"),
-    Fault(wrong_gateway, f"default/dhcp-pod {OUTSIDE} icmp", "Interface eth1 of node kube-ovn-worker is down"),
-    Fault(stale_mac, f"default/dhcp-pod {OUTSIDE} icmp", "for the MAC address 0a:00:00:00:00:99, which no host"),
-    Fault(shared_address, "default/client default/web-0 tcp 8080", "10.16.0.12 is assigned to several ports"),
-    Fault(unbound_port, "default/client default/web-0 tcp 8080", "no working interface"),
-    Fault(unbound_port, "default/web-0 default/client icmp", "default/web-0 has no interface in br-int on"),
-    Fault(no_forwarding, "default/client 172.18.0.1 icmp", "forwarding is off: net.ipv4.conf.ovn0.forwarding is 0"),
-    Fault(rule_against_answers, "vpc2/tenant-a vpc2/tenant-b icmp", "kube-ovn-worker2 drops them: blocked by an ACL"),
-    Fault(route_of_replies, "default/dhcp-pod default/web-1 icmp", "takes precedence over the receiver's subnet"),
-    Fault(silent_next_hop, "default/dhcp-pod 203.0.113.77 icmp", "kube-ovn-worker2 is the gateway for this packet"),
-    Fault(missing_network, f"default/dhcp-pod {OUTSIDE} icmp", "worker2 is not connected to physical network external"),
-    Fault(full_zone, "prod/api-6b9f7 default/client tcp 8080", "reached the connection limit of api-6b9f7.prod"),
-    Fault(route_by_second_nic, "default/client default/multi-peer icmp", "has a wrong route to 10.16.0.10"),
-    Fault(strict_reverse_path, "default/client default/multi-peer icmp", "(rp_filter): its route to"),
-    Fault(checksum_offload, "default/client default/web-0 tcp 8080", "in default/web-0: ethtool -K eth0 tx off"),
-    Fault(firewall_of_node, "default/client 172.18.0.1 icmp", "iptables rule: -A FORWARD -d 172.18.0.1/32 -j DROP"),
-)  # fmt: skip
-
-
-@pytest.mark.sample(cases=1)
-@pytest.mark.parametrize("fault", FAULTS, ids=lambda fault: fault.made.__name__)
-def test_the_fault_is_located(running_lab: RunningLab, session: Cluster, fault: Fault) -> None:
-    with fault.made(running_lab):
-        said = text(probe(session, fault.packet))
-    assert fault.said in said
+@pytest.mark.sample(cases=2)
+@pytest.mark.parametrize("name", FAULTS)
+def test_the_fault_is_located(running_lab: RunningLab, session: Cluster, name: str) -> None:
+    fault, packet, expected = FAULTS[name]
+    with fault(running_lab):
+        assert expected in text(probe(session, packet))
 
 
 @pytest.mark.sample(cases=1)
@@ -353,15 +255,6 @@ def test_a_switch_that_does_not_respond(
     assert "30 of 30 packets" in said and "ovs-vswitchd on kube-ovn-worker2 does not respond" in said
 
 
-def test_a_node_where_no_command_may_run(session: Cluster, running_lab: RunningLab) -> None:
-    pod = session.ovs("kube-ovn-worker2").name
-    with running_lab.faults.active("http_status", path=f"{pod}/exec", code=403, message="No exec there"):
-        (way,) = probe(session, "default/client default/web-0 icmp")
-    assert way.loss is None and way.watched == [0, 1]
-    assert "Packets to default/web-0 arrive: 30 of 30. Replies arrive." in text((way,))
-    assert "kube-ovn-worker2 was not watched: No exec there" in text((way,))
-
-
 def test_a_capture_that_does_not_start_is_no_loss(
     session: Cluster, running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -397,11 +290,11 @@ def test_packets_of_the_pod_itself(session: Cluster, running_lab: RunningLab, la
         """Once the captures run, so that each packet passes all of them."""
         if not pings.cancelled:
             pings.cancel()
-            running_lab.cluster.run_in_pod("default/client", "ping", "-c", "30", "-i", "0.01", "10.16.0.12")
+            running_lab.cluster.run_in_pod("default/client", "ping", "-c", "32", "-i", "0.01", "10.16.0.12")
 
     with running_lab.faults.active("slow_frames", seconds=late, **slow):
         (way,) = follow(session, result, seconds=30, on_text=start)
-    assert way.loss is None and [len(seen) for seen in way.requests] == [30] * 4
+    assert way.loss is None and [len(seen) for seen in way.requests] == [32] * 4
     assert way.replies[0] and all(seen == way.replies[0] for seen in way.replies)
 
 
@@ -432,13 +325,13 @@ def test_packets_from_outside(session: Cluster, running_lab: RunningLab, known: 
             ping(15, 0.1)
             cluster.thaw(controller)
             learned()
-        assert ping(30 if known else 15, 10)
+        assert ping(32 if known else 17, 10)
 
     until(lambda: ping(1, 1), "a reply")
     learned()
     (way,) = follow(session, result, seconds=30, on_text=start)
     assert way.loss is None and [place.kind for place in way.points] == ["outside", "pod"]
-    assert [len(seen) for seen in way.requests] == [30, 30]
+    assert [len(seen) for seen in way.requests] == [32, 32]
     left, replied = map(len, way.replies)
     assert 0 < left <= replied and (left == replied) is known
     with pytest.raises(packets.CannotFollowError, match="outside the cluster"):

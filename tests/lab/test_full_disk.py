@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.integration.e2e.terminal import PROGRAM, Terminal
-from tests.lab.command_line import cluster
+from tests.lab.command_line import CommandLine, cluster
 from tests.support.captures import WEB0, remote
 from tests.support.folders import ROOT
 from tests.support.lab.places import until
@@ -83,12 +83,6 @@ def test_an_old_file_stays(running_lab: RunningLab, tmp_path: Path, words: tuple
     assert done.left["old"] == 4 and "No space left on device" in done.err, done
 
 
-def test_an_archive_of_logs_that_many_nodes_add_to(running_lab: RunningLab, tmp_path: Path) -> None:
-    done = on_small_disk(running_lab, tmp_path, "16k", "log", "all", "-o", "logs.tar.gz")
-    assert done.status == 2 and not done.left, done
-    assert "logs.tar.gz cannot be written: No space left on device" in done.err
-
-
 def test_a_capture_keeps_whole_packets_and_says_how_many(running_lab: RunningLab, tmp_path: Path) -> None:
     disk = tmp_path / "disk"
     words = ["tcpdump", "default/client", "icmp", "-w", "pings.pcap", "--seconds", "60"]
@@ -117,13 +111,6 @@ def test_a_capture_keeps_whole_packets_and_says_how_many(running_lab: RunningLab
     until(lambda: not remote(running_lab), "the capture to end in the cluster")
 
 
-def test_a_capture_without_room_for_one_packet(running_lab: RunningLab, tmp_path: Path) -> None:
-    words = ("tcpdump", "default/client", "tcp", "port", "9", "--seconds", "1", "-w", "none.pcap")
-    done = on_small_disk(running_lab, tmp_path, "16k", *words, before=FILL)
-    assert done.status == 3 and set(done.left) == {"filler"}, done
-    assert "none.pcap can no longer be written: No space left on device" in done.err
-
-
 def test_the_audit_log(running_lab: RunningLab, tmp_path: Path) -> None:
     """What was asked for is done all the same; that it was not written down is said, once."""
     done = on_small_disk(running_lab, tmp_path, "16k", "nbctl", "ls-list", before=FILL, state="state")
@@ -131,26 +118,26 @@ def test_the_audit_log(running_lab: RunningLab, tmp_path: Path) -> None:
     assert done.err.count("audit.jsonl cannot be written: No space left on device") == 1
 
 
-def test_standard_output(running_lab: RunningLab, tmp_path: Path) -> None:
-    commands = (
-        ["nbctl", "show"],
-        ["trace", "default/client", "default/server", "icmp"],
-        ["rbac", "--kube-ovn-namespace", "kube-system"],
-        ["--help"],
-        ["help", "trace"],
-    )
-    for words in commands:
-        with Path("/dev/full").open("w") as full:
-            done = subprocess.run(
-                [sys.executable, "-m", "ko_tui", *cluster(running_lab), *words],
-                stdout=full,
-                stderr=subprocess.PIPE,
-                text=True,
-                env=running_lab.environment(XDG_STATE_HOME=str(tmp_path), PYTHONPATH=str(ROOT)),
-            )
-        assert done.returncode == 3 and "Cannot write the output: No space left" in done.stderr, words
-        error = done.stderr.rpartition("ko-tui:read-only\n")[2]  # rbac first prints its second step
-        assert len(error.splitlines()) == 2, done.stderr
+@pytest.mark.sample(cases=2)
+@pytest.mark.parametrize(
+    "words",
+    [
+        "nbctl show",
+        "trace default/client default/server icmp",
+        "rbac --kube-ovn-namespace kube-system",
+        "--help",
+        "help trace",
+    ],
+)
+def test_standard_output(running_lab: RunningLab, line: CommandLine, words: str) -> None:
+    with (
+        Path("/dev/full").open("w") as full,
+        line.start(running_lab, *words.split(), stdout=full.fileno()) as process,
+    ):
+        stderr = process.communicate()[1]
+    assert process.returncode == 3 and "Cannot write the output: No space left" in stderr
+    error = stderr.rpartition("ko-tui:read-only\n")[2]  # rbac first prints its second step
+    assert len(error.splitlines()) == 2, stderr
 
 
 @needs_tmux

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
 import pytest
 
 from tests.support.generated_faults.grades import WRONG
-from tests.support.generated_faults.large_services import LargeServicesLab
+from tests.support.generated_faults.large_services import LargeServicesLab, PingedLab
 from tests.support.generated_faults.scenarios import SCENARIOS, generate
 from tests.support.generated_faults.states import judge, judge_why_and_status
 
@@ -16,30 +14,26 @@ SEED = 1
 STATES = list(enumerate((*SCENARIOS, *["any-layer"] * 12)))
 
 
-@pytest.fixture(scope="module")
-def lab() -> Iterator[LargeServicesLab]:
-    with LargeServicesLab() as running:
-        yield running
-
-
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(("number", "scenario"), STATES)
-def test_verdict_is_not_false(lab: LargeServicesLab, number: int, scenario: str) -> None:
-    for result in judge(lab, generate(SEED, number, scenario), probe=number < len(SCENARIOS)):
-        assert not result.skipped, str(result)
-        assert result.grade not in WRONG, str(result)
-        assert result.claim.outcome, str(result)
+def test_verdict_is_not_false(number: int, scenario: str) -> None:
+    with LargeServicesLab() as lab:
+        for result in judge(lab, generate(SEED, number, scenario), probe=number < len(SCENARIOS)):
+            assert not result.skipped, str(result)
+            assert result.grade not in WRONG, str(result)
+            assert result.claim.outcome, str(result)
 
 
 @pytest.mark.sample(cases=1)
-@pytest.mark.parametrize("number", range(4))
-def test_why_and_status_are_not_false(lab: LargeServicesLab, number: int) -> None:
-    for result in judge_why_and_status(lab, generate(SEED, number, "dns")):
-        assert not result.is_miss, str(result)
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("number", [68, 86], ids=["flooded ARP request", "drop after a commit"])
-def test_changed_flows_give_no_false_alarm(lab: LargeServicesLab, number: int) -> None:
-    for result in judge_why_and_status(lab, generate(8101, number, "dns")):
-        assert not result.is_miss, str(result)
+@pytest.mark.parametrize(
+    ("seed", "number"),
+    [
+        *((SEED, number) for number in range(4)),
+        pytest.param(8101, 68, id="flooded ARP request"),
+        pytest.param(8101, 86, id="drop after a commit"),
+    ],
+)
+def test_why_and_status_are_not_false(seed: int, number: int) -> None:
+    with PingedLab() as lab:
+        for result in judge_why_and_status(lab, generate(seed, number, "dns")):
+            assert not result.is_miss, str(result)

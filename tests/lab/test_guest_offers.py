@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-import json
+from collections import defaultdict
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from tests.lab.command_line import CommandLine
+from tests.support.generated_faults.states import run_json
 from tests.support.lab.migration import VM
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
@@ -58,9 +58,12 @@ def lease(lab: RunningLab, folder: Path) -> str:
     return lab.cluster.run_in_pod(VM.key, *client, check=False).stdout.strip()
 
 
-def steps(lab: RunningLab, line: CommandLine, key: str) -> list[dict[str, Any]]:
-    checks = json.loads(line(lab, "why", "vm/default/vm1", "--json").out)["checks"]
-    return [check["facts"] for check in checks if check["key"] == key]
+def steps(lab: RunningLab) -> defaultdict[str, list[dict[str, Any]]]:
+    """Return the facts of the steps of ``why``, by their key."""
+    facts = defaultdict[str, list[dict[str, Any]]](list)
+    for check in run_json(lab, "why", "vm/default/vm1").document["checks"]:
+        facts[check["key"]].append(check["facts"])
+    return facts
 
 
 @pytest.mark.sample(cases=1)
@@ -80,35 +83,33 @@ def steps(lab: RunningLab, line: CommandLine, key: str) -> list[dict[str, Any]]:
     ],
     ids=str,
 )
-def test_offer_is_the_lease(
-    lab: RunningLab, line: CommandLine, tmp_path: Path, options: dict[str, str]
-) -> None:
+def test_offer_is_the_lease(lab: RunningLab, tmp_path: Path, options: dict[str, str]) -> None:
     set_offer(lab, **options)
-    offer, _ = steps(lab, line, "vm.settings")
+    offer, _ = steps(lab)["vm.settings"]
     values = (*offer["addresses"], offer["router"], " ".join(offer["dns"]), str(offer["mtu"]))
     assert lease(lab, tmp_path) == ("|".join(values) if offer["addresses"] else "")
 
 
-def test_acl_blocks_the_request(lab: RunningLab, line: CommandLine, tmp_path: Path) -> None:
+def test_acl_blocks_the_request(lab: RunningLab, tmp_path: Path) -> None:
     set_offer(lab)
-    assert not steps(lab, line, "vm.no_reply")
+    assert not steps(lab)["vm.no_reply"]
     acl = (VM.subnet, "from-lport", "3000", "udp.dst == 67")
     lab.cluster.nbctl("--wait=hv", "acl-add", *acl, "drop")
     try:
         assert not lease(lab, tmp_path)
-        assert steps(lab, line, "vm.no_reply")
+        assert steps(lab)["vm.no_reply"]
     finally:
         lab.cluster.nbctl("--wait=hv", "acl-del", *acl)
 
 
-def test_advertisements_give_the_ipv6_route(lab: RunningLab, line: CommandLine) -> None:
+def test_advertisements_give_the_ipv6_route(lab: RunningLab) -> None:
     def routes() -> str:
         return lab.cluster.run_in_pod(VM.key, "ip", "-6", "route", "show", "default", "proto", "ra").stdout
 
     lab.cluster.run_in_pod(
         VM.key, "sh", "-c", "ip -6 route del default; echo 2 >/proc/sys/net/ipv6/conf/eth0/accept_ra"
     )
-    assert not steps(lab, line, "vm.settings")[1]["router"]
+    assert not steps(lab)["vm.settings"][1]["router"]
     assert not routes()
     configs = "address_mode=dhcpv6_stateful,send_periodic=true,max_interval=4,min_interval=3,mtu=1300"
     lab.cluster.nbctl(
@@ -119,12 +120,12 @@ def test_advertisements_give_the_ipv6_route(lab: RunningLab, line: CommandLine) 
         f"ipv6_ra_configs={{{configs}}}",
     )
     until(routes, "a router advertisement")
-    _, offer = steps(lab, line, "vm.settings")
+    _, offer = steps(lab)["vm.settings"]
     assert offer["router"]
     assert f"mtu {offer['mtu']} " in routes()
 
 
-def test_template_differs_from_the_port(lab: RunningLab, line: CommandLine) -> None:
+def test_template_differs_from_the_port(lab: RunningLab) -> None:
     annotations = {
         "ovn.kubernetes.io/ip_address": "10.16.0.99",
         "net1.default.ovn.kubernetes.io/ip_pool": "a",
@@ -135,5 +136,6 @@ def test_template_differs_from_the_port(lab: RunningLab, line: CommandLine) -> N
         VM.namespace,
         lambda vm: vm["spec"]["template"].update(metadata={"annotations": annotations}),
     )
-    notes = [*steps(lab, line, "vm.not_applied"), *steps(lab, line, "vm.other_provider")]
+    found = steps(lab)
+    notes = [*found["vm.not_applied"], *found["vm.other_provider"]]
     assert [facts["annotation"] for facts in notes] == list(annotations)

@@ -7,12 +7,11 @@ from collections.abc import Iterator
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import ExecError, ProgramStartError
 from ko_tui.backend.commands.ko.env_check import check_node
 from ko_tui.backend.model.facts.routes import route_to
 from ko_tui.backend.model.finding import Severity
+from tests.lab.sessions import opened_session
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import WORKER
 
@@ -29,9 +28,8 @@ FILES = {
 
 @pytest.fixture(scope="module")
 def cluster(running_lab: RunningLab) -> Iterator[Cluster]:
-    session = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
-    yield session
-    session.close()
+    with opened_session(running_lab) as opened:
+        yield opened
 
 
 def unknown_checks(cluster: Cluster) -> set[str]:

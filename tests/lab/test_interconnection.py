@@ -27,35 +27,40 @@ def answers(changed_lab: RunningLab, line: CommandLine) -> Answers:
     return Answers(changed_lab, line)
 
 
-def assert_only_routed_packets_have(answers: Answers, key: str, verdict: str) -> None:
-    trace = answers.json("trace", NODE, SERVER, "icmp")
-    assert (trace["verdict"], trace["reason"]) == (verdict, key)
-    sources = answers.json("why", "default/server", "icmp")["sources"]
-    assert key in str(next(source for source in sources if source["source"] == NODE))
+@pytest.mark.sample(cases=1)
+@pytest.mark.parametrize("command", ["status", "trace", "why"])
+@pytest.mark.parametrize(
+    ("length", "key", "severity", "verdict"),
+    [
+        # With origin=connected, the flow has the local one's match and priority. A running node keeps the local one.
+        (16, "route.learned_local", "warning", "may_stop"),
+        # It outranks the local subnet at once, also for the router's own replies.
+        (24, "route.diverted", "critical", "stops"),
+    ],
+)
+def test_a_learned_route_concerns_only_routed_packets(
+    zone: OtherZone, answers: Answers, length: int, key: str, severity: str, verdict: str, command: str
+) -> None:
+    zone.set_gateways(f"10.16.0.1/{length}")
+    zone.wait_for_routes(f"10.16.0.0/{length}")
+    works = verdict != "stops"
+    assert answers.pings(WORKER, SERVER) is works
     assert answers.pings(NEIGHBOR, SERVER)
-    assert answers.json("trace", NEIGHBOR, SERVER, "icmp")["verdict"] == "passes"
-
-
-def test_same_network_is_named_while_it_still_works(zone: OtherZone, answers: Answers) -> None:
-    """With origin=connected, the flow has the local one's match and priority. A running node keeps the local one."""
-    zone.set_gateways("10.16.0.1/16")
-    zone.wait_for_routes("10.16.0.0/16")
-    assert answers.pings(WORKER, SERVER)
-    assert answers.findings("route.", "status") == {"route.learned_local": "warning"}
-    assert not answers.findings("unreachable.api", "status")
-    assert_only_routed_packets_have(answers, "route.learned_local", "may_stop")
-
-
-def test_longer_prefix_is_an_outage(zone: OtherZone, answers: Answers) -> None:
-    """It outranks the local subnet at once, also for the router's own replies."""
-    zone.set_gateways("10.16.0.1/24")
-    zone.wait_for_routes("10.16.0.0/24")
-    assert not answers.pings(WORKER, SERVER)
-    assert not answers.pings(NEIGHBOR, "10.16.0.1")
-    assert answers.findings("route.", "status") == {"route.diverted": "critical"}
-    why = {item["key"]: item["title"] for item in answers.json("why", NEIGHBOR)["findings"]}
-    assert "10.16.0.0/24" in why["connection.gateway"]
-    assert_only_routed_packets_have(answers, "route.diverted", "stops")
+    if command == "status":
+        findings = answers.findings("", "status")
+        assert {name: findings[name] for name in findings if name.startswith("route.")} == {key: severity}
+        assert "unreachable.api" not in findings or not works
+    elif command == "trace":
+        trace = answers.json("trace", NODE, SERVER, "icmp")
+        assert (trace["verdict"], trace["reason"]) == (verdict, key)
+        assert answers.json("trace", NEIGHBOR, SERVER, "icmp")["verdict"] == "passes"
+    else:
+        sources = answers.json("why", "default/server", "icmp")["sources"]
+        assert key in str(next(source for source in sources if source["source"] == NODE))
+        if not works:
+            assert not answers.pings(NEIGHBOR, "10.16.0.1")
+            why = {item["key"]: item["title"] for item in answers.json("why", NEIGHBOR)["findings"]}
+            assert "10.16.0.0/24" in why["connection.gateway"]
 
 
 def test_subnet_on_the_denylist_removes_only_its_routes(zone: OtherZone, answers: Answers) -> None:

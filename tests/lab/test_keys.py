@@ -5,10 +5,13 @@ from __future__ import annotations
 import zipfile
 from collections.abc import Iterator
 from pathlib import Path
+from urllib.parse import parse_qs
 
 import pytest
 
+from ko_tui.backend.access.guard.batch import split_batch
 from tests.lab.command_line import CommandLine
+from tests.support.audit_log import audited
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import WORKER
 
@@ -46,9 +49,22 @@ def test_a_pre_shared_key_is_not_shown(with_keys: RunningLab, line: CommandLine)
         assert "***" in shown and "hunter" not in shown, read
 
 
-def test_a_pre_shared_key_is_not_saved(with_keys: RunningLab, line: CommandLine, tmp_path: Path) -> None:
-    file = tmp_path / "cluster.kosnap"
-    line(with_keys, "snapshot", "save", str(file))
-    with zipfile.ZipFile(file) as archive:
+def commands(lab: RunningLab) -> int:
+    sent = (parse_qs(record.query)["command"] for record in lab.audit if record.path.endswith("/exec"))
+    return sum(len(split_batch(argv[4:])) or 1 for argv in sent)  # after timeout(1)
+
+
+def test_a_snapshot_has_no_key_and_its_commands_are_in_the_audit_log(
+    with_keys: RunningLab, line: CommandLine, tmp_path: Path
+) -> None:
+    before = commands(with_keys)
+    assert line(with_keys, "snapshot", "save", str(tmp_path / "lab.kosnap")).status == 0
+    written = audited(line)
+    assert len(written) == commands(with_keys) - before > 20
+    assert {entry["decision"] for entry in written} == {"allowed"}
+    ran = [" ".join(entry["argv"]) for entry in written]
+    for words in ("nice gzip", "ovsdb-client --timeout=30 query", "ovs-vsctl --version", "dump-flows"):
+        assert any(words in argv for argv in ran), words
+    with zipfile.ZipFile(tmp_path / "lab.kosnap") as archive:
         saved = b"".join(map(archive.read, archive.namelist()))
     assert b"psk=***" in saved and b"hunter" not in saved

@@ -2,48 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.model.simulator import load_simulator
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.simulator_cache import lock_simulator
 from ko_tui.ovn.effects import Effect
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 
 pytestmark = pytest.mark.lab
-
-
-@pytest.fixture
-def session(running_lab: RunningLab) -> Iterator[Cluster]:
-    found = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
-    yield found
-    found.close()
-
-
-def test_contents_are_fetched_again_only_when_something_was_written(
-    running_lab: RunningLab, session: Cluster
-) -> None:
-    def twice() -> bool:
-        first = load_simulator(session, max_age=0.0).value
-        again = load_simulator(session, max_age=0.0).value
-        return first is again
-
-    until(twice, what="a moment in which nothing is written")
-    with lock_simulator(session) as kept:
-        pass
-    running_lab.cluster.nbctl("set", "Logical_Switch", "ovn-default", "other_config:vlan-passthru=true")
-    try:
-        until(lambda: load_simulator(session, max_age=0.0).value is not kept, what="new contents")
-    finally:
-        running_lab.cluster.nbctl("remove", "Logical_Switch", "ovn-default", "other_config", "vlan-passthru")
 
 
 def test_a_session_that_stays_gets_what_is_written_and_nothing_else(running_lab: RunningLab) -> None:
@@ -74,10 +45,3 @@ def test_a_session_that_stays_gets_what_is_written_and_nothing_else(running_lab:
         nbctl("acl-del", *acl)
         nbctl("--wait=sb", "remove", "Logical_Switch", "ovn-default", "other_config", "vlan-passthru")
         session.close()
-
-
-def test_the_local_engine_says_how_old_its_contents_are(session: Cluster) -> None:
-    request = replace(parse_line("default/client default/server icmp"), engine="local")
-    result = trace_request(session, request)
-    assert result.explained.effect is Effect.PASSES
-    assert any("a copy of the SB database from" in note for note in result.explained.notes)

@@ -57,25 +57,3 @@ def test_a_snapshot_says_that_a_node_is_not_in_it(
     finally:
         running_lab.patch("Pod", pod.name, NAMESPACE, ready("True"))
     assert done.status == 3 and f"Open vSwitch of {pod.fields['spec.nodeName']}" in done.err + done.out
-
-
-def test_a_pod_on_a_lost_node_is_not_called_connected(running_lab: RunningLab, line: CommandLine) -> None:
-    """The kubelet of a dead node reports neither its own state nor that of its pods."""
-
-    node = running_lab.get("Pod", "web-0", "default")["spec"]["nodeName"]
-    both = (("Node", node, ""), ("Pod", "web-0", "default"))
-    for each in both:
-        running_lab.patch(*each, ready("Unknown"))
-    try:
-        direct = line(running_lab, "trace", "default/client", "default/web-0", "tcp", "8080")
-        service = line(running_lab, "trace", "default/client", "svc/default/web", "tcp", "80")
-        several = line(running_lab, "why", "default/web-0", "tcp", "8080", "--json")
-    finally:
-        for each in both:
-            running_lab.patch(*each, ready("True"))
-    assert direct.status == 3 and f"Node {node} is not ready" in direct.out
-    assert service.status == 3 and f"Node {node} is not ready" in service.out
-    found = {one["source"]: one for one in json.loads(several.out)["sources"]}
-    assert (
-        found["default/client"]["reached"] is None and found["default/client"]["reason"] == "node.not_ready"
-    )

@@ -5,16 +5,14 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
 
 import pytest
 
-from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.meters import MeterDrops, meter_drops, meter_owner
 from ko_tui.backend.model.unread import UnreadError
+from tests.lab.sessions import opened_session
 from tests.support.generated_faults.states import run_json
 from tests.support.lab.cluster import Lab
 from tests.support.lab.places import until
@@ -35,14 +33,13 @@ def flow(lab_cluster: Lab) -> Iterator[str]:
 
 
 def test_the_drops_rise_only_during_traffic(running_lab: RunningLab, flow: str) -> None:
-    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin")
 
     def read(uuid: str = flow) -> MeterDrops:
-        with closing(open_session(options)) as session:
+        with opened_session(running_lab) as session:
             return meter_drops(current_model(session), "kube-ovn-worker", uuid)
 
     def trace() -> tuple[bool | None, str]:
-        with closing(open_session(options)) as session:
+        with opened_session(running_lab) as session:
             report = TraceQuery(("default/server", "default/client", "icmp")).run(session)
         assert "meter" in {hop.part for hop in report.paths[0].reply}
         return report.ok, report.reason
@@ -57,7 +54,7 @@ def test_the_drops_rise_only_during_traffic(running_lab: RunningLab, flow: str) 
     assert trace() == (None, "meter")
     with pytest.raises(UnreadError):
         read("00000001")
-    with closing(open_session(options)) as session:
+    with opened_session(running_lab) as session:
         owner = meter_owner(current_model(session), flow)
     assert owner is not None and (owner.kind, owner.name) == ("QoS", "100")
 

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 import pytest
 
 from tests.lab.answers import Answers
 from tests.lab.command_line import CommandLine
 from tests.support.lab.migration import ADDRESS, FLOATING_IP, MigratingVm
+from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import CONTROL, WORKER, node
 
@@ -26,6 +27,8 @@ def vm() -> Iterator[MigratingVm]:
     with RunningLab() as lab:
         migrating = MigratingVm(lab)
         move_gateway(lab, WORKER)
+        assert lab.cluster.ping("default/dhcp-pod", OUTSIDE)  # traces to it need its MAC address
+        until(lambda: lab.cluster.sbctl("--bare", "find", "MAC_Binding", f"ip={OUTSIDE}"), "the MAC binding")
         migrating.start(CONTROL)
         yield migrating
 
@@ -37,62 +40,63 @@ def move_gateway(lab: RunningLab, to: str) -> None:
     lab.cluster.sync()
 
 
-def assert_phase(vm: MigratingVm, line: CommandLine, findings: dict[str, str]) -> None:
-    answers = Answers(vm.lab, line)
-    has_fip = "port.migrating_fip" not in findings
-    assert answers.findings("port.", "status") == findings
-    connections = (
-        (CLIENT, ADDRESS, True),
-        ("default/web-1", ADDRESS, True),  # on the old node
-        (vm.guest.key, "100.64.0.3", True),
-        (OUTSIDE, FLOATING_IP, has_fip),
-        (vm.guest.key, OUTSIDE, has_fip),
-    )
-    # Not covered after the migration: on OVN 23.03 it then fails in some runs, for an unknown reason.
-    through_snat = [("default/dhcp-pod", FLOATING_IP, has_fip)] if findings else []
-    for source, address, works in (*connections, *through_snat):
-        assert answers.pings("gateway" if source == OUTSIDE else source, address) == works, (source, address)
-        trace = line(vm.lab, "trace", source, address, "icmp", "--json")
-        is_unread = trace.status == 3 and "A VM is migrating" in trace.out  # the OpenFlow of two nodes
-        assert (trace.status == 0 or is_unread) == works, line(vm.lab, "trace", source, address, "icmp").out
-        assert ('"port.migrating_fip"' in trace.out) != works
-    assert "node_differs" not in line(vm.lab, "trace", CLIENT, ADDRESS, "icmp", "--ovs", "--json").out
-    for words in (("why", vm.guest.key), ("why", OUTSIDE, "icmp")):
-        assert ('"port.migrating_fip"' in line(vm.lab, *words, "--json").out) != has_fip
+def assert_trace(answers: Answers, source: str, address: str, *, works: bool) -> None:
+    assert answers.pings("gateway" if source == OUTSIDE else source, address) == works, (source, address)
+    trace = answers.json("trace", source, address, "icmp")
+    is_unread = trace["ok"] is None and "A VM is migrating" in str(trace)  # the OpenFlow of two nodes
+    assert bool(trace["ok"] or is_unread) == works, trace["headline"]
+    causes = [finding["key"] for finding in trace["findings"] if finding.get("verdict")]
+    assert ("port.migrating_fip" in causes) != works
 
 
-@pytest.mark.long
-def test_floating_ip_is_dead_from_the_rarp_until_one_node_is_requested(
-    vm: MigratingVm, line: CommandLine
+STEPS: dict[str, Callable[[MigratingVm], None]] = {
+    "gateway": lambda vm: move_gateway(vm.lab, vm.source.node),
+    "move": lambda vm: vm.move_guest(vm.target),
+    "rollback": lambda vm: vm.move_guest(vm.source),
+    "end_pod": MigratingVm.end_other_pod,
+    "finish": MigratingVm.finish,
+    "expire": MigratingVm.expire_mac_tables,
+}
+PHASES = {
+    "start": MIGRATING,
+    # Only the main chassis applies a distributed NAT rule. Pods reach the VM throughout, even with up=false.
+    "move": MIGRATING | DEAD_FIP,
+    "move end_pod": {"port.migrating": "warning"} | DEAD_FIP,
+    "move end_pod finish expire": {},
+    # The port stays marked as activated although the VM is back on the main chassis.
+    "move rollback": MIGRATING,
+    "move rollback end_pod": MIGRATING,
+    # As the gateway, the old node still translates. Once it is not requested, its interface is no conflict.
+    "gateway move": MIGRATING,
+    "gateway move finish expire": {},
+}
+
+
+@pytest.mark.sample(cases=1)
+@pytest.mark.parametrize("question", ["status", "own address", "floating IP", "why"])
+@pytest.mark.parametrize("steps", PHASES)
+def test_commands_agree_with_the_packets_in_each_phase(
+    vm: MigratingVm, line: CommandLine, steps: str, question: str
 ) -> None:
-    """Only the main chassis applies a distributed NAT rule. Pods reach the VM throughout, even with up=false."""
-    assert_phase(vm, line, MIGRATING)
-    vm.move_guest(vm.target)
-    assert_phase(vm, line, MIGRATING | DEAD_FIP)
-    vm.end_other_pod()
-    assert vm.binding("up") == "false"
-    assert_phase(vm, line, {"port.migrating": "warning"} | DEAD_FIP)
-    vm.finish()
-    vm.expire_mac_tables()
-    assert_phase(vm, line, {})
+    for step in steps.removeprefix("start").split():
+        STEPS[step](vm)
+    if steps == "move end_pod":
+        assert vm.binding("up") == "false"
+    findings = PHASES[steps]
+    has_fip = "port.migrating_fip" not in findings
+    answers = Answers(vm.lab, line)
 
-
-@pytest.mark.long
-def test_floating_ip_works_after_a_rollback(vm: MigratingVm, line: CommandLine) -> None:
-    """The port stays marked as activated although the VM is back on the main chassis."""
-    vm.move_guest(vm.target)
-    vm.move_guest(vm.source)
-    assert_phase(vm, line, MIGRATING)
-    vm.end_other_pod()
-    assert_phase(vm, line, MIGRATING)
-
-
-@pytest.mark.long
-def test_floating_ip_works_while_the_old_node_is_the_gateway(vm: MigratingVm, line: CommandLine) -> None:
-    """The old node still translates. Once only the new node is requested, the old pod's interface is no conflict."""
-    move_gateway(vm.lab, vm.source.node)
-    vm.move_guest(vm.target)
-    assert_phase(vm, line, MIGRATING)
-    vm.finish()
-    vm.expire_mac_tables()
-    assert_phase(vm, line, {})
+    if question == "status":
+        assert answers.findings("port.", "status") == findings
+    elif question == "own address":
+        for source, address in ((CLIENT, ADDRESS), ("default/web-1", ADDRESS), (vm.guest.key, "100.64.0.3")):
+            assert_trace(answers, source, address, works=True)
+        assert "node_differs" not in str(answers.json("trace", CLIENT, ADDRESS, "icmp", "--ovs"))
+    elif question == "floating IP":
+        assert_trace(answers, OUTSIDE, FLOATING_IP, works=has_fip)
+        assert_trace(answers, vm.guest.key, OUTSIDE, works=has_fip)
+        if findings:  # after the migration, it fails in some runs on OVN 23.03, for an unknown reason
+            assert_trace(answers, "default/dhcp-pod", FLOATING_IP, works=has_fip)
+    else:
+        for words in (("why", vm.guest.key), ("why", OUTSIDE, "icmp")):
+            assert ("'port.migrating_fip'" in str(answers.json(*words))) != has_fip

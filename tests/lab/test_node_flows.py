@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 import subprocess
-from collections.abc import Iterator
 
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kinds.pods import Pod
-from ko_tui.backend.access.session import open_session
 from ko_tui.backend.model.flows import openflow as node_flows
 from ko_tui.backend.model.flows.openflow_tables import stage_of
 from ko_tui.errors import ClusterError
@@ -21,13 +18,6 @@ from tests.support.lab.running import RunningLab
 
 pytestmark = pytest.mark.lab
 NODE = "kube-ovn-worker"
-
-
-@pytest.fixture
-def session(running_lab: RunningLab) -> Iterator[Cluster]:
-    opened = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
-    yield opened
-    opened.close()
 
 
 def test_every_table_has_a_name(session: Cluster) -> None:

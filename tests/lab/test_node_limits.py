@@ -62,7 +62,10 @@ class CountingSession(Cluster):
         )
 
     def nodes_that_ran(self, word: str) -> list[str]:
-        """Return the node of each command in an Open vSwitch pod that has this word, sorted."""
+        """Return the node of each command in an Open vSwitch pod that has this word, sorted.
+
+        A status reads a node again to confirm a difference, such as a change that the node has not applied yet.
+        """
         nodes = {pod.name: Pod(pod).node for pod in self.app_pods("ovs")}
         return sorted(nodes[run.pod.name] for run in self.runs if run.pod.name in nodes and word in run.argv)
 
@@ -126,7 +129,7 @@ def one_node(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.usefixtures("one_node")
 def test_status_gives_no_tick_to_a_node_that_it_did_not_query(session: CountingSession) -> None:
     health = collect.collect_health(session)
-    (queried,) = session.nodes_that_ran("dump-aggregate")
+    (queried,) = set(session.nodes_that_ran("dump-aggregate"))
     assert session.execs() <= 23  # with the copy of the southbound database, which its traces reuse
     assert not any(run.tool in ("ovn-nbctl", "ovn-sbctl") for run in session.runs)
     assert (health.not_queried, health.exit_code, len(health.partial)) == (len(NODES) - 1, 0, 1)
@@ -151,7 +154,7 @@ def test_status_queries_the_node_that_looks_wrong(session: CountingSession, runn
         collect.collect_health(session)
     finally:
         set_status(before)
-    assert session.nodes_that_ran("dump-aggregate") == [WORKER2]
+    assert set(session.nodes_that_ran("dump-aggregate")) == {WORKER2}
 
 
 def test_why_gives_a_verdict_and_lists_only_some_pods(

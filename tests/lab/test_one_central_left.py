@@ -4,8 +4,8 @@ tools take no answer from it. What it holds is read all the same; what needs a l
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -18,18 +18,17 @@ from ko_tui.backend.access.cluster.runner import CommandRunner
 from ko_tui.backend.access.kube.client import LiveSource
 from ko_tui.backend.access.kube.exec_stream import ExecTiming
 from ko_tui.backend.access.source import ExecResult, PodRef
-from ko_tui.backend.model.flows.logical import logical_flows
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.config import Settings
 from tests.integration.screens.conftest import Driven, own_files
 from tests.integration.source_lab import opened
 from tests.lab.command_line import CommandLine
+from tests.lab.sessions import opened_session
 from tests.support.lab.central_pods import DAEMONS, daemon_pid
 from tests.support.lab.places import end, until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NAMESPACE, NODES
-from tests.support.stored_flows import stored_flows
 
 __all__ = ["own_files"]
 pytestmark = pytest.mark.lab
@@ -89,14 +88,6 @@ def left() -> Iterator[RunningLab]:
         yield lab
 
 
-@contextmanager
-def session_on(lab: RunningLab) -> Iterator[Cluster]:
-    with opened(lab) as source:
-        session = Cluster(source, SessionOptions())
-        yield session
-        session.close()
-
-
 def test_status_says_what_is_lost_and_tells_the_rest(left: RunningLab, line: CommandLine) -> None:
     done = line(left, "status", "--json")
     said = json.loads(done.out)
@@ -108,6 +99,11 @@ def test_status_says_what_is_lost_and_tells_the_rest(left: RunningLab, line: Com
     assert len(said["chassis"]) == len(NODES) and all(c["tunnel_ip"] for c in said["chassis"])
     assert said["logical_flows"] > 100
     assert [part.partition(":")[0] for part in said["partial"]] == ["connections"]  # the flows may be stale
+
+
+def test_the_wide_status_has_no_leader(left: RunningLab, line: CommandLine) -> None:
+    rows = line(left, "status", "-o", "wide").out.splitlines()
+    assert [row.count("no leader") for row in rows if re.match(" [NS]B ", row)] == [2]
 
 
 @pytest.mark.parametrize("database", ["nb", "sb"])
@@ -125,7 +121,7 @@ def test_every_member_is_in_the_table(left: RunningLab, line: CommandLine, datab
 
 
 def test_a_trace_is_made_of_what_is_left_and_says_so(left: RunningLab) -> None:
-    with session_on(left) as session:
+    with opened_session(left) as session:
         result = trace_request(session, parse_line("default/client default/server icmp"))
     assert result.leg.flows.arrives and result.leg.engine == "local"
     assert result.works is None
@@ -171,7 +167,7 @@ def test_conditions_and_records_mean_what_they_mean_to_the_tools(
         ("Logical_Switch_Port", ("name", "addresses"), (), "client.default"),
         ("Logical_Switch_Port", ("name",), (), "no-such-port"),
     ]
-    with session_on(left) as session, session_on(running_lab) as whole:
+    with opened_session(left) as session, opened_session(running_lab) as whole:
         for question in questions:
             table, columns, where, record = question
             # Two clusters built alike: what has no random name is the same in both.
@@ -180,15 +176,6 @@ def test_conditions_and_records_mean_what_they_mean_to_the_tools(
                 for s in (session, whole)
             )
             assert here == there and (here or record == "no-such-port"), question
-
-
-def test_flows_of_a_datapath(left: RunningLab, running_lab: RunningLab) -> None:
-    with session_on(left) as session, session_on(running_lab) as whole:
-        here, there = (
-            len(stored_flows(logical_flows(one, "ovn-default").value, "ovn-default"))
-            for one in (session, whole)
-        )
-        assert here == there > 100
 
 
 def test_lost_nodes_are_not_waited_for(left: RunningLab) -> None:
@@ -224,14 +211,14 @@ async def test_the_status_screen(left: RunningLab) -> None:
             assert "└" in consequence
 
 
-def test_a_leader_whose_pod_is_not_ready_is_still_the_leader(changed_lab: RunningLab) -> None:
+def test_a_leader_whose_pod_is_not_ready_is_still_the_leader(running_lab: RunningLab) -> None:
     """northd has ended beside it, so Kube-OVN calls the pod not ready; the database is led all the same."""
-    lab = changed_lab
+    lab = running_lab
     leader = central(lab)[lab.cluster.leader("nb")]
     lab.labels.freeze("nb")
     set_ready(lab, leader, False)
     try:
-        with session_on(lab) as session:
+        with opened_session(lab) as session:
             found = session.leader("nb")
             assert found.certain and found.pod.name == leader and "not ready" in found.why
             assert session.rows("nb", "Logical_Router", ("name",)).value

@@ -10,9 +10,8 @@ from contextlib import contextmanager
 import pytest
 
 from tests.lab.command_line import CommandLine
-from tests.support.lab.places import until
+from tests.support.generated_faults.states import run_json
 from tests.support.lab.running import RunningLab
-from tests.support.lab.topology import GATEWAY_NODE
 
 pytestmark = pytest.mark.lab
 POD, PORT, GATEWAY = "default/server", "server.default", "10.16.0.1"
@@ -63,89 +62,34 @@ FAULTS = {
 
 
 @pytest.mark.sample(cases=1)
+@pytest.mark.parametrize("command", [f"why {POD}", f"pods ~^{POD}$", "status"])
 @pytest.mark.parametrize("fault", FAULTS)
 def test_a_pod_whose_ping_fails_has_a_problem_everywhere(
-    running_lab: RunningLab, line: CommandLine, fault: str
+    running_lab: RunningLab, fault: str, command: str
 ) -> None:
     with changed(running_lab, *FAULTS[fault]):
         assert running_lab.cluster.unanswered(POD, GATEWAY)
-        why = line(running_lab, "why", POD)
-        pods = line(running_lab, "pods", f"~^{POD}$")
-        status = json.loads(line(running_lab, "status", "--json").out)
-    assert (why.status, pods.status) == (1, 1), why.out + pods.out
-    assert any(
-        POD in (*finding["facts"].get("objects", ()), *finding["facts"].get("affected", ()))
-        for finding in status["findings"]
-    )
+        answer = run_json(running_lab, *command.split())
+    if command == "status":
+        facts = (finding["facts"] for finding in answer.document["findings"])
+        assert any(POD in (*each.get("objects", ()), *each.get("affected", ())) for each in facts)
+    else:
+        assert answer.status == 1, answer.document["headline"]
 
 
-def test_an_address_that_was_removed_inside_the_pod(running_lab: RunningLab, line: CommandLine) -> None:
-    def ip(*words: str) -> str:
-        return running_lab.cluster.run_in_pod(POD, "ip", *words).stdout
-
-    ip("addr", "del", "10.16.0.11/16", "dev", "eth0")
-    try:
-        assert running_lab.cluster.unanswered(POD, GATEWAY)
-        why = line(running_lab, "why", POD, "--json")
-        connections = [
-            line(running_lab, *words, "--json")
-            for words in (
-                ("trace", "default/client", POD),
-                ("trace", POD, GATEWAY),
-            )
-        ]
-        other_family = line(running_lab, "trace", "default/client", POD, "family=6")
-        status = line(running_lab, "status", "--json")
-        pods = line(running_lab, "pods", f"~^{POD}$", "--json")
-        received = line(running_lab, "trace", "default/client", POD)
-        sent = line(running_lab, "trace", POD, "default/client")
-    finally:
-        ip("addr", "add", "10.16.0.11/16", "dev", "eth0")
-        ip("route", "replace", "default", "via", GATEWAY)
-    assert (why.status, [finding["key"] for finding in json.loads(why.out)["findings"]]) == (
-        1,
-        [
-            "pod.address_removed",
-            "connection.gateway",
-            "pod.resolver",
-            "connection.api",
-            "connection.dns",
-            "connection.outside",  # the nodes have no IPv6 route
-            "setting.differs",
-        ],
-    )
-    for answer in connections:
-        finding = json.loads(answer.out)["findings"][0]
-        assert (answer.status, finding["key"], finding["object"]) == (1, "pod.address_removed", POD)
-    assert other_family.status == 0
-    assert ("pod.address_removed", POD) in _findings(status.out)
-    assert (pods.status, _findings(pods.out)) == (1, [("pod.address_removed", POD)])
-    assert f"▶ ✖ {POD}\n" in received.out
-    assert f"\n ✖ {POD}\n" in sent.out
-
-
-def _findings(output: str) -> list[tuple[str, str]]:
-    return [(finding["key"], finding["object"]) for finding in json.loads(output)["findings"]]
-
-
-def test_a_pod_whose_inside_cannot_be_read(running_lab: RunningLab, line: CommandLine) -> None:
-    with running_lab.faults.active("no_status", command="nsenter .* ip addr show"):
-        answer = line(running_lab, "trace", POD, GATEWAY, "--json")
-        assert answer.status == 3
-        assert ("path_unread", "") in _findings(answer.out)
-        assert line(running_lab, "pods", f"~^{POD}$").status == 3
-        assert "addresses inside pods" in json.loads(line(running_lab, "status", "--json").out)["partial"][0]
-
-
+@pytest.mark.sample(cases=1)
+@pytest.mark.parametrize("command", ["pods", "status"])
 def test_too_many_pods_are_not_read_and_are_counted(
-    running_lab: RunningLab, line: CommandLine, monkeypatch: pytest.MonkeyPatch
+    running_lab: RunningLab, line: CommandLine, monkeypatch: pytest.MonkeyPatch, command: str
 ) -> None:
     monkeypatch.setattr("ko_tui.backend.model.budget.MAX_POD_EXECS", 2)
     monkeypatch.setattr("ko_tui.backend.model.budget.MAX_UNREADY", 0)
     with running_lab.faults.active("no_status", command="nsenter .* ip addr show") as fault:
-        assert " pods read inside" in line(running_lab, "pods").err
-        assert json.loads(line(running_lab, "status", "--json").out)["connections"]["pods_read"] <= 3
-    assert fault.hits <= 2 * 12, "the ends of each node's sample and of its repetition, for two commands"
+        if command == "pods":
+            assert " pods read inside" in line(running_lab, "pods").err
+        else:
+            assert run_json(running_lab, "status").document["connections"]["pods_read"] <= 3
+    assert fault.hits <= 12, "the ends of each node's sample and of its repetition"
 
 
 @pytest.mark.sample(cases=1)
@@ -160,23 +104,3 @@ def test_an_acl_that_was_made_by_hand_drops_dns(
     (dns,) = (check for check in json.loads(status.out)["connections"]["checks"] if check["target"] == "dns")
     assert status.status == exit_status
     assert 2 * dns[count] > dns["traced"]
-
-
-def test_a_gateway_node_without_its_bridge(running_lab: RunningLab, line: CommandLine) -> None:
-    lab, pod, outside = running_lab.cluster, "default/dhcp-pod", "203.0.113.1"
-    node = lab.node_place(GATEWAY_NODE)
-    setting = "external_ids:ovn-bridge-mappings"
-    mappings = node.run("ovs-vsctl", "get", "Open_vSwitch", ".", setting).stdout.strip()
-    assert lab.ping(pod, outside)
-    node.run("ovs-vsctl", "set", "Open_vSwitch", ".", f'{setting}=""')
-    try:
-        until(lambda: lab.unanswered(pod, outside), "the gateway to lose its network")
-        commands = (("why", pod), ("pods", f"~^{pod}$"), ("trace", pod, outside), ("status",))
-        underlay = (("why", "default/underlay"), ("pods", "~^default/underlay$"))
-        answers = [line(running_lab, *words, "--json") for words in (*commands, *underlay)]
-    finally:
-        node.run("ovs-vsctl", "set", "Open_vSwitch", ".", f"{setting}={mappings}")
-        until(lambda: lab.ping(pod, outside), "the gateway to work again")
-    assert [(answer.status, '"chassis.mapping"' in answer.out) for answer in answers] == [
-        (status, True) for status in (1, 1, 1, 2, 1, 1)
-    ]

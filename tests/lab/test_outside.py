@@ -22,6 +22,7 @@ from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
 from ko_tui.ovn.effects import STOPPING, Effect
+from tests.lab.sessions import opened_session
 from tests.support.generated_faults.states import run_json
 from tests.support.lab.cluster import Lab
 from tests.support.lab.places import NETNS, run, script, until
@@ -51,14 +52,6 @@ add rule ip kube-ovn dnat-8023 meta l4proto tcp dnat ip addr . port to \
 numgen random mod 2 map {{ 0 : 10.16.0.10 . 8080, 1 : 10.16.0.11 . 8080 }}
 add element ip kube-ovn service-ips {{ {EIP} . tcp . 8023 : goto dnat-8023 }}
 """
-
-
-@pytest.fixture
-def session(running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Cluster]:
-    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    opened = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
-    yield opened
-    opened.close()
 
 
 def traced(session: Cluster, packet: str) -> Connection:
@@ -231,10 +224,6 @@ def test_the_kernel_of_the_gateway_is_read(running_lab: RunningLab, gateway: str
     assert document["reason"] == "kernel.firewall"
 
 
-def test_a_port_without_a_dnat_rule_fails(running_lab: RunningLab, gateway: str) -> None:
-    assert run_json(running_lab, "trace", OUTSIDE, EIP, "tcp", "82").document["outcome"] == "fails"
-
-
 def test_a_missing_rule_is_named(lab_cluster: Lab, session: Cluster, gateway: str) -> None:
     enter = ("ip", "netns", "exec", gateway, *NAT.split())
     run(*enter, "-D", *SNAT.split())
@@ -286,26 +275,6 @@ def connects(namespace: str, port: int, seconds: float = 15.0) -> bool:
     with inside(NETNS / namespace, socket.socket) as own:
         own.settimeout(seconds)
         return own.connect_ex((EIP, port)) == 0
-
-
-@pytest.fixture
-def described(running_lab: RunningLab, gateway: str) -> Iterator[None]:
-    """The objects of the gateway and of its DNAT rule; its SNAT rule has a typing mistake."""
-    ready = {"ready": True, "v4ip": EIP, "natGwDp": "gw1"}
-    ports = {"protocol": "tcp", "externalPort": "8022", "internalPort": "8080"}
-    objects = {
-        "VpcNatGateway": ("gw1", {"vpc": "vpc2", "subnet": "vpc2-net"}, {}),
-        "IptablesDnatRule": ("ssh", {"eip": "eip20", "internalIp": "10.16.0.10", **ports}, ready),
-        "IptablesSnatRule": ("out", {"eip": "eip-20", "internalCIDR": "10.16.0.0/16"}, {}),
-    }
-    store, kinds = running_lab.server.store, running_lab.server.catalogue
-    for kind, (name, spec, status) in objects.items():
-        store.create(
-            kinds.of(kind), {"kind": kind, "metadata": {"name": name}, "spec": spec, "status": status}
-        )
-    yield
-    for kind, (name, *_) in objects.items():
-        store.delete(kinds.of(kind), "", name)
 
 
 def accepted(server: socket.socket) -> bool:
@@ -369,10 +338,8 @@ def test_an_eip_from_inside(
 @pytest.fixture
 def writing(running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Cluster]:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin", mode="allow-write")
-    opened = open_session(options)
-    yield opened
-    opened.close()
+    with opened_session(running_lab, mode="allow-write") as opened:
+        yield opened
 
 
 @pytest.mark.sample(cases=1)

@@ -4,17 +4,16 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager
+from contextlib import contextmanager
 
 import pytest
 
-from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.status import schedule
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.finding import Finding
 from tests.lab.command_line import CommandLine
+from tests.lab.sessions import opened_session
 from tests.support.lab.pingers import Pingers
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
@@ -39,8 +38,7 @@ def refresh(changed_lab: RunningLab, pingers: Pingers, monkeypatch: pytest.Monke
     until(lambda: not pingers.run_round(), "all pings to pass")
     monkeypatch.setattr(schedule._Turns, "take", lambda *_: [])
     clock = MovedClock(monkeypatch)
-    options = SessionOptions(kubeconfig=str(changed_lab.kubeconfig), context="admin", log_seconds=0)
-    with closing(open_session(options)) as session:
+    with opened_session(changed_lab, log_seconds=0) as session:
 
         def findings() -> dict[str, Finding]:
             clock.advance(10)

@@ -9,20 +9,18 @@ import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.pods.policies import policies_of
 from ko_tui.backend.model.facts.switch_ports import interface_of
 from ko_tui.backend.network.services.related_objects import backends_of, services_of
+from tests.lab.sessions import opened_session
 from tests.support.lab.handle import ApiOnlyLab
 from tests.support.lab.running import RunningLab
 
 
 @pytest.fixture
 def session(own_api: ApiOnlyLab) -> Iterator[Cluster]:
-    opened = open_session(SessionOptions(kubeconfig=str(own_api.kubeconfig), context="admin"))
-    yield opened
-    opened.close()
+    with opened_session(own_api) as opened:
+        yield opened
 
 
 def endpoint(session: Cluster, key: str) -> Endpoint:
@@ -81,12 +79,9 @@ def test_backends_of_a_service(session: Cluster) -> None:
 
 @pytest.mark.lab
 def test_the_interface_on_a_real_node(running_lab: RunningLab) -> None:
-    opened = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
-    try:
+    with opened_session(running_lab) as opened:
         (row,) = interface_of(opened, endpoint(opened, "default/client"))
         assert row["ofport"] > 0 and row["link_state"] == "up" and "rx_packets" in row["statistics"]
         (nic,) = [e for e in opened.inventory().endpoints if e.kind == "attachment" and e.name == "multi"]
         assert len(interface_of(opened, nic)) == 1
         assert len(interface_of(opened, endpoint(opened, "node/kube-ovn-worker"))) == 1
-    finally:
-        opened.close()

@@ -29,6 +29,7 @@ async def test_pods_come_change_and_go_without_asking_again(own_api: ApiOnlyLab)
         await ask(source.create, PODS, "default", pod("a-new-one"))
         await driven.sees("a-new-one", "10.16.3.3", f"{count + 1} items")
         assert screen.table.current == chosen
+        assert "default/a-new-one" in {end.key for end in screen.session.inventory().endpoints}
         note = {"metadata": {"annotations": {"ovn.kubernetes.io/ip_address": "10.16.9.77"}}}
         await ask(source.patch, PODS, "default", "a-new-one", note)
         await driven.sees("10.16.9.77")
@@ -48,15 +49,6 @@ async def test_a_filter_holds_for_what_comes(own_api: ApiOnlyLab) -> None:
         await ask(source.create, PODS, "default", pod("fresh-1"))
         await driven.sees("fresh-1")
         assert [e.name for e in screen.table.shown()] == ["fresh-1"]
-
-
-async def test_a_new_pod_can_be_traced_from_at_once(own_api: ApiOnlyLab) -> None:
-    async with pods_screen(own_api) as (driven, source, _):
-        await ask(source.create, PODS, "default", pod("newborn"))
-        await driven.sees("newborn")
-        session = driven.app.session_holder.opened
-        assert session is not None
-        assert "default/newborn" in {e.key for e in session.inventory().endpoints}
 
 
 async def test_history_that_is_gone_is_mended_by_a_list(own_api: ApiOnlyLab) -> None:

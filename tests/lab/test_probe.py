@@ -4,14 +4,12 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Iterator
-from contextlib import closing
 from typing import Any
 
 import pytest
 
-from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import PODS
+from tests.lab.sessions import opened_session
 from tests.support.faults.making import Fault, at, sending
 from tests.support.generated_faults.network import ConnectedLab
 from tests.support.generated_faults.states import run_json
@@ -99,15 +97,6 @@ def test_one_failing_endpoint_does_not_explain_why_all_attempts_fail(lab: Runnin
     assert probed["findings"][0]["facts"]["rule"].startswith("-A OUTPUT")
 
 
-def test_rule_that_is_not_understood_is_named_by_its_counter(lab: RunningLab) -> None:
-    rule = "INPUT -p tcp -m connbytes --connbytes 0:9 --connbytes-dir both --connbytes-mode packets -j DROP"
-    with changed(lab, f"{SERVER}: iptables -A {rule}", f"{SERVER}: iptables -F"):
-        plain = trace(lab, POD)
-        probed = trace(lab, f"{POD} --probe")
-    assert plain["outcome"] == "not_checked" and "--probe" in plain["next_steps"][0]
-    assert probed["outcome"] == "fails" and "connbytes" in probed["headline"]
-
-
 FIRST_PACKETS = "-m connbytes --connbytes 0:9 --connbytes-dir both --connbytes-mode packets"
 
 
@@ -117,10 +106,11 @@ FIRST_PACKETS = "-m connbytes --connbytes 0:9 --connbytes-dir both --connbytes-m
     [
         (CLIENT, POD, f"OUTPUT -p tcp {FIRST_PACKETS} -j DROP", "-A OUTPUT"),
         (CLIENT, POD, f"INPUT -p tcp {FIRST_PACKETS} -j DROP", "-A INPUT"),
+        (SERVER, POD, f"INPUT -p tcp {FIRST_PACKETS} -j DROP", "-A INPUT"),
         (SERVER, POD, "INPUT -m cpu --cpu 4000 -j ACCEPT", "-P INPUT DROP"),
         (NODE, "198.51.100.7 tcp 7070", f"FORWARD -p tcp {FIRST_PACKETS} -j DROP", "-A FORWARD"),
     ],
-    ids=["sender", "replies", "policy", "node"],
+    ids=["sender", "replies", "receiver", "policy", "node"],
 )
 def test_rule_that_counts_other_traffic_is_not_named(
     lab: RunningLab, place: str, target: str, rule: str, named: str
@@ -194,7 +184,7 @@ def test_openflow_is_read_on_both_nodes_of_an_underlay(lab: RunningLab) -> None:
         "nodeName": NODE,
         "containers": [{"name": "app", "image": "app", "command": ["sleep", "infinity"]}],
     }
-    with closing(open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), mode="allow-write"))) as session:
+    with opened_session(lab, mode="allow-write") as session:
         session.source.create(
             PODS, "default", {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
         )
@@ -218,13 +208,21 @@ def test_address_that_ovn_does_not_list_can_be_probed(lab: RunningLab) -> None:
         assert trace(lab, target)["outcome"] == "not_checked"
 
 
-def test_second_address_of_a_pod_behind_a_router_needs_the_probe(lab: RunningLab) -> None:
-    target, source = "10.16.0.202 icmp", f"node/{NODE}"
+@pytest.mark.sample(cases=1)
+@pytest.mark.parametrize(
+    ("target", "outcome"),
+    [
+        ("10.16.0.202 icmp", "not_checked"),
+        ("10.16.0.202 icmp --probe", "delivered"),
+        ("10.16.0.203 tcp 7070 --probe", "fails"),
+    ],
+)
+def test_second_address_of_a_pod_behind_a_router_needs_the_probe(
+    lab: RunningLab, target: str, outcome: str
+) -> None:
     at(lab, "nb: lsp-set-port-security multi-peer.default")
     with changed(lab, "default/multi-peer: ip addr add 10.16.0.202/16 dev eth0", ""):
-        assert trace(lab, target, source)["outcome"] == "not_checked"
-        assert trace(lab, f"{target} --probe", source)["outcome"] == "delivered"
-    assert trace(lab, "10.16.0.203 tcp 7070 --probe", source)["outcome"] == "fails"
+        assert trace(lab, target, f"node/{NODE}")["outcome"] == outcome
 
 
 def test_unused_address_that_a_node_translates_to_is_not_a_second_address(lab: RunningLab) -> None:
@@ -261,6 +259,9 @@ def test_packet_from_an_underlay_is_last_seen_on_the_physical_network(lab: Runni
     assert probed["findings"][0]["facts"]["last_seen"]["kind"] == "outside"
 
 
-def test_wire_is_untested_although_the_shown_endpoint_is_on_the_same_node(lab: RunningLab) -> None:
-    for source in (SERVER, "default/web-0"):  # each has one of the endpoints on its node
-        assert "wire" in [step["part"] for step in json_hops(trace(lab, "10.96.0.10 udp 53", source))]
+@pytest.mark.sample(cases=1)
+@pytest.mark.parametrize("source", [SERVER, "default/web-0"])  # each has one of the endpoints on its node
+def test_wire_is_untested_although_the_shown_endpoint_is_on_the_same_node(
+    lab: RunningLab, source: str
+) -> None:
+    assert "wire" in [step["part"] for step in json_hops(trace(lab, "10.96.0.10 udp 53", source))]

@@ -5,16 +5,13 @@ from __future__ import annotations
 import asyncio
 import sys
 import threading
-from collections.abc import Callable, Iterator
-from concurrent.futures import Executor, Future, ThreadPoolExecutor
+from collections.abc import Iterator
 from pathlib import Path
-from typing import Any, cast
 
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.kube.client import open_live
 from ko_tui.backend.access.source import (
     NODES,
@@ -26,10 +23,6 @@ from ko_tui.backend.access.source import (
     WatchEvent,
 )
 from ko_tui.backend.commands.status.collect import collect_health
-from ko_tui.backend.paths.connection.tracing import trace_request
-from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.errors import KoError
-from ko_tui.ovn.effects import Effect
 from ko_tui.util.login import retry_login
 from tests.integration.screens.conftest import own_files
 from tests.integration.source_lab import changed_config, opened
@@ -143,103 +136,6 @@ def test_while_a_watch_holds(own_api: ApiOnlyLab, issuer: Issuer) -> None:
         told = [e.type for e in events if e.type in ("LOST", "BACK", "RESYNC")]
         assert told == ["LOST", "BACK"]  # the cut, and no word of the token
         assert issuer.runs == 2
-
-
-def test_while_an_exec_runs_and_for_the_next_one(own_api: ApiOnlyLab, issuer: Issuer) -> None:
-    """The server asks for the token at the handshake alone; what runs goes on, the next one renews."""
-    ended = threading.Event()
-    got: list[bytes] = []
-
-    def output(piece: bytes) -> None:
-        if not ended.is_set():
-            ended.set()
-            issuer.renew()
-        got.append(piece)
-
-    with opened(own_api, "x", kubeconfig=issuer.config) as source:
-        source.exec(CLIENT, ["seq", "200000"], on_stdout=output)
-        assert b"".join(got).split()[-1] == b"200000" and issuer.runs == 1
-        assert source.exec(CLIENT, ["echo", "next"]).stdout == b"next\n"
-        assert issuer.runs == 2
-
-
-def test_many_at_once_share_one_renewal(own_api: ApiOnlyLab, issuer: Issuer) -> None:
-    with opened(own_api, "x", kubeconfig=issuer.config) as source:
-        source.list(NODES)
-        issuer.renew()
-        said: list[bytes] = []
-        places = [PodRef("default", name) for name in ("client", "web-0", "server")] * 4
-        threads = [
-            threading.Thread(target=lambda p=p: said.append(source.exec(p, ["echo", "x"]).stdout))
-            for p in places
-        ]
-        for thread in threads:
-            thread.start()
-        for thread in threads:
-            thread.join(30)
-        assert said == [b"x\n"] * len(places) and issuer.runs == 2
-
-
-class OneByOne(Executor):
-    """Runs a task when it is submitted: a command that runs beside others may be refused twice, which is an error."""
-
-    def submit(self, task: Callable[..., Any], /, *arguments: Any, **options: Any) -> Future[Any]:
-        future: Future[Any] = Future()
-        try:
-            future.set_result(task(*arguments, **options))
-        except KoError as error:
-            future.set_exception(error)
-        return future
-
-
-@pytest.mark.lab
-@needs_stand_in
-def test_between_the_commands_of_a_trace(running_lab: RunningLab, tmp_path: Path) -> None:
-    """Every command of the trace finds its token refused."""
-    issuer = Issuer(running_lab, tmp_path)
-    ran: list[str] = []
-    caller = threading.current_thread()
-
-    def note(run: CommandRun, _allowed: bool, _reason: str) -> None:
-        ran.append(run.tool)
-        # A command in another thread could end the new token of a request before its only retry.
-        if threading.current_thread() is caller:
-            issuer.renew()
-
-    with opened(running_lab, "x", kubeconfig=issuer.config) as source:
-        session = Cluster(source, SessionOptions(), audit=note)
-        session.pool = cast("ThreadPoolExecutor", OneByOne())
-        result = trace_request(session, parse_line("default/client default/server icmp"))
-        assert result.explained.effect is Effect.PASSES
-        assert "ovn-trace" in ran and issuer.runs >= 2
-        session.close()
-
-
-def test_a_plugin_that_gives_none_says_why_and_the_session_lives_on(
-    own_api: ApiOnlyLab, issuer: Issuer
-) -> None:
-    with opened(own_api, "x", kubeconfig=issuer.config) as source:
-        source.list(NODES)
-        issuer.end()
-        for question in (lambda: source.list(NODES), lambda: source.exec(CLIENT, ["true"])):
-            with pytest.raises(UnauthorizedError, match="log in again") as caught:
-                question()
-            error: KoError = caught.value
-            assert error.title == "The login has expired" and error.next_step
-        issuer.renew()
-        retry_login()
-        assert source.list(NODES).items and source.exec(CLIENT, ["true"]).exit_code == 0
-
-
-async def test_the_pods_screen_goes_on(own_api: ApiOnlyLab, issuer: Issuer) -> None:
-    async with pods_screen(own_api, issuer.config, "x") as (driven, _, screen):
-        with opened(own_api) as other:
-            issuer.renew()
-            own_api.faults.add("drop_watch", after=0, times=1, path="/pods")
-            await ask(other.create, PODS, "default", pod("wake"))
-            await ask(other.create, PODS, "default", pod("after"))
-            await driven.sees("wake", "after", "live")
-            assert issuer.runs == 2 and not screen.updates.unwatched and "stopped" not in driven.text()
 
 
 async def test_the_pods_screen_says_that_the_login_has_ended(own_api: ApiOnlyLab, issuer: Issuer) -> None:

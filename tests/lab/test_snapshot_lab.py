@@ -2,25 +2,34 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
 
 import pytest
 
+from ko_tui.backend.access.cluster import runner
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.guard.check import guard_for
 from ko_tui.backend.access.replicas.databases import DatabaseName
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.snapshot.source import open_snapshot
+from ko_tui.backend.access.source import ExecOutputLimitError
+from ko_tui.backend.commands.ko.database.backup import backup
 from ko_tui.backend.commands.snapshot.save import save_snapshot
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.model.database_log.log import read_database_log
 from ko_tui.backend.model.facts.daemon_logs import read_daemon_logs
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.errors import PolicyRefusal
 from ko_tui.ovn.effects import UNCERTAIN
 from ko_tui.ovn.simulate.random_choices import strip_flow_line
+from tests.integration.source_lab import opened
+from tests.lab.sessions import opened_session
 from tests.support.crash_check import recording_crashes
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NODES
@@ -88,9 +97,7 @@ def test_nodes_beyond_the_limit_are_not_read_and_are_named(
 ) -> None:
     monkeypatch.setattr("ko_tui.backend.commands.snapshot.save.MAX_NODES", 1)
     *others, chosen = (node.name for node in NODES)
-    with closing(
-        open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
-    ) as session:
+    with opened_session(running_lab) as session:
         manifest = save_snapshot(session, tmp_path / "few.kosnap", nodes=[chosen])
         assert {run.pod for run in manifest.runs if run.pod.startswith("ovs-ovn")} == {
             session.ovs(chosen).name
@@ -111,3 +118,40 @@ def test_a_snapshot_is_saved_although_checks_crash(
     assert [failure.what for failure in manifest.failed] == ["health", "health"]
     with closing(Cluster(open_snapshot(tmp_path / "lab.kosnap"))) as saved:
         assert not collect_health(saved).unread
+
+
+def test_the_guard_is_asked(running_lab: RunningLab, tmp_path: Path) -> None:
+    """What it refuses is not run, and the snapshot says that it lacks it."""
+    written: list[tuple[CommandRun, bool]] = []
+    allowed = guard_for("read-only")
+
+    def guard(argv: object) -> None:
+        words = list(argv)  # type: ignore[call-overload]
+        if "gzip" in words:
+            raise PolicyRefusal("no backups today")
+        allowed(words)
+
+    with opened(running_lab) as source:
+        session = Cluster(
+            source, SessionOptions(), guard=guard, audit=lambda run, fine, _why: written.append((run, fine))
+        )
+        manifest = save_snapshot(session, tmp_path / "lab.kosnap")
+        session.close()
+    assert {f.what for f in manifest.failed} >= {"db/nb.db", "db/sb.db"}
+    assert all("no backups today" in f.reason for f in manifest.failed)
+    refused = [run for run, fine in written if not fine]
+    assert len(refused) >= 2 and all("gzip" in run.argv for run in refused)
+
+
+def test_what_goes_to_the_disk_may_be_large(
+    running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The bound on a command's output is for what is kept in memory."""
+    monkeypatch.setattr(runner, "MAX_OUTPUT", 10_000)
+    with opened(running_lab) as source:
+        session = Cluster(source, SessionOptions(kube_ovn_namespace="kube-system"))
+        assert backup(session, "sb", tmp_path / "sb.db").size > 100_000
+        with pytest.raises(ExecOutputLimitError):
+            session.rows("sb", "Logical_Flow")
+        session.close()
+    assert json.loads((tmp_path / "sb.db").read_bytes().splitlines()[1])["name"] == "OVN_Southbound"

@@ -10,7 +10,15 @@ from tests.support.faults.making import at
 from tests.support.generated_faults.network import ConnectedLab, nat_command
 from tests.support.generated_faults.states import run_json
 from tests.support.lab.running import RunningLab
-from tests.support.lab_connections import CLIENT, NODE, WEB, changed, connects, outcome_apart_from_wire
+from tests.support.lab_connections import (
+    CLIENT,
+    NODE,
+    UNDO_ACLS,
+    WEB,
+    changed,
+    connects,
+    outcome_apart_from_wire,
+)
 
 pytestmark = pytest.mark.lab
 ADDRESS = WEB.split()[0]
@@ -38,31 +46,34 @@ def test_kube_proxy_serves_it(lab: RunningLab, options: tuple[str, ...]) -> None
         }
 
 
-def test_it_fails_without_a_rule_of_kube_proxy(lab: RunningLab) -> None:
-    with changed(lab, f"{NODE}: {nat_command(())}", f"{NODE}: {nat_command()}"):
-        assert not connects(lab, WEB, attempts=3)
-        answer = run_json(lab, "trace", CLIENT, *WEB.split())
-    assert (answer.document["outcome"], answer.document["reason"]) == ("fails", "node_differs")
+NAT = f"{NODE}: {nat_command()}"
+ODD_RULE = "FORWARD -m time --datestop 2001-01-01 -j DROP"
+ACLS = """nb: acl-add ovn-default to-lport 1500 'outport == "server.default" && tcp' drop"""
+ACLS += " -- acl-add ovn-default from-lport 1500 tcp allow-related"
+CHANGES = {  # the change, its undoing, whether the connection works, and the outcomes that may be reported
+    "no rule of kube-proxy": (f"{NODE}: {nat_command(())}", NAT, False, {"fails"}),
+    "the reply bypasses kube-proxy": (
+        f"{NODE}: iptables -t nat -F POSTROUTING",
+        NAT,
+        False,
+        {"fails", "not_checked"},
+    ),
+    "unknown rule": (
+        f"{NODE}: iptables -I {ODD_RULE}",
+        f"{NODE}: iptables -D {ODD_RULE}",
+        True,
+        {"not_checked"},
+    ),
+    "ACL of the client": (ACLS, UNDO_ACLS, True, {"delivered", "allowed", "not_checked"}),
+}
 
 
-def test_a_reply_that_bypasses_kube_proxy_is_not_delivered(lab: RunningLab) -> None:
-    with changed(lab, f"{NODE}: iptables -t nat -F POSTROUTING", f"{NODE}: {nat_command()}"):
-        assert not connects(lab, WEB, attempts=3)
-        assert not run_json(lab, "trace", CLIENT, *WEB.split()).document["ok"]
-
-
-def test_it_is_not_checked_where_the_node_cannot_be_followed(lab: RunningLab) -> None:
-    rule = "FORWARD -m time --datestop 2001-01-01 -j DROP"
-    with changed(lab, f"{NODE}: iptables -I {rule}", f"{NODE}: iptables -D {rule}"):
-        assert connects(lab, WEB, attempts=20)
-        answer = run_json(lab, "trace", CLIENT, *WEB.split())
-    assert (answer.document["outcome"], answer.document["reason"]) == ("not_checked", "node_differs")
-
-
-def test_an_acl_of_the_client_does_not_stop_the_reply(lab: RunningLab) -> None:
-    drop = """acl-add ovn-default to-lport 1500 'outport == "server.default" && tcp' drop"""
-    with changed(
-        lab, f"nb: {drop} -- acl-add ovn-default from-lport 1500 tcp allow-related", "nb: acl-del ovn-default"
-    ):
-        assert connects(lab, WEB, attempts=20)
-        assert run_json(lab, "trace", CLIENT, *WEB.split()).document["ok"] is not False
+@pytest.mark.sample(cases=1)
+@pytest.mark.parametrize("name", CHANGES)
+def test_the_outcome_after_a_further_change(lab: RunningLab, name: str) -> None:
+    change, undo, works, outcomes = CHANGES[name]
+    with changed(lab, change, undo):
+        assert connects(lab, WEB, attempts=20 if works else 3) is works
+        document = run_json(lab, "trace", CLIENT, *WEB.split()).document
+    assert document["outcome"] in outcomes
+    assert document["reason"] == "node_differs" or len(outcomes) > 1

@@ -81,10 +81,10 @@ def test_nobody_is_kicked(single: RunningLab, line: CommandLine) -> None:
 
 
 def test_health_and_diagnosis(single: RunningLab, line: CommandLine) -> None:
-    said = json.loads(line(single, "status", "--json").out)
-    assert not [f for f in said["findings"] if f["key"].startswith("raft.")], said["findings"]
     done = line(single, "diagnose", "all", "--no-probes", "--json")
-    found = {name: c for c in json.loads(done.out)["checks"] for name in (c["key"], c["title"])}
+    checks = json.loads(done.out)["checks"]
+    assert not [c for c in checks if c["key"].startswith("raft.") and c["severity"] not in ("ok", "skipped")]
+    found = {name: c for c in checks for name in (c["key"], c["title"])}
     assert found["endpoint.count"]["severity"] == "ok"
     assert found["ovn-central"]["evidence"] == "1 of 1 ready"
 

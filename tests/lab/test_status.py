@@ -8,7 +8,7 @@ import json
 import re
 import shlex
 import subprocess
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
 from typing import Any
@@ -39,61 +39,39 @@ from ko_tui.backend.network.control_plane.subject import NorthboundRows
 from ko_tui.backend.network.control_plane.translation import translation_state
 from ko_tui.cli.entry import main
 from ko_tui.util.clock import now
+from tests.lab.sessions import opened_session
+from tests.support.faults.making import at
 from tests.support.lab.api import controllers
 from tests.support.lab.handle import ApiOnlyLab
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
-from tests.support.lab.topology import NODES
+from tests.support.lab.topology import CONTROL, NODES, WORKER, WORKER2
 from tests.support.moved_clock import MovedClock
 from tests.support.prerequisites import needs_kubectl
 from tests.support.startup_records import RECORDS
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.early]
 
 
-def opened(lab: ApiOnlyLab) -> Cluster:
-    return open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), context="admin"))
-
-
-@pytest.fixture(scope="module")
-def broken() -> Iterator[RunningLab]:
-    """A lab of its own: what is broken here is mended before the next test."""
-    with RunningLab() as lab:
-        yield lab
+def health_of(lab: RunningLab, **options: Any) -> Health:
+    with opened_session(lab, **options) as session:
+        return collect_health(session)
 
 
 def health_when(lab: RunningLab, condition: Callable[[Health], bool]) -> Health:
-    """Look until ``condition`` holds."""
+    """Return the first health for which ``condition`` holds."""
     found: list[Health] = []
-
-    def look() -> bool:
-        session = opened(lab)
-        try:
-            found[:] = [collect_health(session)]
-        finally:
-            session.close()
-        return condition(found[0])
-
-    until(look, "the health to show it", step=0.1)
-    return found[0]
+    until(lambda: found.append(health_of(lab)) or condition(found[-1]), "the health to show it", step=0.1)
+    return found[-1]
 
 
 def keys(health: Health) -> set[str]:
     return {finding.key for finding in health.findings}
 
 
-def test_a_well_cluster_is_well_in_strict_mode(running_lab: RunningLab) -> None:
-    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin", mode="strict")
-    session = open_session(options)
-    health = collect_health(session)
-    session.close()
-    assert health.severity is None, health.findings
-
-
-def test_a_well_cluster(running_lab: RunningLab) -> None:
-    session = opened(running_lab)
-    health = collect_health(session)
-    session.close()
+def test_a_healthy_cluster(running_lab: RunningLab) -> None:
+    assert health_of(running_lab, mode="strict").severity is None
+    health = health_of(running_lab)
     assert health.severity is None, health.findings
     assert not health.partial and health.exit_code == 0
     for database in ("nb", "sb"):
@@ -114,9 +92,7 @@ def test_a_well_cluster(running_lab: RunningLab) -> None:
 @needs_kubectl
 def test_the_commands_that_were_run_can_be_run_by_hand(running_lab: RunningLab) -> None:
     """One of a kind is: they differ by pod and database alone."""
-    session = opened(running_lab)
-    listed = table_commands(collect_health(session))
-    session.close()
+    listed = table_commands(health_of(running_lab))
     assert len([c for c in listed if "cluster/status" in c]) == 6
     assert len([c for c in listed if "dump-aggregate br-int" in c]) == 3
     kinds = {re.sub(r"(ovn-central|ovs-ovn)-\S+", "POD", c).replace("ovnnb", "ovnsb"): c for c in listed}
@@ -126,17 +102,6 @@ def test_the_commands_that_were_run_can_be_run_by_hand(running_lab: RunningLab) 
             shlex.split(line), env=running_lab.environment(), capture_output=True, text=True
         )
         assert done.returncode == 0 and done.stdout, f"{line}\n{done.stderr}"
-
-
-def test_the_command_line(running_lab: RunningLab, capsys: pytest.CaptureFixture[str]) -> None:
-    base = ["status", "--kubeconfig", str(running_lab.kubeconfig), "--context", "admin"]
-    assert main([*base, "--json"]) == 2
-    said = json.loads(capsys.readouterr().out)
-    # A source route of the lab misroutes this pod.
-    assert [(f["key"], f["object"]) for f in said["findings"]] == [("unreachable.dns", "default/web-0")]
-    assert said["severity"] == "critical" and len(said["members"]["sb"]) == 3 and len(said["chassis"]) == 3
-    with running_lab.faults.active("http_status", code=500):
-        assert main(base) == 3
 
 
 def test_who_may_not_exec_learns_nothing_bad(
@@ -167,9 +132,7 @@ def test_pods_that_cannot_be_asked_are_not_called_dead(
     """The API server does not get through to the kubelets; the databases are well, by the word of who is asked."""
     path = f"/ovn-central-(?!.*{asked}).*/exec"
     with running_lab.faults.active("http_status", path=path, code=500, message=DIALS):
-        session = opened(running_lab)
-        health = collect_health(session)
-        session.close()
+        health = health_of(running_lab)
     finding, *others = health.findings
     assert {other.key for other in others} <= {"database.stale"}  # unless the leader is the one that responds
     severity = Severity.UNKNOWN if status == 3 else Severity.WARNING
@@ -180,112 +143,122 @@ def test_pods_that_cannot_be_asked_are_not_called_dead(
 
 def test_a_proxy_that_cuts_every_stream_is_no_dead_database(running_lab: RunningLab) -> None:
     with running_lab.faults.active("cut_stream"):
-        session = opened(running_lab)
-        health = collect_health(session)
-        session.close()
+        health = health_of(running_lab)
     assert keys(health) == {"node.unreached"} and health.exit_code == 3
     assert "proxy" in health.findings[0].next_step
 
 
-def test_a_namespace_without_kube_ovn_is_unknown(
-    running_lab: RunningLab, capsys: pytest.CaptureFixture[str]
-) -> None:
-    base = [
-        "--kubeconfig",
-        str(running_lab.kubeconfig),
-        "--context",
-        "admin",
-        "--kube-ovn-namespace",
-        "nosuch",
-        "status",
-    ]
-    assert main(base) == 3
-    assert "in namespace 'nosuch'" in capsys.readouterr().err
-
-
-def test_a_dead_member(broken: RunningLab) -> None:
-    victim = next(i for i in range(3) if broken.cluster.role(i, "sb") == "follower")
-    broken.cluster.kill_raft_member(victim, "sb")
-    health = health_when(broken, lambda h: "raft.stale_member" in keys(h))
-    finding = next(f for f in health.findings if f.key == "raft.stale_member")
-    assert finding.severity is Severity.WARNING and finding.next_step and finding.effect
-    assert any(m.problem for m in health.plane.members["sb"])
-    broken.cluster.start_raft_member(victim, "sb")
-    health_when(broken, lambda h: not keys(h))
-
-
-def test_a_stuck_member(broken: RunningLab) -> None:
-    """It runs and says nothing: its own time limit shows that."""
-    victim = next(i for i in range(3) if broken.cluster.role(i, "nb") == "follower")
-    pid = broken.cluster.member_pid(victim, "nb")
-    broken.cluster.freeze(pid)
+@pytest.mark.sample(cases=1)
+@pytest.mark.parametrize(
+    ("daemon", "key"),
+    [("follower", "raft.stale_member"), ("ovn-northd", "northd.none"), ("ovsdb-server", "chassis.silent")],
+)
+def test_a_daemon_that_hangs(changed_lab: RunningLab, daemon: str, key: str) -> None:
+    """Its node responds. An active ovn-northd holds the lock, so no other takes over."""
+    cluster = changed_lab.cluster
+    pid = {
+        "follower": cluster.member_pid((cluster.leader("nb") + 1) % 3, "nb"),
+        "ovn-northd": cluster.northd_pid([cluster.northd(index) for index in range(3)].index("active")),
+        "ovsdb-server": cluster.node_place(WORKER).daemon("ovsdb-server"),
+    }[daemon]
+    cluster.freeze(pid)
     try:
-        health = health_when(broken, lambda h: "raft.stale_member" in keys(h))
-        problems = [m.problem for m in health.plane.members["nb"] if m.problem]
-        assert len(problems) == 1 and "stuck" in problems[0]
-        assert list(health.plane.members) == ["nb", "sb"]
+        health = health_when(changed_lab, lambda h: key in keys(h))
     finally:
-        broken.cluster.thaw(pid)
-    health_when(broken, lambda h: not keys(h))
+        cluster.thaw(pid)
+    assert health.findings[0].key == key and "node.unreached" not in keys(health)
+    stuck = ["stuck" in member.problem for member in health.plane.members["nb"] if member.problem]
+    assert stuck == [True] * (daemon == "follower")
+    if daemon == "ovsdb-server":
+        assert keys(health) == {key} and daemon in health.findings[0].evidence
+    health_when(changed_lab, lambda h: not keys(h))
 
 
-def test_no_quorum(broken: RunningLab, capsys: pytest.CaptureFixture[str]) -> None:
-    """Of both databases, as when two nodes are lost: one cause, told once."""
-    victims = [(index, database) for index in (0, 1) for database in ("nb", "sb")]
-    for index, database in victims:
-        broken.cluster.kill_raft_member(index, database)
-    title = "OVN_Northbound and OVN_Southbound have lost quorum"
-    health = health_when(broken, lambda h: title in [f.title for f in h.findings])
-    assert [f.key for f in health.findings if f.key.startswith("raft.")] == ["raft.no_quorum"]
-    assert health.findings[0].severity is Severity.CRITICAL and health.exit_code == 2
-    base = ["--kubeconfig", str(broken.kubeconfig), "--context", "admin"]
-    assert main([*base, "status", "-o", "wide"]) == 2
-    said = [line for line in capsys.readouterr().out.splitlines() if re.match(" [NS]B ", line)]
-    assert [line.count("no leader") for line in said] == [2]
-    for index, database in victims:
-        broken.cluster.start_raft_member(index, database)
-    health_when(broken, lambda h: not keys(h))
+ENCAP = f"{CONTROL}: ovs-vsctl set Open_vSwitch . external_ids:ovn-encap"
+CLIENT_VETH = "$(ovs-vsctl --bare --columns=name find Interface external_ids:iface-id=client.default)"
+FAULTS = [  # the key, the change, its undoing, and a value that the finding names
+    *(
+        ("chassis.address", f"{ENCAP}-ip={address}", f"{ENCAP}-ip={NODES[0].ip}", address)
+        for address in ("172.18.0.99", NODES[2].ip, NODES[0].join4)
+    ),
+    ("chassis.tunnel_type", f"{ENCAP}-type=vxlan", f"{ENCAP}-type=geneve", CONTROL),
+    # The pods have 1400, for which 1458 is just enough.
+    ("mtu.ovn0", f"{WORKER}: ip link set eth0 mtu 1457", f"{WORKER}: ip link set eth0 mtu 1458", WORKER),
+    (
+        "node.ovn0_down",
+        f"{WORKER}: ip link set ovn0 down",
+        f"{WORKER}: ip link set ovn0 up; ip addr replace {NODES[1].join6}/112 dev ovn0 nodad",
+        NODES[1].join6,
+    ),
+    (
+        "drift.port_missing",  # it stays in its port groups
+        "nb: set Logical_Switch_Port hostile.default name=renamed",
+        "nb: set Logical_Switch_Port renamed name=hostile.default",
+        "default/hostile",
+    ),
+    ("node.interface", f"{WORKER}: ip link set eth1 down", f"{WORKER}: ip link set eth1 up", "eth1"),
+    (
+        "port.down",
+        *(f"{WORKER}: ip link set {CLIENT_VETH} {state}" for state in ("down", "up")),
+        "default/client",
+    ),
+    (
+        "port.misplaced",
+        f"{WORKER2}: ovs-vsctl add-port br-int left -- set Interface left type=internal "
+        "external_ids:iface-id=client.default",
+        f"{WORKER2}: ovs-vsctl del-port left",
+        WORKER2,
+    ),
+]
 
 
-def test_northd_paused_and_gone(broken: RunningLab, tmp_path: Path) -> None:
-    """Diagnose and a snapshot have the same findings."""
-    broken.cluster.sbctl("chassis-add", "11111111-2222-3333-4444-555555555555", "geneve", "172.18.0.99")
-    for index in range(3):
-        broken.cluster.pause_northd(index)
-    health = health_when(broken, lambda h: "northd.paused" in keys(h) and h.exit_code == 2)
-    assert keys(health) == {"northd.paused", "chassis.stray"}
-    live = opened(broken)
-    report = diagnose(live, probes=False)
+@pytest.mark.sample(cases=2)
+@pytest.mark.parametrize(("key", "change", "undo", "value"), FAULTS, ids=[row[0] for row in FAULTS])
+def test_a_fault_is_reported_until_it_ends(
+    changed_lab: RunningLab, key: str, change: str, undo: str, value: str
+) -> None:
+    at(changed_lab, change)
+    try:
+        finding = health_when(changed_lab, lambda h: key in keys(h)).findings[0]
+    finally:
+        at(changed_lab, undo)
+    assert finding.key == key and value in f"{finding.title} {finding.evidence} {finding.next_step}"
+    health_when(changed_lab, lambda h: not keys(h))
+
+
+def test_diagnose_and_a_snapshot_have_the_findings_of_status(tmp_path: Path) -> None:
+    with RunningLab() as lab, opened_session(lab) as live:
+        lab.cluster.sbctl("chassis-add", "11111111-2222-3333-4444-555555555555", "geneve", "172.18.0.99")
+        at(lab, f"{WORKER}: ip link set eth1 down")
+        for index in range(3):
+            lab.cluster.pause_northd(index)
+        health = health_when(lab, lambda h: keys(h) == {"northd.paused", "chassis.stray", "node.interface"})
+        report = diagnose(live, probes=False)
+        save_snapshot(live, tmp_path / "broken.kosnap")
+    assert health.exit_code == 2
     problems = [check for check in report.checks if check.severity in ("critical", "warning")]
     # Only diagnose traces the pods, and a source route of the lab misroutes one.
     assert [check for check in problems if check.key != "unreachable.dns"] == health.findings
-    save_snapshot(live, tmp_path / "broken.kosnap")
-    live.close()
-    saved = open_session(SessionOptions(snapshot=str(tmp_path / "broken.kosnap")))
-    again = collect_health(saved)
-    saved.close()
+    with closing(Cluster(open_snapshot(tmp_path / "broken.kosnap"))) as saved:
+        again = collect_health(saved)
     assert [(f.severity, f.title, f.evidence) for f in again.findings] == [
         (f.severity, f.title, f.evidence) for f in health.findings
     ]
     assert not again.partial
-    broken.cluster.sbctl("chassis-del", "11111111-2222-3333-4444-555555555555")
-    for index in range(3):
-        broken.cluster.pause_northd(index, resume=True)
-    health_when(broken, lambda h: not keys(h))
 
 
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("mode", ["read-only", "strict"])
 def test_a_change_that_a_paused_northd_leaves(
-    broken: RunningLab, mode: str, monkeypatch: pytest.MonkeyPatch
+    changed_lab: RunningLab, mode: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Strict mode cannot read the log, so only a session that stays open can tell that it lasts."""
-    broken.labels.freeze("northd")  # else the VIP of Service ovn-northd is a second change
+    changed_lab.labels.freeze("northd")  # else the VIP of Service ovn-northd is a second change
     for index in range(3):
-        broken.cluster.pause_northd(index)
-    health_when(broken, lambda h: "northd.paused" in keys(h))
-    broken.cluster.nbctl("create", "Address_Set", "name=late")
-    session = open_session(SessionOptions(kubeconfig=str(broken.kubeconfig), context="admin", mode=mode))
+        changed_lab.cluster.pause_northd(index)
+    health_when(changed_lab, lambda h: "northd.paused" in keys(h))
+    changed_lab.cluster.nbctl("create", "Address_Set", "name=late")
+    session = open_session(SessionOptions(kubeconfig=str(changed_lab.kubeconfig), context="admin", mode=mode))
     try:
         first = translation_state(Model(session))
         problems: list[Problem] = []
@@ -299,18 +272,18 @@ def test_a_change_that_a_paused_northd_leaves(
         until(has_fault, "the mismatch to last", step=0.1)
     finally:
         session.close()
-        broken.cluster.nbctl("destroy", "Address_Set", "late")
+        changed_lab.cluster.nbctl("destroy", "Address_Set", "late")
         for index in range(3):
-            broken.cluster.pause_northd(index, resume=True)
-        broken.labels.follow()
+            changed_lab.cluster.pause_northd(index, resume=True)
+        changed_lab.labels.follow()
     assert not first.overdue and (first.differing == {"Address_Set late"} or first.unchecked)
     assert [(fault.key, fault.label) for fault in problems] == [("northd.untranslated", "Address_Set late")]
-    health_when(broken, lambda h: not keys(h))
+    health_when(changed_lab, lambda h: not keys(h))
 
 
-def test_a_stuck_node_without_a_tunnel(broken: RunningLab, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_stuck_node_without_a_tunnel(changed_lab: RunningLab, monkeypatch: pytest.MonkeyPatch) -> None:
     """Its ovn-controller answers and does nothing, so it does not restore the tunnel either."""
-    cluster = broken.cluster
+    cluster = changed_lab.cluster
     node, other = NODES[1], NODES[2]
 
     def on_node(*argv: str) -> str:
@@ -322,7 +295,7 @@ def test_a_stuck_node_without_a_tunnel(broken: RunningLab, monkeypatch: pytest.M
             "ovs-vsctl", "--bare", "--columns=name", "find", "Interface", f"options:remote_ip={other.ip}"
         )
         on_node("ovs-vsctl", "del-port", names.strip())
-        health = health_when(broken, lambda h: "chassis.tunnel" in keys(h))
+        health = health_when(changed_lab, lambda h: "chassis.tunnel" in keys(h))
         finding = next(f for f in health.findings if f.key == "chassis.tunnel")
         assert (
             finding.title == f"Node {node.name} has no tunnel to {other.name}"
@@ -330,141 +303,19 @@ def test_a_stuck_node_without_a_tunnel(broken: RunningLab, monkeypatch: pytest.M
         )
         monkeypatch.setattr("ko_tui.backend.network.nodes.daemons.STUCK_SECONDS", 0.0)
         cluster.nbctl("--wait=sb", "sync")
-        health = health_when(broken, lambda h: "chassis.stuck" in keys(h))
+        health = health_when(changed_lab, lambda h: "chassis.stuck" in keys(h))
         paused, *consequences = health.findings
         assert "debug/resume" in paused.next_step
         assert [finding.facts["caused_by"] for finding in consequences] == ["chassis.paused"] * 2
     finally:
         on_node("ovn-appctl", "-t", "ovn-controller", "debug/resume")
-    health_when(broken, lambda h: not keys(h))
+    health_when(changed_lab, lambda h: not keys(h))
 
 
-def test_the_ends_of_tunnels(broken: RunningLab) -> None:
-    """A tunnel address that no device of its node has, also that of another node; and a device with a small MTU."""
-    node, other, third = NODES
-    place, small = broken.cluster.node_place(node.name), broken.cluster.node_place(other.name)
-
-    def set_address(ip: str) -> None:
-        place.run("ovs-vsctl", "set", "Open_vSwitch", ".", f"external_ids:ovn-encap-ip={ip}")
-
-    try:
-        for address in ("172.18.0.99", third.ip, node.join4):
-            set_address(address)
-            health = health_when(broken, lambda h: "chassis.address" in keys(h))
-            finding = next(f for f in health.findings if f.key == "chassis.address")
-            assert finding.severity == "critical"
-            assert (
-                node.name in finding.title
-                and finding.evidence == f"ovn-encap-ip is {address}; br-phys has {node.ip}"
-            )
-        set_address(node.ip)
-        place.run("ovs-vsctl", "set", "Open_vSwitch", ".", "external_ids:ovn-encap-type=vxlan")
-        health = health_when(broken, lambda h: "chassis.tunnel_type" in keys(h))
-        assert health.findings[0].object == node.name
-        place.run("ovs-vsctl", "set", "Open_vSwitch", ".", "external_ids:ovn-encap-type=geneve")
-        for mtu, keys_found in (("1457", {"mtu.ovn0"}), ("1458", set())):  # pods have 1400
-            small.run("ip", "link", "set", "eth0", "mtu", mtu)
-            health = health_when(broken, lambda h, wanted=keys_found: keys(h) == wanted)  # type: ignore[misc]
-            assert all(other.name in finding.title for finding in health.findings)
-    finally:
-        set_address(node.ip)
-        place.run("ovs-vsctl", "set", "Open_vSwitch", ".", "external_ids:ovn-encap-type=geneve")
-        small.run("ip", "link", "set", "eth0", "mtu", "1500")
-    health_when(broken, lambda h: not keys(h))
-
-
-def test_a_node_whose_ovsdb_server_hangs(broken: RunningLab) -> None:
-    """Its switch forwards on, and new pods there get no network."""
-    place = broken.cluster.node_place(NODES[1].name)
-    pid = place.daemon("ovsdb-server")
-    broken.cluster.freeze(pid)
-    try:
-        health = health_when(broken, lambda h: bool(keys(h)))
-        assert keys(health) == {"chassis.silent"} and "ovsdb-server" in health.findings[0].evidence
-    finally:
-        broken.cluster.thaw(pid)
-    health_when(broken, lambda h: not keys(h))
-
-
-def test_a_node_whose_ovn0_is_down(broken: RunningLab) -> None:
-    place, node = broken.cluster.node_place(NODES[1].name), NODES[1]
-    place.run("ip", "link", "set", "ovn0", "down")
-    health = health_when(broken, lambda h: "node.ovn0_down" in keys(h))
-    assert health.findings[0].evidence == f"no device that is up has {node.join4}, {node.join6}"
-    place.run("ip", "link", "set", "ovn0", "up")
-    place.run("ip", "addr", "replace", f"{node.join6}/112", "dev", "ovn0", "nodad")
-    health_when(broken, lambda h: not keys(h))
-
-
-def test_interfaces_that_are_down_or_on_two_nodes(broken: RunningLab) -> None:
-    place, other = (broken.cluster.node_place(node.name) for node in NODES[1:])
-    interface = ("find", "Interface", "external_ids:iface-id=client.default")
-    name = place.run("ovs-vsctl", "--bare", "--columns=name", *interface).stdout.strip()
-    for device, key, title in (
-        ("eth1", "node.interface", f"Interface eth1 of node {NODES[1].name} is down"),
-        (name, "port.down", f"Interface {name} of default/client is down on {NODES[1].name}"),
-    ):
-        place.run("ip", "link", "set", device, "down")
-        health = health_when(broken, lambda h, wanted=key: wanted in keys(h))  # type: ignore[misc]
-        assert [finding.title for finding in health.findings] == [title]
-        place.run("ip", "link", "set", device, "up")
-    left_behind = ("set", "Interface", "left", "type=internal", "external_ids:iface-id=client.default")
-    other.run("ovs-vsctl", "add-port", "br-int", "left", "--", *left_behind)
-    health = health_when(broken, lambda h: "port.misplaced" in keys(h))
-    assert NODES[2].name in health.findings[0].next_step
-    other.run("ovs-vsctl", "del-port", "left")
-    health_when(broken, lambda h: not keys(h))
-
-
-def test_a_saved_cluster_has_the_findings_of_its_nodes(broken: RunningLab, tmp_path: Path) -> None:
-    place = broken.cluster.node_place(NODES[1].name)
-    place.run("ip", "link", "set", "eth1", "down")
-    health_when(broken, lambda h: "node.interface" in keys(h))
-    session = opened(broken)
-    save_snapshot(session, tmp_path / "lab.kosnap")
-    session.close()
-    assert keys(collect_health(Cluster(open_snapshot(tmp_path / "lab.kosnap")))) == {"node.interface"}
-    place.run("ip", "link", "set", "eth1", "up")
-    health_when(broken, lambda h: not keys(h))
-
-
-def test_an_active_northd_that_hangs(broken: RunningLab) -> None:
-    """It holds the lock, so no other takes over. Its node responds."""
-    pid = broken.cluster.northd_pid(next(i for i in range(3) if broken.cluster.northd(i) == "active"))
-    broken.cluster.freeze(pid)
-    try:
-        health = health_when(broken, lambda h: bool(keys(h)))
-        assert health.findings[0].key == "northd.none" and "node.unreached" not in keys(health)
-    finally:
-        broken.cluster.thaw(pid)
-    health_when(broken, lambda h: not keys(h))
-
-
-def test_a_pod_without_a_logical_port(broken: RunningLab) -> None:
-    nbctl = broken.cluster.nbctl
-    nbctl("set", "Logical_Switch_Port", "hostile.default", "name=renamed")  # it stays in its port groups
-    try:
-        health = health_when(broken, lambda h: "drift.port_missing" in keys(h))
-    finally:
-        nbctl("set", "Logical_Switch_Port", "renamed", "name=hostile.default")
-    assert any(item.title.startswith("Pod default/hostile has no logical port") for item in health.findings)
-    health_when(broken, lambda h: not keys(h))
-
-
-def test_a_vm_that_is_left_on_two_nodes(broken: RunningLab) -> None:
-    broken.cluster.nbctl(
-        "set", "Logical_Switch_Port", "vm1.default", "options:requested-chassis=kube-ovn-worker2,x"
-    )
-    health = health_when(broken, lambda h: "port.migrated" in keys(h))
-    assert health.findings[0].next_step.endswith("vm1.default options:requested-chassis=kube-ovn-worker2")
-    broken.cluster.nbctl("remove", "Logical_Switch_Port", "vm1.default", "options", "requested-chassis")
-    health_when(broken, lambda h: not keys(h))
-
-
-def test_a_label_on_a_dead_pod(broken: RunningLab) -> None:
-    broken.labels.on_dead_pod("nb")
-    health_when(broken, lambda h: "label.dead_pod" in keys(h))
-    broken.labels.follow()
+def test_a_label_on_a_dead_pod(changed_lab: RunningLab) -> None:
+    changed_lab.labels.on_dead_pod("nb")
+    health_when(changed_lab, lambda h: "label.dead_pod" in keys(h))
+    changed_lab.labels.follow()
 
 
 def test_clocks_that_differ(running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -488,33 +339,33 @@ def test_a_lease_from_the_start_of_a_slow_question_is_read_again(own_api: ApiOnl
         time = datetime.datetime.fromtimestamp(now() - seconds_ago, datetime.UTC).isoformat()
         own_api.patch("Lease", CONTROLLER, "kube-system", lambda lease: lease["spec"].update(renewTime=time))
 
-    with closing(opened(own_api)) as cluster, cluster.question():
+    with opened_session(own_api) as cluster, cluster.question():
         renew(600)
         cluster.source.get(LEASES, "kube-system", CONTROLLER)
         renew(0)
         assert not controller_leases(Model(cluster))[0].behind
 
 
-def test_a_blind_controller(broken: RunningLab, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_blind_controller(changed_lab: RunningLab, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
         "ko_tui.backend.network.control_plane.controller.RENEWAL_SECONDS", 1.0
     )  # for which a renewal is waited for
-    broken.labels.controller_is_blind = True
+    changed_lab.labels.controller_is_blind = True
 
     def stale(lease: dict[str, dict[str, str]]) -> None:
         lease["spec"]["renewTime"] = "2026-01-01T00:00:00.000000Z"
 
-    broken.patch("Lease", "kube-ovn-controller", "kube-system", stale)
-    health = health_when(broken, lambda h: "controller.blind" in keys(h))
+    changed_lab.patch("Lease", "kube-ovn-controller", "kube-system", stale)
+    health = health_when(changed_lab, lambda h: "controller.blind" in keys(h))
     assert (
         "the databases are healthy"
         in next(f for f in health.findings if f.key == "controller.blind").evidence
     )
-    broken.labels.follow()
+    changed_lab.labels.follow()
 
 
 def test_a_controller_that_renews_its_lease_and_serves_nobody(
-    broken: RunningLab, monkeypatch: pytest.MonkeyPatch
+    changed_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The pod gets a node, and no address, so that the kubelet cannot start it: raft is well all the while."""
     monkeypatch.setattr(controllers, "START_DELAY", 3600.0)
@@ -529,8 +380,8 @@ def test_a_controller_that_renews_its_lease_and_serves_nobody(
     def back(pod: dict[str, dict[str, object]]) -> None:
         del pod["spec"]["nodeName"]
 
-    broken.patch("Pod", "pending", "default", placed)
-    health = health_when(broken, lambda h: "controller.pods_wait" in keys(h))
+    changed_lab.patch("Pod", "pending", "default", placed)
+    health = health_when(changed_lab, lambda h: "controller.pods_wait" in keys(h))
     finding = next(f for f in health.findings if f.key == "controller.pods_wait")
     assert "default/pending" in finding.evidence and "renews its lease" in finding.evidence
     event: dict[str, object] = {
@@ -540,20 +391,12 @@ def test_a_controller_that_renews_its_lease_and_serves_nobody(
         "reason": "AcquireAddressFailed",
         "message": "error=NoAvailableAddress",
     }
-    broken.server.store.create(broken.server.catalogue.of("Event"), event)
-    health = health_when(broken, lambda h: bool(h.plane.waiting) and bool(h.plane.waiting[0].cause))
+    changed_lab.server.store.create(changed_lab.server.catalogue.of("Event"), event)
+    health = health_when(changed_lab, lambda h: bool(h.plane.waiting) and bool(h.plane.waiting[0].cause))
     finding = next(f for f in health.findings if f.key == "controller.pods_wait")
     assert finding.evidence == "default/pending: error=NoAvailableAddress"
-    broken.patch("Pod", "pending", "default", back)
-    health_when(broken, lambda h: not keys(h))
-
-
-def test_a_chassis_without_a_node(broken: RunningLab) -> None:
-    broken.cluster.sbctl("chassis-add", "11111111-2222-3333-4444-555555555555", "geneve", "172.18.0.99")
-    health = health_when(broken, lambda h: "chassis.stray" in keys(h))
-    assert health.exit_code == 1
-    broken.cluster.sbctl("chassis-del", "11111111-2222-3333-4444-555555555555")
-    health_when(broken, lambda h: not keys(h))
+    changed_lab.patch("Pod", "pending", "default", back)
+    health_when(changed_lab, lambda h: not keys(h))
 
 
 def test_an_ovn_central_that_crashes_over_and_over(
@@ -599,9 +442,9 @@ def test_an_ovn_central_that_crashes_over_and_over(
     health_when(running_lab, lambda h: not keys(h))
 
 
-def test_the_previous_log_is_read_once_and_saved(broken: RunningLab, tmp_path: Path) -> None:
-    controllers = broken.server.controllers
-    pods = broken.server.store.all(controllers.pods)[0]
+def test_the_previous_log_is_read_once_and_saved(changed_lab: RunningLab, tmp_path: Path) -> None:
+    controllers = changed_lab.server.controllers
+    pods = changed_lab.server.store.all(controllers.pods)[0]
     pod = next(pod for pod in pods if pod.labels.get("app") == "kube-ovn-controller")
     status = pod.object["status"]
     log = controllers.previous_logs[pod.name] = tmp_path / "previous.log"
@@ -613,8 +456,8 @@ def test_the_previous_log_is_read_once_and_saved(broken: RunningLab, tmp_path: P
         "lastState": {"terminated": {"reason": "Error", "exitCode": 1}},
     }
     crashing = status | {"containerStatuses": [container]}
-    broken.patch("Pod", pod.name, "kube-system", lambda item: item.update(status=crashing))
-    session = opened(broken)
+    changed_lab.patch("Pod", pod.name, "kube-system", lambda item: item.update(status=crashing))
+    session = open_session(SessionOptions(kubeconfig=str(changed_lab.kubeconfig), context="admin"))
     try:
         assert [pod.message_key for pod in all_failed_pods(Model(session))] == ["networks_overlap"]
         for redact in (False, True):
@@ -635,15 +478,15 @@ def test_the_previous_log_is_read_once_and_saved(broken: RunningLab, tmp_path: P
         assert [pod.message_key for pod in all_failed_pods(Model(session))] == ["networks_overlap"]
     finally:
         session.close()
-        broken.patch("Pod", pod.name, "kube-system", lambda item: item.update(status=status))
+        changed_lab.patch("Pod", pod.name, "kube-system", lambda item: item.update(status=status))
 
 
 def test_a_repeated_status_sees_a_write_at_its_next_refresh(
-    broken: RunningLab, monkeypatch: pytest.MonkeyPatch
+    changed_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     clock = MovedClock(monkeypatch)
     session = open_session(
-        SessionOptions(kubeconfig=str(broken.kubeconfig), context="admin", is_long_lived=True)
+        SessionOptions(kubeconfig=str(changed_lab.kubeconfig), context="admin", is_long_lived=True)
     )
     writes = session.writes["nb"]
 
@@ -655,11 +498,11 @@ def test_a_repeated_status_sees_a_write_at_its_next_refresh(
         assert "port.disabled" not in keys(refresh())
         until(lambda: writes.state is not None, "the watch of the northbound file")
         before = writes.state
-        broken.cluster.nbctl("--wait=sb", "lsp-set-enabled", "client.default", "disabled")
+        changed_lab.cluster.nbctl("--wait=sb", "lsp-set-enabled", "client.default", "disabled")
         until(lambda: writes.state != before, "the write to be noticed")
         health = refresh()
         assert "port.disabled" in keys(health)
         assert all(chassis.was_queried for chassis in health.chassis)
     finally:
-        broken.cluster.nbctl("--wait=sb", "clear", "Logical_Switch_Port", "client.default", "enabled")
+        changed_lab.cluster.nbctl("--wait=sb", "clear", "Logical_Switch_Port", "client.default", "enabled")
         session.close()

@@ -5,22 +5,20 @@ from __future__ import annotations
 import sys
 import threading
 from collections.abc import Iterator
-from contextlib import closing
 from functools import partial
 from typing import Any
 
 import pytest
 
-from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kube import lists
 from ko_tui.backend.access.progress import step, tracking
-from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import PODS, RequestCancelledError
 from ko_tui.backend.commands.status import query
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.preview import preview_status
 from ko_tui.cli import frontend, messages
 from ko_tui.cli.entry import main
+from tests.lab.sessions import opened_session
 from tests.support.lab.running import RunningLab
 
 pytestmark = pytest.mark.lab
@@ -42,8 +40,7 @@ def test_the_preview_needs_neither_all_pods_nor_a_copy(
     requests = []
     pages = lists._pages
     monkeypatch.setattr(lists, "_pages", lambda *args: requests.append(args[1:4]) or pages(*args))
-    options = SessionOptions(kubeconfig=str(lab.kubeconfig), context="admin")
-    with closing(open_session(options)) as cluster, cluster.question():
+    with opened_session(lab) as cluster, cluster.question():
         preview = preview_status(cluster)
         assert {set(words) == {"limit"} for resource, _, words in requests if resource == PODS} == {False}
         assert cluster.known_replica("nb") is cluster.known_replica("sb") is None

@@ -1,4 +1,4 @@
-"""Other places than the trace, on the real cluster: the reply, the console, the dashboard, a poor terminal."""
+"""Other places than the trace, on the real cluster: the console, the dashboard, a poor terminal."""
 
 from __future__ import annotations
 
@@ -11,17 +11,6 @@ from tests.support.lab.running import RunningLab
 from tests.support.prerequisites import needs_tmux
 
 pytestmark = [pytest.mark.e2e, pytest.mark.lab, needs_tmux]
-
-
-def test_the_reply_is_traced_on_request(running_lab: RunningLab, tmp_path: Path) -> None:
-    with Terminal(PROGRAM, tmp_path, width=160, height=48, environment=running_lab.environment()) as terminal:
-        terminal.wait("Dropping now")
-        terminal.keys(":")
-        terminal.type("trace default/client default/web-1 tcp 8080")
-        terminal.keys("Enter")
-        terminal.wait("Allowed: No fault up to default/web-1", "● default/client")
-        terminal.keys(":reply", "Enter")
-        terminal.wait("OVN forwards it to default/client", "reply")
 
 
 def test_the_console_refuses_what_changes_something(running_lab: RunningLab, tmp_path: Path) -> None:
@@ -39,16 +28,10 @@ def test_the_console_refuses_what_changes_something(running_lab: RunningLab, tmp
         assert "evil" not in terminal.wait("(ovn-default)").split("Console", 1)[1].split("\n", 1)[1]
 
 
-def test_the_dashboard_shows_the_control_plane(running_lab: RunningLab, tmp_path: Path) -> None:
-    command = [*PROGRAM, "--dashboard"]
-    with Terminal(command, tmp_path, environment=running_lab.environment()) as terminal:
-        terminal.wait("NB 3/3", "✔ northd", "Dropping now")
-
-
 def test_a_dashboard_takes_no_acting_keys(running_lab: RunningLab, tmp_path: Path) -> None:
     command = [*PROGRAM, "--dashboard"]
     with Terminal(command, tmp_path, width=120, height=40, environment=running_lab.environment()) as terminal:
-        terminal.wait("NB 3/3", "nodes", "Dropping now")
+        terminal.wait("NB 3/3", "✔ northd", "Dropping now")
         terminal.keys("2", ":", "4")
         assert "Status" in terminal.wait("4 is turned off").splitlines()[0]
 

@@ -8,17 +8,14 @@ import pytest
 
 from ko_tui.backend.access import source as interface
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import open_session
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace import ovn_trace
 from ko_tui.backend.paths.trace.model import TraceFailedError
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.single_packet import NO_QUORUM
 from ko_tui.cli.entry import main
 from ko_tui.errors import KoError
-from ko_tui.ovn.effects import UNCERTAIN, Effect
-from tests.support.lab.places import until
+from ko_tui.ovn.effects import Effect
+from tests.lab.sessions import opened_session
 from tests.support.lab.running import RunningLab
 
 pytestmark = pytest.mark.lab
@@ -27,9 +24,8 @@ LINE = "default/client default/server icmp"
 
 @pytest.fixture
 def session(running_lab: RunningLab) -> Iterator[Cluster]:
-    found = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
-    yield found
-    found.close()
+    with opened_session(running_lab) as opened:
+        yield opened
     running_lab.faults.clear()
     running_lab.labels.follow()
 
@@ -87,20 +83,9 @@ def test_a_frozen_ovn_trace_is_ended(
     assert caught.value.next_step
 
 
-@pytest.mark.sample(cases=1)
-@pytest.mark.parametrize("fault", ["missing", "doubled", "moved"])
-def test_leader_labels_may_be_wrong(running_lab: RunningLab, session: Cluster, fault: str) -> None:
-    real = session.leader("sb").pod.name
-    getattr(running_lab.labels, fault)("sb")
-    session.cache.forget()
-    found = session.leader("sb")
-    assert found.pod.name == real and found.certain
-    assert trace(session) is Effect.PASSES
-
-
-@pytest.mark.sample(cases=1)
-@pytest.mark.parametrize("fault", ["missing", "doubled", "moved"])
-def test_ovn_trace_spares_the_leader_whatever_the_labels(
+@pytest.mark.sample(cases=2)
+@pytest.mark.parametrize("fault", ["missing", "doubled", "moved", "on_dead_pod"])
+def test_the_leader_is_found_and_spared_whatever_the_labels(
     running_lab: RunningLab, session: Cluster, fault: str
 ) -> None:
     real = session.leader("sb").pod
@@ -108,12 +93,8 @@ def test_ovn_trace_spares_the_leader_whatever_the_labels(
     session.cache.forget()
     result = trace_request(session, parse_line("default/client svc/default/web tcp 80"))
     assert result.explained.arrives and result.leg.commands[-1].pod != real
-
-
-def test_the_label_may_be_left_on_a_dead_pod(running_lab: RunningLab, session: Cluster) -> None:
-    running_lab.labels.on_dead_pod("sb")
-    session.cache.forget()
-    assert trace(session) is Effect.PASSES
+    found = session.leader("sb")
+    assert found.pod == real and found.certain
 
 
 def test_errors_on_the_command_line_have_no_traceback(
@@ -126,35 +107,3 @@ def test_errors_on_the_command_line_have_no_traceback(
     assert main([*base, "--context", "nosuch", "default/client", "default/server"]) in (2, 3)
     assert "nosuch" in capsys.readouterr().err
     assert main([*base, "default/client", "default/server", "smtp"]) == 2
-    assert main([*base, "default/server", "prod/api-6b9f7", "tcp", "80"]) == 1
-    assert main([*base, "default/client", "default/server"]) == 0
-
-
-def test_a_dead_leader_and_then_no_quorum() -> None:
-    with RunningLab() as lab:
-        session = open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), context="admin"))
-        try:
-            assert trace(session) is Effect.PASSES
-            first = lab.cluster.leader("sb")
-            lab.labels.freeze()
-            lab.cluster.kill_raft_member(first, "sb")
-            left = [i for i in range(3) if i != first]
-            until(lambda: any(lab.cluster.role(i, "sb") == "leader" for i in left), "a new leader")
-            assert trace(session) is Effect.PASSES
-            second = next(i for i in left if lab.cluster.role(i, "sb") == "leader")
-            lab.cluster.kill_raft_member(second, "sb")
-            last = next(i for i in left if i != second)
-            until(
-                lambda: lab.cluster.role(last, "sb") not in ("leader", ""),
-                "the last member to lose its leader",
-                30,
-            )
-            session.cache.forget()
-            result = trace_request(session, parse_line(LINE))
-            assert result.explained.effect in UNCERTAIN
-            assert result.leg.flows.arrives
-            assert "may be stale" in " ".join((result.explained.headline, *result.explained.notes))
-            # The last member serves ovn-trace only until it detects that it is cut off.
-            assert result.diagnosis.find({NO_QUORUM}) or "--no-leader-only" in result.leg.commands[-1].argv
-        finally:
-            session.close()

@@ -98,23 +98,6 @@ def test_journeys(
     assert plan.reasons and all(reason.why for reason in plan.reasons)
 
 
-def test_what_next_asks_the_cluster_that_is_open(session: Cluster) -> None:
-    steps = trace_request(session, parse_line("default/server prod/api-6b9f7 tcp 80")).explained.next_steps
-    where = f"--kubeconfig {session.options.kubeconfig} --context admin"
-    assert steps[0].endswith(f"kubectl {where} describe networkpolicy -n prod np1")
-
-
-def test_source_nat_is_traced(session: Cluster) -> None:
-    result = trace_request(session, parse_line("default/dhcp-pod 203.0.113.1 icmp"))
-    assert any("ct_snat" in action for stage in result.explained.stages for action in stage.stage.actions)
-
-
-def test_a_chosen_backend(session: Cluster) -> None:
-    request = replace(parse_line("default/client svc/default/web tcp 80"), backend="10.16.0.13:8080")
-    result = trace_request(session, request)
-    assert result.explained.trace.outputs == ["web-1.default"]
-
-
 def test_what_cannot_be_traced_says_why(session: Cluster) -> None:
     from ko_tui.errors import KoError
 
@@ -131,13 +114,6 @@ def test_what_cannot_be_traced_says_why(session: Cluster) -> None:
             prepare_trace(session, parse_line(line))
         assert word in f"{caught.value.what} {caught.value.next_step}"
         assert caught.value.next_step
-
-
-def test_the_underlay_gateway_is_asked_on_the_wire(session: Cluster) -> None:
-    plan = prepare_trace(session, parse_line("default/underlay 198.51.100.7 icmp"))
-    mac = next(r for r in plan.reasons if r.field == "dst MAC")
-    assert "replied to" in mac.why
-    assert any("arping" in run.argv for run in plan.commands)
 
 
 def test_the_reply_of_a_service_connection(session: Cluster) -> None:

@@ -11,10 +11,8 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.guard.expressions import SEPARATOR, read_only_patterns
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.model.facts.switch_ports import switch_ports
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.ofproto import NoDatapathTrace, trace_datapath
@@ -22,9 +20,7 @@ from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
 from ko_tui.backend.paths.trace.outdated import trace_requested_datapath
 from ko_tui.backend.paths.trace.request import TraceRequest, parse_line
 from ko_tui.cli.entry import main
-from ko_tui.errors import ClusterError
 from ko_tui.ovn.output.ofproto_trace import parse
-from tests.support.admission import as_sent
 from tests.support.folders import ROOT
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
@@ -160,17 +156,6 @@ def test_on_the_command_line(running_lab: RunningLab, capsys: pytest.CaptureFixt
     assert raw.startswith("# tcp") and raw.count("Datapath actions: ") == 4
 
 
-def test_what_runs_passes_the_policy_that_a_cluster_can_enforce(session: Cluster) -> None:
-    """The admission policy is made of these expressions."""
-    result = traced(session, "default/client default/web-0 icmp", family=6)
-    assert result.datapath is not None
-    runs = result.datapath.commands
-    assert {run.tool for run in runs} == {"ovs-vsctl", "ovs-appctl"}
-    lines = [re.compile(line.expression) for line in read_only_patterns()]
-    for run in runs:
-        assert any(line.match(SEPARATOR.join(as_sent(run.argv))) for line in lines), run.argv
-
-
 def test_a_saved_cluster_has_no_switch(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["trace", "--ovs", "--datapath", "net", "--microflow", 'inport == "a"']) == 2
     assert "--ovs needs the live Open vSwitch" in capsys.readouterr().err
@@ -186,33 +171,6 @@ def test_a_saved_cluster_has_no_switch(capsys: pytest.CaptureFixture[str]) -> No
         assert "recording" in caught.value.what
     finally:
         saved.close()
-
-
-def test_a_node_that_does_not_do_what_the_southbound_says(running_lab: RunningLab) -> None:
-    """A flow that drops, put there behind ovn-controller's back: the stage is named."""
-    opened = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
-    line = "default/client default/server icmp"
-    try:
-        before = traced(opened, line)
-        assert before.datapath is not None
-        step = next(s for s in before.datapath.passes[0].lookups if s.stage == "ls_in_l2_lkup")
-        match = f"table={step.rule.table},priority=60000,icmp,nw_src=10.16.0.10,nw_dst=10.16.0.11"
-        switch = running_lab.cluster.node_place("kube-ovn-worker")
-        switch.run("ovs-ofctl", "add-flow", "br-int", f"{match},actions=drop")
-        try:
-            found = traced(opened, line).datapath
-        finally:
-            switch.run("ovs-ofctl", "--strict", "del-flows", "br-int", match)
-        assert found is not None and found.agrees is False
-        assert "differs from the SB database" in found.findings[0].title
-        assert (
-            "kube-ovn-worker" in found.findings[0].evidence and "ls_in_l2_lkup" in found.findings[0].evidence
-        )
-        assert "dump-flows" in found.findings[0].next_step
-        after = traced(opened, line).datapath
-        assert after is not None and after.agrees
-    finally:
-        opened.close()
 
 
 def test_a_tunnel_whose_next_hop_must_be_asked_for() -> None:
@@ -240,44 +198,5 @@ def test_a_tunnel_whose_next_hop_must_be_asked_for() -> None:
             assert hop in lost.passes[0].end_text
             assert [finding.title for finding in lost.findings] == ["The tunnel's next hop does not respond"]
             assert hop in lost.summary and "ARP" in lost.summary
-        finally:
-            opened.close()
-
-
-def test_a_controller_that_stopped_and_an_interface_that_is_gone() -> None:
-    """A lab of its own: the southbound moves on without a node, and a pod's interface loses its port."""
-    line = "default/client default/server icmp"
-    with RunningLab() as broken:
-        cluster = broken.cluster
-        opened = open_session(SessionOptions(kubeconfig=str(broken.kubeconfig), context="admin"))
-        try:
-            cluster.stop_controller("kube-ovn-worker")
-            cluster.nbctl(
-                "--wait=sb", "acl-add", "ovn-default", "to-lport", "3900",
-                'outport == "server.default" && icmp4', "drop",
-            )  # fmt: skip
-            result = traced(opened, line)
-            found = result.datapath
-            assert result.outcome == "not_checked" and found is not None
-            assert found.agrees is False and found.passes[-1].end == "delivered"
-            assert (
-                "ls_out_acl" in found.findings[0].evidence and "ovn-controller" in found.findings[0].next_step
-            )
-            cluster.start_controller("kube-ovn-worker")
-            until(
-                lambda: not (traced(opened, line).datapath or found).findings,
-                "the node's catching up",
-                30,
-                0.3,
-            )
-            switch = cluster.node_place("kube-ovn-worker")
-            name = next(
-                p for p in switch_ports(opened, "kube-ovn-worker").ports if p.lsp == "client.default"
-            ).name
-            switch.run("ovs-vsctl", "remove", "Interface", name, "external_ids", "iface-id")
-            opened.cache.forget(("switch-ports", "kube-ovn-worker"))
-            with pytest.raises(ClusterError) as caught:
-                traced(opened, line)
-            assert "client.default" in caught.value.what and "kube-ovn-cni" in caught.value.next_step
         finally:
             opened.close()

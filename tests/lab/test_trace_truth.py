@@ -6,7 +6,6 @@ import shlex
 import signal
 from collections.abc import Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
 from itertools import compress
 
 import pytest
@@ -19,8 +18,8 @@ from ko_tui.backend.paths.connection.tracing import trace_request, trace_whole_p
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
-from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Effect
+from tests.lab.sessions import opened_session
 from tests.support.lab.places import send_signal, until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import EIP_TARGET, LISTENERS, SERVICES, pod
@@ -45,9 +44,8 @@ BY_CHANCE = {ip for s in SERVICES for ip in s.ips if any(EIP_TARGET in pod(key).
 
 @pytest.fixture(scope="module")
 def session(running_lab: RunningLab) -> Iterator[Cluster]:
-    found = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
-    yield found
-    found.close()
+    with opened_session(running_lab) as opened:
+        yield opened
 
 
 def contradicted(lab: RunningLab, predicted: Mapping[Connection, bool]) -> list[Connection]:
@@ -76,17 +74,6 @@ def test_the_verdict_is_what_happens(running_lab: RunningLab, session: Cluster, 
     }
     assert contradicted(running_lab, predicted) == []
     assert any(predicted.values()) or source == "vpc2/tenant-a"
-
-
-def test_a_pod_with_a_floating_address_answers_other_subnets_through_it(
-    running_lab: RunningLab, session: Cluster
-) -> None:
-    """Its route by source address is longer than the way to the other subnet: a request arrives, its reply does not."""
-    line = "default/dhcp-pod default/web-0 tcp 8080"
-    there = trace_request(session, parse_line(line))
-    assert there.explained.effect is Effect.PASSES
-    assert "Static route src-ip 10.16.0.12/32" in traced(session, line)
-    assert running_lab.cluster.ask("default/dhcp-pod", EIP_TARGET, 8080, seconds=0.3) == ""
 
 
 def test_another_pod_with_the_address_that_was_meant_is_told(session: Cluster) -> None:
@@ -123,20 +110,23 @@ def test_a_ping_does_what_the_trace_says_or_the_trace_says_why_not(
     assert why in told if why else explained.effect is Effect.PASSES
 
 
-@pytest.mark.sample(cases=2)
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(
-    "line",
+    ("line", "outcome", "reason"),
     [
-        "default/underlay svc/default/web tcp 80",  # to the gateway of a physical network
-        "default/underlay node/kube-ovn-worker icmp",
-        "default/client 203.0.113.10 tcp 8080",  # a floating address, by way of the node
-        "default/dhcp-pod 203.0.113.10 tcp 8080",
-        "default/client 10.96.0.100 tcp 81",  # the Service does not have this port
-        "default/client svc/default/empty tcp 80",  # no load balancer has it
-        "node/kube-ovn-worker default/multi@net1 icmp",
+        ("default/underlay svc/default/web tcp 80", "not_checked", "behind_nodes"),
+        # OVN hands it to the physical network, whose gateway decides.
+        ("default/underlay node/kube-ovn-worker icmp", "allowed", "leaves_underlay"),
+        ("default/client 203.0.113.10 tcp 8080", "not_checked", "physical_route"),  # a floating address
+        ("default/dhcp-pod 203.0.113.10 tcp 8080", "fails", "reply_lost"),
+        ("default/client 10.96.0.100 tcp 81", "fails", "not_served"),
+        ("default/client svc/default/empty tcp 80", "fails", "service.empty"),
+        ("node/kube-ovn-worker default/multi@net1 icmp", "not_checked", "nic_answers"),
     ],
 )
-def test_what_fails_is_not_called_connected(running_lab: RunningLab, session: Cluster, line: str) -> None:
+def test_a_connection_that_fails_is_allowed_only_if_the_physical_network_loses_it(
+    running_lab: RunningLab, session: Cluster, line: str, outcome: str, reason: str
+) -> None:
     source, name, *what = line.split()
     address = name
     if not name[0].isdigit() and ":" not in name:
@@ -146,17 +136,8 @@ def test_what_fails_is_not_called_connected(running_lab: RunningLab, session: Cl
         assert running_lab.cluster.unanswered(source.removeprefix("node/"), address)
     else:
         assert not running_lab.cluster.ask(source, address, int(what[1]), seconds=0.5)
-    assert (
-        traced(session, line)
-        or "the pod's routes" in trace_request(session, parse_line(line)).explained.notes[0]
-    )
-    try:
-        found = reach_from(session, source, name, *what)
-    except KoError:
-        return
-    assert (
-        found.works is not True or found.reason == "leaves_underlay"
-    )  # "Allowed" ends at the edge of the cluster
+    found = reach_from(session, source, name, *what)
+    assert (found.outcome, found.reason) == (outcome, reason)
 
 
 @pytest.mark.parametrize(("name", "port"), [("prod/api-6b9f7", 80), ("default/web-0", 8080)])
@@ -224,41 +205,35 @@ def test_the_verdict_is_what_happens_in_a_rare_state(running_lab: RunningLab, st
 
 def test_a_service_of_the_overlay_called_from_the_underlay(running_lab: RunningLab) -> None:
     """Its endpoints are known to OVN only: the physical network needs a route to them."""
-    with closing(
-        open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
-    ) as session:
+    with opened_session(running_lab) as session:
         plan = prepare_trace(session, parse_line("default/underlay svc/kube-system/kube-dns udp 53"))
         diagnosis = trace_whole_path(session, plan).diagnosis
     assert (diagnosis.verdict, diagnosis.deciding.key) == (Effect.MAY_STOP, "behind_nodes")
 
 
 def test_what_nodes_lose_is_told() -> None:
-    with RunningLab() as lab:
-        session = open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), context="admin"))
-        try:
-            (address,) = next(service.ips for service in SERVICES if service.session)
-            there = trace_request(session, parse_line(f"default/client {address} tcp 80")).explained
-            assert there.effect is Effect.STOPS_SOME
-            assert "first connection of each client times out" in there.headline
-            answers = [bool(lab.cluster.ask("default/client", address, 80)) for _ in range(2)]
-            assert answers == [False, True]
+    with RunningLab() as lab, opened_session(lab) as session:
+        (address,) = next(service.ips for service in SERVICES if service.session)
+        there = trace_request(session, parse_line(f"default/client {address} tcp 80")).explained
+        assert there.effect is Effect.STOPS_SOME
+        assert "first connection of each client times out" in there.headline
+        answers = [bool(lab.cluster.ask("default/client", address, 80)) for _ in range(2)]
+        assert answers == [False, True]
 
-            worker2 = lab.cluster.node_place("kube-ovn-worker2")
-            worker2.run("ovs-vsctl", "set", "open_vswitch", ".", "external_ids:ovn-encap-ip=172.18.0.44")
-            until(lambda: "172.18.0.44" in lab.cluster.sbctl("list", "Encap"), "the new tunnel address")
-            session.cache.forget()
-            against = traced(session, "default/server default/web-0 tcp 8080")
-            assert against == "The tunnel address of node kube-ovn-worker2 does not work: 172.18.0.44."
-            until(lambda: not lab.cluster.ask("default/server", "10.16.0.12", 8080, seconds=0.5), "a loss")
+        worker2 = lab.cluster.node_place("kube-ovn-worker2")
+        worker2.run("ovs-vsctl", "set", "open_vswitch", ".", "external_ids:ovn-encap-ip=172.18.0.44")
+        until(lambda: "172.18.0.44" in lab.cluster.sbctl("list", "Encap"), "the new tunnel address")
+        session.cache.forget()
+        against = traced(session, "default/server default/web-0 tcp 8080")
+        assert against == "The tunnel address of node kube-ovn-worker2 does not work: 172.18.0.44."
+        until(lambda: not lab.cluster.ask("default/server", "10.16.0.12", 8080, seconds=0.5), "a loss")
 
-            line = "default/server default/client tcp 8080"
-            assert traced(session, line) == "" and lab.cluster.ask("default/server", "10.16.0.10", 8080)
-            send_signal(lab.cluster.node_place("kube-ovn-worker").daemon("ovs-vswitchd"), signal.SIGKILL)
-            session.cache.forget()
-            assert "ovs-vswitchd on kube-ovn-worker is not running" in traced(session, line)
-            assert not lab.cluster.ask("default/server", "10.16.0.10", 8080, seconds=0.5)
-        finally:
-            session.close()
+        line = "default/server default/client tcp 8080"
+        assert traced(session, line) == "" and lab.cluster.ask("default/server", "10.16.0.10", 8080)
+        send_signal(lab.cluster.node_place("kube-ovn-worker").daemon("ovs-vswitchd"), signal.SIGKILL)
+        session.cache.forget()
+        assert "ovs-vswitchd on kube-ovn-worker is not running" in traced(session, line)
+        assert not lab.cluster.ask("default/server", "10.16.0.10", 8080, seconds=0.5)
 
 
 def test_a_route_whose_bfd_session_is_down_is_named(running_lab: RunningLab) -> None:

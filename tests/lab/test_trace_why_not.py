@@ -2,42 +2,28 @@
 
 from __future__ import annotations
 
-import json
-import re
-from contextlib import closing
-
 import pytest
 
-from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.guard.modes import READ_ONLY, STRICT, Mode
-from ko_tui.backend.access.session import open_session
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.debugger.fork import compare_connections
 from ko_tui.backend.paths.debugger.nearest_packet import nearest_request
 from ko_tui.backend.paths.debugger.rivals import find_visit, list_rivals
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.objects import ObjectNames
 from tests.lab.command_line import CommandLine
+from tests.lab.sessions import opened_session
+from tests.support.generated_faults.states import run_json
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import pod
 
 pytestmark = pytest.mark.lab
 
 
-def test_the_policy_is_named(running_lab: RunningLab, capsys: pytest.CaptureFixture[str]) -> None:
-    words = ["--kubeconfig", str(running_lab.kubeconfig), "--context", "admin", "trace", "default/client"]
-    assert main([*words, "prod/api-6b9f7", "tcp", "8080", "--why-not"]) == 1
-    said = " ".join(capsys.readouterr().out.split())
-    assert re.search(r"Won blocked .*priority 3000 .*Lost", said)
-    assert "Lost allowed by prod/np1 priority 3001 needs tcp.dst == 80, not 8080" in said
-
-
-def test_as_json(running_lab: RunningLab, capsys: pytest.CaptureFixture[str]) -> None:
-    words = ["--kubeconfig", str(running_lab.kubeconfig), "--context", "admin", "trace", "default/client"]
-    assert main([*words, "prod/api-6b9f7", "tcp", "8080", "--why-not", "--json"]) == 1
-    drops = json.loads(capsys.readouterr().out)["why_not"]["drops"]
-    assert "NetworkPolicy prod/np1" in {near["object"] for near in drops[0]["nearest"]}
+def test_the_policy_is_named(running_lab: RunningLab) -> None:
+    answer = run_json(running_lab, "trace", "default/client", "prod/api-6b9f7", "tcp", "8080", "--why-not")
+    nearest = answer.document["why_not"]["drops"][0]["nearest"]
+    assert answer.status == 1 and "NetworkPolicy prod/np1" in {near["object"] for near in nearest}
 
 
 def test_a_drop_at_one_endpoint_of_a_service_is_explained(running_lab: RunningLab, line: CommandLine) -> None:
@@ -61,8 +47,7 @@ def test_a_drop_at_one_endpoint_of_a_service_is_explained(running_lab: RunningLa
 def test_the_search_for_a_rival_packet_runs_no_exec(
     running_lab: RunningLab, mode: Mode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin", mode=mode)
-    with closing(open_session(options)) as cluster:
+    with opened_session(running_lab, mode=mode) as cluster:
         trace = trace_request(cluster, parse_line("default/server prod/api-6b9f7 tcp 80"))
         cluster.cache.renew()  # as if the user had studied the trace for a while
         monkeypatch.setattr(cluster.source, "exec", lambda *args, **_: pytest.fail(f"exec: {args}"))

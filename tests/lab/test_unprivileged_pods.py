@@ -16,6 +16,7 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import NODES
 from ko_tui.cli.entry import main
 from tests.lab.command_line import CommandLine
+from tests.lab.sessions import opened_session
 from tests.support.captures import WEB0, capture
 from tests.support.faults.making import Fault, found, sending
 from tests.support.lab.image import NODE_AGENT
@@ -96,11 +97,10 @@ def test_a_snapshot_replays_what_either_container_has_read(
 @pytest.mark.parametrize("node", [WORKER, WORKER2])
 def test_follow_counts_on_the_one_node_that_can_capture(running_lab: RunningLab, node: str) -> None:
     ping = Fault("", "default/client default/web-0 icmp")
-    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin")
     with (
         upgraded(running_lab, agents=[node]),
         sending(running_lab, ping),
-        closing(open_session(options)) as cluster,
+        opened_session(running_lab) as cluster,
     ):
         (path,), text = found(cluster, ping)
     assert path.sent and path.loss is None, text

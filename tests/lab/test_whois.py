@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-from contextlib import closing
-
 import pytest
 
-from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.whois.owners import read_index
 from ko_tui.backend.commands.whois.query import whois
+from tests.lab.sessions import opened_session
 from tests.support.lab.running import RunningLab
 
 pytestmark = pytest.mark.lab
@@ -25,8 +22,7 @@ def lists_of_all_pods(lab: RunningLab) -> int:
 
 
 def test_every_address_and_name_has_the_same_answer(running_lab: RunningLab) -> None:
-    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin")
-    with closing(open_session(options)) as whole, closing(open_session(options)) as small, small.question():
+    with opened_session(running_lab) as whole, opened_session(running_lab) as small, small.question():
         owners = read_index(whole).owners
         addresses = {text for owner in owners for text in (*owner.addresses, owner.mac) if text}
         names = {text for owner in owners if owner.namespace for text in (owner.name, owner.key) if text}

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import re
 import threading
+from collections import defaultdict
 from collections.abc import Iterator
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, contextmanager
 from typing import Any
 from unittest import mock
 
@@ -14,7 +15,6 @@ import pytest
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.question import fresh_facts
-from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import ApiUnavailableError
 from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
 from ko_tui.backend.commands.status import followed
@@ -27,6 +27,7 @@ from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.network.nodes import foreign_flows
 from ko_tui.backend.paths.trace import ofproto, outdated
 from ko_tui.render.status.model import StatusModel
+from tests.lab.sessions import opened_session
 from tests.support.faults.making import at
 from tests.support.generated_faults.grades import Answer
 from tests.support.generated_faults.network import ConnectedLab
@@ -36,7 +37,7 @@ from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.lab_connections import CLIENT, DNS, NODE, POD, SERVER, UNDO_ACLS, changed, connects
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.early]
 FLOW = "br-int table=0,priority=500,udp,tp_dst=53"
 MISDIRECT = f"{NODE}: ovs-ofctl add-flow {FLOW},actions=output:ovn0"  # no drop counter shows it
 REDIRECT = f"{NODE}: ovs-ofctl --strict del-flows {FLOW}"
@@ -77,17 +78,20 @@ def test_a_healthy_cluster_delivers_them(lab: RunningLab) -> None:
 def test_a_tunnel_without_real_packets_is_only_allowed(lab: RunningLab, pingers: Pingers) -> None:
     pingers.clear_logs()
     answer = run_json(lab, "why", CLIENT)
-    assert (answer.status, dns_outcomes(answer)) == (0, ["allowed"])
+    assert (answer.status, outcomes_of(answer, "dns")) == (0, ["allowed"])
 
 
-def dns_outcomes(answer: Answer) -> list[str]:
+def outcomes_of(answer: Answer, target: str) -> list[str]:
     steps = (step["facts"] for step in answer.document["checks"])
-    return [step.get("outcome") for step in steps if step.get("target") == "dns"]
+    return [step.get("outcome") for step in steps if step.get("target") == target]
 
 
-def pods_without_dns(lab: RunningLab, *words: str, outcome: str = "fails") -> set[str]:
-    rows = run_json(lab, "pods", *words).document["pods"]
-    return {row["key"] for row in rows if row["outcomes"].get("dns") == outcome}
+def pods_by_dns(lab: RunningLab, *words: str) -> defaultdict[str, set[str]]:
+    """Return the pods with each outcome of DNS."""
+    pods = defaultdict[str, set[str]](set)
+    for row in run_json(lab, "pods", *words).document["pods"]:
+        pods[row["outcomes"].get("dns")].add(row["key"])
+    return pods
 
 
 def test_a_loss_in_a_dns_pod_leaves_none_of_its_clients_allowed(lab: RunningLab) -> None:
@@ -97,9 +101,8 @@ def test_a_loss_in_a_dns_pod_leaves_none_of_its_clients_allowed(lab: RunningLab)
             item for item in run_json(lab, "status").document["findings"] if item["key"] == "unreachable.dns"
         )
         assert "may be affected" in loss["effect"]
-        assert set(loss["facts"]["objects"]) == pods_without_dns(lab)
-        assert not pods_without_dns(lab, outcome="allowed")
-        assert pods_without_dns(lab, SERVER) == {SERVER}
+        pods = pods_by_dns(lab)
+        assert (pods["fails"], pods["allowed"]) == (set(loss["facts"]["objects"]), set())
 
 
 def source_outcomes(lab: RunningLab, *words: str) -> tuple[int, dict[str, str]]:
@@ -135,7 +138,9 @@ def test_each_port_of_a_service_is_followed(
     assert (answer.status, failing) == (1, [port])
 
 
-def test_the_route_of_a_pod_outranks_its_gateway_annotation(lab: RunningLab) -> None:
+@pytest.mark.sample(cases=1)
+@pytest.mark.parametrize("line", ["status", f"why {CLIENT}", f"trace {CLIENT} {DNS}"])
+def test_the_route_of_a_pod_outranks_its_gateway_annotation(lab: RunningLab, line: str) -> None:
     namespace, name = CLIENT.split("/")
     key = "ovn.kubernetes.io/gateway"
     before = lab.get("Pod", name, namespace)["metadata"]["annotations"][key]
@@ -146,17 +151,16 @@ def test_the_route_of_a_pod_outranks_its_gateway_annotation(lab: RunningLab) -> 
     annotate(before.replace("10.16.0.1", "10.16.0.254"))
     try:
         assert connects(lab, DNS, attempts=3)
-        assert run_json(lab, "trace", CLIENT, *DNS.split()).status == 0
-        for words in (("status",), ("why", CLIENT)):
-            assert not [
-                key for key, _ in alarms(lab, *words) if key.startswith(("connection.", "unreachable."))
-            ]
+        answer = run_json(lab, *line.split())
+        assert answer.status == 0 or not line.startswith("trace")
+        alarming = (item["key"] for item in answer.document["findings"] if item["severity"] != "info")
+        assert not [key for key in alarming if key.startswith(("connection.", "unreachable."))]
     finally:
         annotate(before)
 
 
 def test_the_selected_pod_is_read_inside(lab: RunningLab) -> None:
-    with closing(open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), is_long_lived=True))) as session:
+    with opened_session(lab, is_long_lived=True) as session:
         survey = PodSurvey()
 
         def outcome() -> Outcome | None:
@@ -175,20 +179,14 @@ def test_a_loss_of_the_sample_alone_is_not_spread(lab: RunningLab, pingers: Ping
     pinger = next(pod for pod in pingers.pods() if pod["spec"]["nodeName"] == NODE)
     rule = f"{FLOW},nw_src={pinger['status']['podIP']}"
     with changed(lab, MISDIRECT.replace(FLOW, rule), REDIRECT.replace(FLOW, rule)):
-        assert pods_without_dns(lab) == {f"kube-system/{pinger['metadata']['name']}"}
-
-
-def test_no_command_passes_if_no_connection_can_be_followed(lab: RunningLab) -> None:
-    with lab.faults.active("http_status", command="ofproto/trace", code=403):
-        lines = ("status", "pods", f"pods {CLIENT}", f"why {CLIENT}")
-        assert [run_json(lab, *line.split()).status for line in lines] == [3] * 4
+        assert pods_by_dns(lab)["fails"] == {f"kube-system/{pinger['metadata']['name']}"}
 
 
 def test_an_outage_of_the_api_server_is_not_blamed_on_nodes(lab: RunningLab) -> None:
     def fail(*_: object) -> None:
         stack.enter_context(lab.faults.active("http_status", code=503))
 
-    with closing(open_session(SessionOptions(kubeconfig=str(lab.kubeconfig)))) as session:
+    with opened_session(lab) as session:
         cluster = Cluster(session.source, SessionOptions(), audit=fail)
         with ExitStack() as stack, pytest.raises(ApiUnavailableError):
             collect_health(cluster)
@@ -204,7 +202,7 @@ def test_a_flow_that_has_gone_with_its_row_is_not_foreign(lab: RunningLab) -> No
     add = f"{NODE}: ovs-ofctl add-flow {FLOW},cookie=0x1234,actions=drop"
     with (
         changed(lab, add, REDIRECT),
-        closing(open_session(SessionOptions(kubeconfig=str(lab.kubeconfig)))) as session,
+        opened_session(lab) as session,
     ):
 
         def problems() -> list[object]:
@@ -223,7 +221,7 @@ def test_a_flow_that_has_gone_with_its_row_is_not_foreign(lab: RunningLab) -> No
 
 
 def test_a_flow_whose_row_is_newer_than_the_copy_is_not_foreign(lab: RunningLab) -> None:
-    with closing(open_session(SessionOptions(kubeconfig=str(lab.kubeconfig)))) as session, session.question():
+    with opened_session(lab) as session, session.question():
         session.database("sb")
         with changed(lab, "nb: lsp-add ovn-default new", "nb: lsp-del new"):
             cookie = lab.cluster.sbctl("get", "Port_Binding", "new", "_uuid")[:8]
@@ -253,7 +251,10 @@ def test_an_unread_name_server_is_not_checked(lab: RunningLab, pingers: Pingers)
 def test_a_mounted_resolv_conf_is_not_checked(lab: RunningLab) -> None:
     mounts = [{"name": "dns", "mountPath": "/etc/resolv.conf", "subPath": "resolv.conf"}]
     lab.patch("Pod", "web-1", "default", lambda pod: pod["spec"]["containers"][0].update(volumeMounts=mounts))
-    assert alarms(lab, "why", "default/web-1") == [("pod.resolver", None)]
+    try:
+        assert alarms(lab, "why", "default/web-1") == [("pod.resolver", None)]
+    finally:
+        lab.patch("Pod", "web-1", "default", lambda pod: pod["spec"]["containers"][0].update(volumeMounts=[]))
 
 
 @pytest.mark.sample(cases=1)
@@ -272,26 +273,21 @@ def test_equal_priorities_are_no_fault_of_a_node(lab: RunningLab, engine: str, h
 
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
-    ("server", "outcomes"),
+    ("pod", "server", "target", "outcomes"),
     [
-        ("169.254.20.10", ["allowed"]),
-        ("198.51.100.53", ["allowed"]),
-        ("2001:db8::53", []),
+        ("multi-peer", "169.254.20.10", "dns", ["allowed"]),
+        ("multi-peer", "198.51.100.53", "dns", ["allowed"]),
+        ("multi-peer", "2001:db8::53", "dns", []),
+        ("underlay", "", "gateway", ["allowed"]),
     ],
 )
-def test_a_name_server_outside_the_cluster_is_not_delivered(
-    lab: RunningLab, server: str, outcomes: list[str]
+def test_a_target_outside_the_cluster_is_not_delivered(
+    lab: RunningLab, pod: str, server: str, target: str, outcomes: list[str]
 ) -> None:
-    settings = {"dnsPolicy": "None", "dnsConfig": {"nameservers": [server]}}
-    lab.patch("Pod", "multi-peer", "default", lambda pod: pod["spec"].update(settings))
-    assert dns_outcomes(run_json(lab, "why", "default/multi-peer")) == outcomes
-
-
-def test_a_physical_gateway_is_only_allowed_without_a_probe(lab: RunningLab) -> None:
-    steps = run_json(lab, "why", "default/underlay").document["checks"]
-    assert [item["facts"]["outcome"] for item in steps if item["facts"].get("target") == "gateway"] == [
-        "allowed"
-    ]
+    if server:
+        settings = {"dnsPolicy": "None", "dnsConfig": {"nameservers": [server]}}
+        lab.patch("Pod", pod, "default", lambda item: item["spec"].update(settings))
+    assert outcomes_of(run_json(lab, "why", f"default/{pod}"), target) == outcomes
 
 
 @contextmanager
@@ -366,25 +362,26 @@ def test_an_acl_on_established_connections(lab: RunningLab) -> None:
         assert run_json(lab, "trace", CLIENT, *POD.split()).status == 1
 
 
-def test_openflow_that_differs(lab: RunningLab) -> None:
-    with changed(lab, MISDIRECT, REDIRECT):
-        assert not connects(lab, DNS)
-        assert alarms(lab, "why", CLIENT) == [("connection.dns", "node_differs")]
-        assert alarms(lab, "status") == [("unreachable.dns", "node_differs")]
-
-
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
-    ("place", "rule", "key"),
+    ("place", "rules", "keys"),
     [
-        (CLIENT, "iptables -A OUTPUT -p udp -j DROP", "connection.dns"),
-        (CLIENT, "ip6tables -A OUTPUT -p icmpv6 --icmpv6-type echo-request -j DROP", "connection.gateway"),
-        (NODE, "iptables -A FORWARD -i ovn0 -j DROP", "connection.outside"),
+        (CLIENT, "iptables -A OUTPUT -p udp -j DROP", {"dns"}),
+        (CLIENT, "ip6tables -A OUTPUT -p icmpv6 --icmpv6-type echo-request -j DROP", {"gateway"}),
+        (NODE, "iptables -A FORWARD -i ovn0 -j DROP", {"outside"}),
+        (CLIENT, "iptables -A OUTPUT -p icmp -j DROP; iptables -A OUTPUT -p udp -j DROP", {"gateway", "dns"}),
     ],
 )
-def test_a_firewall(lab: RunningLab, place: str, rule: str, key: str) -> None:
-    with changed(lab, f"{place}: {rule}", f"{place}: {rule.replace('-A', '-D')}"):
-        assert alarms(lab, "why", CLIENT) == [(key, "kernel.firewall")]
+def test_each_rule_of_a_firewall_is_a_cause(lab: RunningLab, place: str, rules: str, keys: set[str]) -> None:
+    with changed(lab, f"{place}: {rules}", f"{place}: {rules.replace('-A', '-D')}"):
+        found = alarms(lab, "why", CLIENT)
+    assert sorted(found) == [(f"connection.{key}", "kernel.firewall") for key in sorted(keys)]
+
+
+def test_status_finds_openflow_that_differs(lab: RunningLab) -> None:
+    with changed(lab, MISDIRECT, REDIRECT):
+        assert not connects(lab, DNS)
+        assert alarms(lab, "status") == [("unreachable.dns", "node_differs")]
 
 
 def test_the_probe_finds_what_cannot_be_read(lab: RunningLab) -> None:
@@ -394,18 +391,14 @@ def test_the_probe_finds_what_cannot_be_read(lab: RunningLab) -> None:
         assert "connection.dns" in dict(alarms(lab, "why", CLIENT, "--probe"))
 
 
-def test_a_dns_pod_is_sampled_against_itself(lab: RunningLab) -> None:
+@pytest.mark.sample(cases=1)
+@pytest.mark.parametrize("pod", [SERVER, "kube-system/coredns-7d9c4-abcde"], ids=["a client", "itself"])
+def test_a_single_pod_is_sampled_against_each_dns_pod(lab: RunningLab, pod: str) -> None:
     server = "kube-system/coredns-7d9c4-abcde"
     with changed(lab, f"{server}: iptables -A INPUT -p udp --dport 53 -j DROP", f"{server}: iptables -F"):
-        assert "connection.dns" in [
-            item["key"] for item in run_json(lab, "pods", server).document["findings"]
-        ]
-
-
-def test_two_rules_are_two_causes(lab: RunningLab) -> None:
-    rules = "iptables -A OUTPUT -p icmp -j DROP; iptables -A OUTPUT -p udp -j DROP"
-    with changed(lab, f"{CLIENT}: {rules}", f"{CLIENT}: iptables -F"):
-        assert dict(alarms(lab, "why", CLIENT)).keys() == {"connection.gateway", "connection.dns"}
+        document = run_json(lab, "pods", pod).document
+    assert "connection.dns" in [item["key"] for item in document["findings"]]
+    assert [row["outcomes"]["dns"] for row in document["pods"]] == ["fails"]
 
 
 def test_a_repeated_status_keeps_a_loss_until_it_ends(
@@ -413,7 +406,7 @@ def test_a_repeated_status_keeps_a_loss_until_it_ends(
 ) -> None:
     monkeypatch.setattr(followed, "FAILURE_SECONDS", 0)
     server = "kube-system/coredns-7d9c4-abcde"
-    with closing(open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), is_long_lived=True))) as session:
+    with opened_session(lab, is_long_lived=True) as session:
 
         def has_loss() -> bool:
             with fresh_facts():
@@ -426,19 +419,29 @@ def test_a_repeated_status_keeps_a_loss_until_it_ends(
         until(lambda: not has_loss(), "the cached outputs of the node to expire", 120)
 
 
-@pytest.mark.sample(cases=1)
+NO_OPENFLOW = {"kind": "http_status", "command": "ofproto/trace", "code": 403}
+NO_ADDRESSES = {"kind": "no_status", "command": "nsenter .* ip addr show"}
+
+
+@pytest.mark.sample(cases=2)
 @pytest.mark.parametrize(
-    "fault", [{"command": "nsenter", "code": 403}, {"path": "endpointslices", "code": 500}]
+    ("line", "fault"),
+    [
+        *((line, NO_OPENFLOW) for line in ("status", "pods", f"pods {CLIENT}", f"why {CLIENT}")),
+        *((line, NO_ADDRESSES) for line in ("status", f"pods {CLIENT}", f"trace {CLIENT} 10.16.0.1")),
+        (f"why {CLIENT}", {"kind": "http_status", "command": "nsenter", "code": 403}),
+        (f"why {CLIENT}", {"kind": "http_status", "path": "endpointslices", "code": 500}),
+    ],
 )
-def test_pod_with_an_unread_step_is_not_checked(lab: RunningLab, fault: dict[str, Any]) -> None:
-    with lab.faults.active("http_status", **fault):
-        assert run_json(lab, "why", CLIENT).status == 3
+def test_no_command_passes_with_an_unread_step(lab: RunningLab, line: str, fault: dict[str, Any]) -> None:
+    with lab.faults.active(**fault):
+        assert run_json(lab, *line.split()).status == 3
 
 
 def test_a_wrong_tunnel_address_is_counted_and_listed(lab: RunningLab) -> None:
     address = lab.shell(NODE, "ovs-vsctl get Open_vSwitch . external_ids:ovn-encap-ip").stdout.strip()
     setting = f"{NODE}: ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip="
-    with closing(open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), is_long_lived=True))) as session:
+    with opened_session(lab, is_long_lived=True) as session:
         model = StatusModel(read_overview(session))
         read_changes(session)
 

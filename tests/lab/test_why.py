@@ -16,7 +16,6 @@ from tests.support.broken_pods import (
     no_route,
 )
 from tests.support.lab.pingers import UNKNOWN_WITHOUT_PINGERS
-from tests.support.lab.places import NETNS, run
 from tests.support.lab.running import RunningLab
 
 pytestmark = pytest.mark.lab
@@ -72,19 +71,6 @@ def test_pods_shows_the_cause_that_why_has(
     undo(pod)
     (row,) = json.loads(line(pod.lab, "pods", f"~^{pod.key}$", "--json").out)["pods"]
     assert row["check"] == state
-
-
-def test_a_pod_without_its_default_route(pod: BrokenPod, line: CommandLine) -> None:
-    netns = NETNS / pod.lab.cluster.netns(pod.key)
-    run("nsenter", f"--net={netns}", "ip", "route", "del", "default")
-    why = json.loads(line(pod.lab, "why", pod.key, "--json").out)
-    assert [finding["key"] for finding in why["findings"]] == [
-        "pod.no_default_route",
-        "connection.dns",
-        "connection.api",
-        "pod.resolver",
-        "connection.outside",
-    ]
 
 
 def test_a_policy_is_shown_as_in_pods(running_lab: RunningLab, line: CommandLine) -> None:

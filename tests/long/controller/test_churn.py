@@ -22,6 +22,8 @@ from typing import Any
 
 import pytest
 
+from ko_tui.render.status.banner import STATE_LABELS
+from ko_tui.render.status.signs import sign
 from tests.support.lab.kube_ovn.lab import ControllerLab
 from tests.support.lab.places import until
 from tests.support.lab.topology import NODES
@@ -64,6 +66,11 @@ def churn(lab: ControllerLab, stop: threading.Event) -> None:
             return
 
 
+def shows_state(screen: str, *states: str) -> bool:
+    """Return whether the banner of a dashboard has one of these states."""
+    return any(f"{sign(state)[0]} {STATE_LABELS[state]}" in screen for state in states)
+
+
 class Dashboard:
     """The dashboard in tmux. ``alarms`` has the distinct screens that were not healthy."""
 
@@ -91,7 +98,7 @@ class Dashboard:
         while not stop.wait(1):
             screen = self.screen()
             banner = screen.splitlines()[2:5]
-            if banner != last_banner and "No problems" not in screen:
+            if banner != last_banner and not shows_state(screen, "ok", "checking"):
                 self.alarms.append(screen)
                 print(screen, flush=True)
             last_banner = banner
@@ -104,7 +111,7 @@ def dashboard_under_churn(lab: ControllerLab, socket: Path) -> Iterator[Dashboar
     stop = threading.Event()
     with ThreadPoolExecutor() as pool:
         try:
-            until(lambda: "No problems found" in dashboard.screen(), "a healthy dashboard", 180)
+            until(lambda: shows_state(dashboard.screen(), "ok"), "a healthy dashboard", 180)
             tasks = [pool.submit(churn, lab, stop), pool.submit(dashboard.watch, stop)]
             yield dashboard
         finally:

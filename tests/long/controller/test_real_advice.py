@@ -28,17 +28,22 @@ from tests.support.prerequisites import needs_controller
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900), needs_controller]
 
-SNAT_DELETED = next(fault for fault in FAULTS if fault.name == "SNAT rule is deleted")
+SNAT_DELETED = {fault.name: fault for fault in FAULTS}["SNAT rule is deleted"]
 SNAT_ALTERED = SNAT_DELETED._replace(
     name="SNAT rule has another address",
     change=nbctl(f"set NAT {uuid('NAT', 'type=snat')} external_ip=192.0.2.9"),
 )
+ADDED_BY_HAND = (
+    "ACL by hand drops DNS",
+    "router policy by hand drops",
+)  # the advice is only to look at the row
 ROW_FAULTS = [
     fault
     for fault in (*FAULTS, SNAT_ALTERED)
-    if isinstance(fault.change[0], Shell) and fault.change[0].place == "nb" and "by hand" not in fault.name
+    if isinstance(fault.change[0], Shell)
+    and fault.change[0].place == "nb"
+    and fault.name not in ADDED_BY_HAND
 ]
-"""For a row that was added by hand, the advice is only to look at it."""
 CLUSTER_POLICIES = {
     "AdminNetworkPolicy bank": "bank",
     "BaselineAdminNetworkPolicy default": "default",

@@ -12,9 +12,8 @@ import pytest
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from tests.lab.command_line import CommandLine
-from tests.support.controller_objects import WEB_FROM_PAY, address_of, new_pod
+from tests.support.controller_objects import WEB_FROM_PAY, address_of
 from tests.support.lab.kube_ovn.lab import ControllerLab
-from tests.support.lab.places import until
 from tests.support.prerequisites import needs_controller
 from tests.support.round_trip import traced
 
@@ -71,34 +70,3 @@ def test_traces_agree_with_connections_after_a_policy(lab: ControllerLab) -> Non
     assert [source for source, _, _ in checked_connections(lab, connections)] == ["pay-ments/api"]
     lab.delete(WEB_FROM_PAY)
     assert checked_connections(lab, connections) == set(connections)
-
-
-def test_a_new_pod_is_reachable_until_it_is_deleted(lab: ControllerLab) -> None:
-    pod = new_pod("new", {})
-    lab.apply(pod)
-    addresses = [entry["ip"] for entry in lab.client.get("Pod", "new", "default")["status"]["podIPs"]]
-    assert [lab.cluster.ping("shop/web-2", address) for address in addresses] == [True, True]
-    lab.delete(pod)
-    assert lab.objects.get("Pod/default/new") is None
-    assert lab.cluster.unanswered("shop/web-2", addresses[0])
-
-
-def test_a_pod_without_an_address_waits_with_events_and_log_lines(lab: ControllerLab) -> None:
-    pod = new_pod("range", {"ovn.kubernetes.io/ip_address": "10.99.0.5"})
-    lab.apply(pod)
-    status = lab.client.get("Pod", "range", "default")["status"]
-    assert status["containerStatuses"][0]["state"] == {"waiting": {"reason": "ContainerCreating"}}
-    reasons = {e["reason"] for e in lab.objects.of_kind("Event") if e["involvedObject"]["name"] == "range"}
-    assert reasons == {"AcquireAddressFailed", "FailedCreatePodSandBox"}
-    log = lab.kubectl("logs", "-n", "kube-system", "-l", "app=kube-ovn-controller", "--tail=200")
-    assert "10.99.0.5" in log.stdout
-    lab.delete(pod)
-
-
-def test_new_controller_pods_take_over(lab: ControllerLab) -> None:
-    lab.kubectl("delete", "pods", "-n", "kube-system", "-l", "app=kube-ovn-controller")
-    pod = new_pod("later", {})
-    lab.apply(pod)
-    until(lambda: address_of(lab, "default/later"), "an address from the new controller")
-    assert lab.cluster.ping("default/client", address_of(lab, "default/later"))
-    lab.delete(pod)

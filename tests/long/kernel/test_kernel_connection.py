@@ -11,7 +11,8 @@ from tests.support.generated_faults.states import run_json
 from tests.support.lab.kernel.host import KernelLab
 from tests.support.lab_connections import outcome_apart_from_wire
 
-pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
+# QEMU has 2 GiB for the guest, and 512 MiB for translated code.
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800), pytest.mark.memory(gigabytes=4)]
 NEAR, FAR = "kube-ovn-worker", "kube-ovn-control-plane"
 IPVS = (
     "modprobe -a dummy ip_vs ip_vs_rr; ip link add kube-ipvs0 type dummy; ip addr add 10.96.0.100 dev kube-ipvs0; "

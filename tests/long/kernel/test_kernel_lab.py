@@ -6,9 +6,11 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.faults import kernel_table
 from tests.support.faults.__main__ import main
 
-pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
+# QEMU has 2 GiB for the guest, and 512 MiB for translated code.
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800), pytest.mark.memory(gigabytes=4)]
 SAMPLE = (
     "the tunnel device is down",
     "MTU black hole at the first write",
@@ -16,10 +18,7 @@ SAMPLE = (
 )
 
 
-def test_a_sample_of_the_kernel_faults(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_a_sample_of_the_kernel_faults(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    main(["--kernel", *SAMPLE])
-    output = capsys.readouterr().out
-    assert output.endswith(f"{len(SAMPLE)} of {len(SAMPLE)} right\n"), output
+    assert set(SAMPLE) <= {fault.name for fault in (*kernel_table.FAULTS, *kernel_table.HEALTHY)}
+    assert main(["--kernel", *SAMPLE]) == 0

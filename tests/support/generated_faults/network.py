@@ -59,6 +59,7 @@ def _prepare(lab: RunningLab) -> None:
         at(lab, f"{node.name}: sysctl -w net.ipv6.conf.all.forwarding=1")
     for node in NODES:
         at(lab, f"{node.name}: ip neigh flush dev br-phys; ovs-appctl tnl/neigh/flush")
+        at(lab, f"{node.name}: ovs-appctl revalidator/purge")  # a cached flow would hide the next ARP reply
         at(lab, f"{node.name}: ip route add default via {ROUTER}; {nat_command()}")
     pods = (each.key for each in (*PLAIN_PODS, ROUTED_POD, *TENANTS))
     for place in (*pods, "wire", "gateway", *(node.name for node in NODES)):

@@ -353,13 +353,6 @@ class Lab:
         """SIGKILL one database server."""
         _end_one(self.member_pid(index, database))
 
-    def stop_raft_member(self, index: int, database: Database) -> None:
-        """End one database server as an operator does: it gives leadership away first."""
-        if self.member_pid(index, database):
-            place = self.central_place(index)
-            place.run("ovn-appctl", "-T", "5", "-t", f"/var/run/ovn/ovn{database}_db.ctl", "exit")
-            until(lambda: self.member_pid(index, database) == 0, f"member {index} of {database} to end")
-
     def start_raft_member(self, index: int, database: Database) -> None:
         """Start a member again from its own file."""
         central.start_server(self, index, database)

@@ -1,6 +1,6 @@
 """The rows of a large cluster as OVSDB operations, to be added to a database that has Kube-OVN's initial rows.
 
-They are what kube-ovn-controller v1.16 writes; tests/lab/test_big_cluster.py compares the two.
+They are what kube-ovn-controller v1.16 writes; tests/long/controller/test_big_rows.py compares the two.
 """
 
 from __future__ import annotations
