@@ -27,13 +27,13 @@ def violations(root: Path) -> Iterator[str]:
     for path in sorted((root / "tests").rglob("*.py")):
         name = path.relative_to(root).as_posix()
         tree = ast.parse(path.read_text("utf-8"))
-        has_tests = any(getattr(node, "name", "").startswith("test_") for node in tree.body)
-        if _is_in(name, EXCEPTIONS):
+        has_tests = any(getattr(node, "name", "").startswith("test_") for node in ast.walk(tree))
+        if has_tests and not (_is_in(name, IN_CI + EXCEPTIONS) and path.name.startswith("test_")):
+            yield f"{name}: no target runs it. Name it test_*.py, in one of tests/{{{','.join(IN_CI)}}}."
+        elif _is_in(name, EXCEPTIONS):
             yield from (
                 f"{name}:{line}: assert on keys and facts; CI does not run this." for line in _wording(tree)
             )
-        elif has_tests and not (_is_in(name, IN_CI) and path.name.startswith("test_")):
-            yield f"{name}: CI does not run it. Name it test_*.py, in one of tests/{{{','.join(IN_CI)}}}."
         else:
             yield from (
                 f"{name}:{line}: this marker keeps a test function out of CI." for line in _hidden(tree)

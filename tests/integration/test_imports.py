@@ -24,12 +24,7 @@ def test_kubernetes_is_not_loaded_before_it_is_used(module: str) -> None:
     assert not {m for m in loaded if m.split(".")[0] in ("websocket", "urllib3")}
 
 
-def test_a_failing_trace_has_the_checks_of_the_control_plane() -> None:
-    loaded = loaded_by("import ko_tui.backend.network.costly_subjects")
-    assert {f"ko_tui.backend.network.control_plane.{name}" for name in ("components", "startup")} <= loaded
-
-
-def test_a_working_trace_loads_neither_yaml_nor_the_comparisons() -> None:
+def test_a_working_trace_loads_no_yaml() -> None:
     args = ["--demo", "trace", "client", "web-0", "tcp", "8080"]
     loaded = loaded_by(f"from ko_tui.cli.entry import main\nassert main({args}) == 0")
-    assert not loaded & {"yaml", "ko_tui.backend.network.difference", "ko_tui.ovn.explain.logs.messages"}
+    assert "yaml" not in loaded

@@ -16,8 +16,11 @@ MODULE = "ko_tui/backend/network/ports/brand_new.py"
 KEYS = {"new.nic", "new.object", "new.subject"}
 COMMANDS = ("status", "why default/web-1", "trace default/web-1 default/server icmp")
 SOURCE = """
+import os
+
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.model.problem import Cost, Problem, Subject
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.objects.subject import ObjectReferences
 from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.ovn.object_ref import ObjectRef
@@ -62,6 +65,8 @@ def check_pod(model, subject, pod):
 
 @Cable.check
 def check_cable(model, cable):
+    if os.environ.get("CABLE") == "unread":
+        raise UnreadError("no response", is_error=True, source="cables")
     return [OfCable(cable)]
 """
 
@@ -74,8 +79,17 @@ def checkout(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
+def keys(checkout: Path, command: str, cable: str = "") -> set[str]:
+    argv = [sys.executable, "-m", "ko_tui", "--demo", *command.split(), "--json"]
+    environment = {"PYTHONPATH": str(checkout), "CABLE": cable}
+    run = subprocess.run(argv, env=environment, cwd="/", capture_output=True, text=True)
+    return {finding["key"] for finding in json.loads(run.stdout)["findings"]}
+
+
 @pytest.mark.parametrize("command", COMMANDS)
 def test_a_command_runs_the_checks_of_a_new_module(checkout: Path, command: str) -> None:
-    argv = [sys.executable, "-m", "ko_tui", "--demo", *command.split(), "--json"]
-    run = subprocess.run(argv, env={"PYTHONPATH": str(checkout)}, cwd="/", capture_output=True, text=True)
-    assert {finding["key"] for finding in json.loads(run.stdout)["findings"]} >= KEYS
+    assert keys(checkout, command) >= KEYS
+
+
+def test_a_trace_reports_a_failed_read_of_a_new_check(checkout: Path) -> None:
+    assert keys(checkout, COMMANDS[-1], "unread") - keys(checkout, COMMANDS[-1]) == {"unread"}

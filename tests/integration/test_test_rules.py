@@ -65,9 +65,20 @@ def test_the_printed_command_repeats_a_failure(tmp_path: Path) -> None:
     assert "1 failed" in run(tmp_path, source, *shlex.split(line)).stdout
 
 
-@pytest.mark.parametrize(("is_ci", "status"), [("true", 1), ("", 0)])
-def test_ci_fails_if_it_skips_a_whole_function(tmp_path: Path, is_ci: str, status: int) -> None:
-    assert run(tmp_path, "import pytest\ndef test_a(): pytest.skip('no')", CI=is_ci).returncode == status
+@pytest.mark.parametrize(
+    "source",
+    [
+        "def test_a(): pytest.skip('no')",
+        "def test_a(): pytest.xfail('later')",
+        "def test_a(): pass\ntest_a.__test__ = False",
+        "class Checks:\n    def test_a(self): pass",
+    ],
+    ids=["skipped", "expected to fail", "hidden", "not collected"],
+)
+def test_ci_fails_if_a_function_does_not_run(tmp_path: Path, source: str) -> None:
+    source = f"import pytest\ndef test_other(): pass\n{source}"
+    assert run(tmp_path, source).returncode == 0
+    assert run(tmp_path, source, CI="true").returncode != 0
 
 
 @pytest.mark.parametrize(

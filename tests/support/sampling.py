@@ -6,13 +6,15 @@ A case with the marker ``long`` is too large for CI. A file or test that the com
 
 from __future__ import annotations
 
+import ast
 import hashlib
 import os
 import shlex
 import subprocess
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Generator, Iterator, Sequence
 from contextlib import suppress
+from pathlib import Path
 
 import pytest
 
@@ -38,6 +40,30 @@ def _commit(config: pytest.Config) -> str:
             command, cwd=config.rootpath, text=True, stderr=subprocess.DEVNULL
         ).strip()
     return "0"
+
+
+@pytest.hookimpl(wrapper=True, specname="pytest_collection_modifyitems")
+def pytest_collects_every_function(
+    config: pytest.Config, items: list[pytest.Item]
+) -> Generator[None, None, None]:
+    """In CI, end the run if a test function in one of its folders was not collected, whatever the reason."""
+    if _is_ci():
+        collected = {(item.path, item.name.partition("[")[0]) for item in items}
+        for folder in config.args:
+            if missing := sorted(set(_defined(config.invocation_params.dir / folder)) - collected):
+                raise pytest.UsageError(f"CI must run every test function. It did not find these: {missing}")
+    return (yield)
+
+
+def _defined(folder: Path) -> Iterator[tuple[Path, str]]:
+    for path in folder.rglob("*.py"):
+        for node in ast.walk(ast.parse(path.read_text("utf-8"))):
+            if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef) and node.name.startswith("test_"):
+                yield path, node.name
+
+
+def _is_ci() -> bool:
+    return os.environ.get("CI") == "true"
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
@@ -100,9 +126,9 @@ def pytest_sessionfinish(session: pytest.Session) -> None:
 
 
 def _skipped_in_ci(reporter: pytest.TerminalReporter) -> Iterator[str]:
-    if os.environ.get("CI") == "true":
-        skipped, passed = (
-            {function_of(report.nodeid) for report in reporter.stats.get(key, ())}
-            for key in ("skipped", "passed")
-        )
-        yield from sorted(name for name in skipped - passed if not name.startswith("tests/long/"))
+    def functions(*outcomes: str) -> set[str]:
+        return {function_of(report.nodeid) for key in outcomes for report in reporter.stats.get(key, ())}
+
+    if _is_ci():
+        names = functions("skipped", "xfailed") - functions("passed", "failed")
+        yield from sorted(name for name in names if not name.startswith("tests/long/"))

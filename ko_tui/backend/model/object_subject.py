@@ -11,7 +11,7 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from functools import partial
 from math import inf
-from typing import Any, Self
+from typing import Any, NoReturn, Self
 
 from ko_tui.backend.access.kinds.base import ObjectT, TypedObject
 from ko_tui.backend.access.kinds.registry import KINDS
@@ -43,6 +43,11 @@ class ObjectSubject(Subject, frozen=True):
     @classmethod
     def of(cls, item: TypedObject) -> Self:
         return cls(item.key, "", item.kind)
+
+    @classmethod
+    def check(cls, function: Check[Self]) -> NoReturn:
+        """Raise TypeError, since such a check would never run."""
+        raise TypeError(f"Register {function.__name__} with {cls.__name__}.check_kinds.")
 
     @classmethod
     def check_kinds(

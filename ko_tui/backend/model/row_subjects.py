@@ -9,7 +9,7 @@ from bisect import insort
 from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from functools import cache
-from typing import Any, Self
+from typing import Any, NoReturn, Self
 from zlib import crc32
 
 from msgspec import Struct
@@ -56,6 +56,11 @@ class TableRow(Subject, frozen=True):
     @classmethod
     def of(cls, table: str, uuid: str) -> Self:
         return cls(uuid, "", table)
+
+    @classmethod
+    def check(cls, function: Check[Self]) -> NoReturn:
+        """Raise TypeError, since such a check would never run."""
+        raise TypeError(f"Register {function.__name__} with TableRow.check_table.")
 
     @classmethod
     def check_table(
@@ -107,7 +112,7 @@ class RowBatch(Subject, frozen=True, cache_hash=True):
 
     @classmethod
     def of_objects(cls, model: Model, keys: Collection[ObjectKey], cost: Cost) -> Iterable[Self]:
-        """Return the batches of the tables whose rows can belong to these objects. Only a check finds a row's owner."""
+        """Return whole tables, since the owner of a row is known only after its check. See ``owners`` there."""
         kinds = {kind for kind, _ in keys}
         tables = sorted(table for table, owners in _OWNERS.items() if owners & kinds)
         return cls.of(model, [*tables, "Pod"] if "Subnet" in kinds else tables)  # its pods share port groups

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from typing import Self
 
 from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.model.crashes import Crash, report_crashes, run_check
 from ko_tui.backend.model.dependencies import object_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Cost, ObjectKey, Problem, Subject, load_checks
 from ko_tui.backend.model.unread import UnreadError
+from ko_tui.errors import KoError
 
 
 def subject_types() -> list[type[Subject]]:
@@ -28,16 +30,25 @@ def _subclasses(base: type[Subject]) -> Iterator[type[Subject]]:
 def subjects_of(model: Model, keys: Iterable[ObjectKey], cost: Cost) -> Iterator[Subject]:
     """Yield the subjects of some objects whose checks stay within a cost. An object that does not exist has none.
 
-    This raises no UnreadError. If a type cannot read its subjects, the result of the checks has that error.
+    This raises no UnreadError. If a type cannot read its subjects, the result of the checks has that error. A crash
+    is reported as that of a check is.
     """
     existing = [key for key in dict.fromkeys(keys) if key[0] not in KINDS or object_of(model, key)]
     for each in subject_types():
         own = [key for key in existing if each.object_kinds is None or key[0] in each.object_kinds]
         if own and each.cost <= cost:
             try:
-                yield from each.of_objects(model, own, cost)
-            except UnreadError as error:
-                yield _UnreadSubjects(each.__name__, "", own[0], error.with_traceback(None))
+                subjects = run_check(_find, each, model, own, cost)
+            except KoError as error:
+                subjects = [_UnreadSubjects(each.__name__, "", own[0], UnreadError.of(error, each.__name__))]
+            if isinstance(subjects, Crash):
+                report_crashes([subjects])
+            else:
+                yield from subjects
+
+
+def _find(kind: type[Subject], model: Model, keys: Collection[ObjectKey], cost: Cost) -> list[Subject]:
+    return list(kind.of_objects(model, keys, cost))
 
 
 class _UnreadSubjects(Subject, frozen=True, eq=False):
@@ -59,4 +70,4 @@ class _UnreadSubjects(Subject, frozen=True, eq=False):
 
 @_UnreadSubjects.check
 def _report_error(model: Model, subject: _UnreadSubjects) -> Iterable[Problem]:
-    raise subject.error
+    raise subject.error.with_traceback(None)

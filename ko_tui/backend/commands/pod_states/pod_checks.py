@@ -41,7 +41,6 @@ from ko_tui.backend.network.gateways.subnet_gateways import SubnetGateway
 from ko_tui.backend.network.nodes.foreign_flows import NodeDrops
 from ko_tui.backend.network.nodes.logs import NodeLogs
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.backend.network.ports.launchers import Launcher
 from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
 from ko_tui.backend.network.row_checks import pod_subjects, subject_of
 from ko_tui.errors import KoError
@@ -113,13 +112,11 @@ class FewEndpoints:
             if end.kind == "service":
                 yield from subjects_of(model, [(Service.kind, end.title)], Cost.WHOLE_KIND)
             elif end.kind != "node":
-                yield from subjects_of(model, [(Pod.kind, end.pod_key)], Cost.PATH)
+                yield from subjects_of(model, [(Pod.kind, end.pod_key)], Cost.EXTRA_READS)
             if end.is_unready:
                 yield NodeLogs(end.node, end.node)
             if end.node and end.namespace == model.namespace and (end.restarts or not end.ready):
                 yield from Components.all(model)
-            if end.vm:
-                yield Launcher.named(Pod, end.pod_key)
         nics = (nic for end in self._selected if end.kind != "service" for nic in (end, *end.attached))
         yield from pod_subjects(model, list(dict.fromkeys(nics)))
 

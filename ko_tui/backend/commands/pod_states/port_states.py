@@ -22,7 +22,7 @@ from ko_tui.backend.model.facts.nodes import OPEN_VSWITCH
 from ko_tui.backend.model.facts.pods import INSIDE_PODS
 from ko_tui.backend.model.finding import RANK, Finding, Severity
 from ko_tui.backend.model.findings import cluster_findings, finding_of, in_brief, is_of_problem, pod_finding
-from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.problem import Cost, Problem, Subject
 from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.control_plane.startup import PodFails
@@ -30,7 +30,6 @@ from ko_tui.backend.network.control_plane.summary import PLANE_SOURCES
 from ko_tui.backend.network.difference import differences_in
 from ko_tui.backend.network.endpoint_problems import EndpointProblems
 from ko_tui.backend.network.gateways.routes import LogicalRouter
-from ko_tui.backend.network.gateways.subnet_gateways import SubnetGateway
 from ko_tui.backend.network.messages.errors import ObjectError
 from ko_tui.backend.network.nodes.foreign_flows import ForeignDrop
 from ko_tui.backend.network.nodes.subject import NodeSubject
@@ -141,9 +140,9 @@ def _unread(source: str, reason: str) -> Finding:
 def _hides_problems(subject: Subject | None, error: UnreadError) -> bool:
     if isinstance(subject, Port | NodeSubject):
         return error.is_error or error.source != "Pod"  # a role may be limited to some namespaces
-    return error.is_error and (
-        subject is None or isinstance(subject, SubnetGateway | LogicalRouter | Launcher)
-    )
+    if subject is None or isinstance(subject, LogicalRouter | Launcher):
+        return error.is_error
+    return error.is_error and subject.cost is Cost.PATH
 
 
 class EndpointTraces(Struct, frozen=True, dict=True):

@@ -45,9 +45,9 @@ from ko_tui.backend.paths.diagnosis.model import SERVICE_SUMMARY
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.texts.i18n import N_, abbreviate, join, plural, tr
 
-"""The family of these findings. The key ends in the first target that the pods do not reach."""
 MAX_NAMED = 3  # pods in the evidence
 MAX_CAUSES = 5  # findings without a root; the pods with further causes share the last one
+# The key of a finding, by the first target that the pods do not reach.
 CLUSTER_KEYS = {"gateway": "unreachable.gateway", "dns": "unreachable.dns", "api": "unreachable.api"}
 POD_KEYS = {"gateway": "connection.gateway", "dns": "connection.dns", "api": "connection.api"}
 UNVERIFIED = "paths.unverified"

@@ -19,7 +19,7 @@ from ko_tui.backend.model.crashes import (
 from ko_tui.backend.model.finding import Finding, Severity, caused_by, causes_first
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.outcome import Outcome
-from ko_tui.backend.model.problem import Layer
+from ko_tui.backend.model.problem import Layer, Problem
 from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.network.control_plane.components import Unavailable, VersionSkew
 from ko_tui.backend.network.control_plane.leaders import SeveralEndpoints
@@ -32,6 +32,7 @@ from ko_tui.backend.network.nodes.conditions import NotReady
 from ko_tui.backend.network.ports.binding import Unbound
 from ko_tui.backend.network.ports.subject import PortProblem
 from ko_tui.backend.network.services.endpoints import NoEndpoints
+from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import N_, tr
 
 
@@ -91,9 +92,14 @@ def passed_checks(health: Health) -> Iterator[Finding]:
         for check in health.connections.checks:
             if check.reached and not (check.failed or check.partly):
                 yield _passed_connections(check)
-    has_port_problem = any(isinstance(problem, PortProblem) for problem in health.checked.problems)
-    if PORTS not in health.unread and not has_port_problem:
+    if PORTS not in health.unread and not any(map(_stops_a_port, health.checked.problems)):
         yield Finding(Severity.OK, Unbound.key, tr("Pod ports"), tr("all bound to a node"))
+
+
+def _stops_a_port(problem: Problem) -> bool:
+    return isinstance(problem, Unbound) or (
+        isinstance(problem, PortProblem) and problem.packet_effect is Effect.STOPS
+    )
 
 
 def _passed_comparison(health: Health) -> Iterator[Finding]:

@@ -117,7 +117,11 @@ def check_scope(model: Model, scope: StatusScope) -> CheckResult:
     with suppress(UnreadError):  # the checks of the nodes report it
         subjects += (Port.named(port.name) for port in all_bindings(model).ports.values() if port.type)
     result = check_subjects(
-        model, subjects, types=[each for each in types if not issubclass(each, NodePart | Port)]
+        model,
+        subjects,
+        types=[
+            each for each in types if not issubclass(each, NodePart) and each not in (Port, Nic, NicRecords)
+        ],
     )
     return replace(
         result, problems=[item for item in result.problems if not _is_out_of_scope(item, nodes, subnet)]

@@ -15,11 +15,13 @@ from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.replicas.database_size import SMALL_MB
 from ko_tui.backend.model.budget import Budget
+from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.dependencies import RECENT_SECONDS, dependencies, recent_edit
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.facts.rejected_flows import releases
 from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.findings import add_unread
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import find_source
 from ko_tui.backend.model.outcome import Outcome
@@ -27,6 +29,8 @@ from ko_tui.backend.model.packet_findings import info_note
 from ko_tui.backend.model.problem import Cost, ObjectKey
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.dependency_checks import first_findings, related_problems
+from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.ports.subject import Port
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.settings import path_settings, physical_network, subnet_with_range
 from ko_tui.backend.paths.diagnosis.model import CAUSE_OF, CHANGE_NOTE
@@ -119,7 +123,19 @@ def problem_notes(
     causes = {problem.key: cause.key for problem in deciding if (cause := related.result.causes.get(problem))}
     findings = (finding for finding in first_findings(model, related.roots) if finding.key not in known)
     notes = [_as_note(finding, [key for key in causes if causes[key] == finding.key]) for finding in findings]
+    if cost is Cost.PATH:  # a trace that is in doubt reads far more, and its verdict names what it lacks
+        notes += _failed_reads(related.result)
     return sorted(notes, key=lambda note: CAUSE_OF not in note.facts)
+
+
+def _failed_reads(result: CheckResult) -> list[Finding]:
+    """Return a note for each failed read of a check, except for ports and nodes: the hops report those."""
+    notes: list[Finding] = []
+    for subject, errors in result.unread.items():
+        for error in errors:
+            if error.is_error and not isinstance(subject, Port | NodeSubject):
+                add_unread(notes, error)
+    return notes
 
 
 def _as_note(finding: Finding, effects: Sequence[str]) -> Finding:

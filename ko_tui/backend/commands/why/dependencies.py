@@ -15,6 +15,8 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Capability, Problem
 from ko_tui.backend.network.dependency_checks import RelatedProblems, first_findings
 from ko_tui.backend.network.objects.subject import needs_network
+from ko_tui.backend.network.ports.row_differences import NoPort
+from ko_tui.backend.network.ports.rows import Missing
 from ko_tui.texts.i18n import tr
 
 _FOR_SETUP = ~(Capability.RUNNING | Capability.READY)  # all but the pod itself
@@ -32,7 +34,7 @@ def additions(
     model: Model, item: TypedObject, related: RelatedProblems, stated: Sequence[Finding]
 ) -> Additions:
     """Return the first causes among the ``related`` problems that no ``stated`` finding has."""
-    known = {key for finding in stated for key in (finding.key, finding.facts.get("reason"))}
+    known = _stated_keys(stated)
     components = {finding.facts["name"] for finding in stated if finding.key == "pod.component"}
     roots = [
         root for root in related.roots if root.key not in known and root.facts().get("name") not in components
@@ -45,6 +47,11 @@ def additions(
         first_findings(model, (root for root in roots if root in own and root not in causes)),
         first_findings(model, (root for root in roots if root not in (*own, *causes))),
     )
+
+
+def _stated_keys(stated: Sequence[Finding]) -> set[str | None]:
+    keys = {key for finding in stated for key in (finding.key, finding.facts.get("reason"))}
+    return keys | {NoPort.key} if Missing.key in keys else keys  # one fault, seen in both databases
 
 
 def _affects(root: Problem, item: TypedObject, known_causes: Iterable[Problem | None]) -> bool:

@@ -10,8 +10,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import finding_of, noting_unread
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.network.ports.records import check_records
-from ko_tui.backend.network.ports.subject import Nic
+from ko_tui.backend.network.ports.records import NicRecords, check_records
 
 
 def differing_records(model: Model, nics: Sequence[Endpoint]) -> list[Finding]:
@@ -19,6 +18,6 @@ def differing_records(model: Model, nics: Sequence[Endpoint]) -> list[Finding]:
     findings: list[Finding] = []
     with noting_unread(findings):
         for nic in nics:
-            for problem in check_records(model, Nic.of(nic)):
+            for problem in check_records(model, NicRecords.of(nic)):
                 findings.append(replace(finding_of(problem, model.namespace), evidence=""))
     return findings

@@ -93,7 +93,9 @@ class NicRecords(Nic, frozen=True):
                 yield from map(cls.of, filter(needs_port, nics_of_pod(item)))
 
     def checks(self) -> Sequence[Check[Self]]:
-        return (check_records,)
+        """Return only its own checks. Those of its base classes run on the Nic that it depends on."""
+        inherited = Nic.of(self.endpoint).checks()
+        return [check for check in super().checks() if check not in inherited]
 
     def depends_on(self, model: Model) -> Iterable[Subject]:
         return [Nic.of(self.endpoint)] if needs_port(self.endpoint) else ()
@@ -117,6 +119,7 @@ def _is_recorded_alike(nic: Endpoint, ip: IPSpec | None, port: PortBinding | Non
     return port is None or (port.addresses, port.mac) == (nic.ips, nic.mac)
 
 
+@NicRecords.check
 def check_records(model: Model, subject: Nic) -> list[Problem]:
     """Check that the records of a NIC agree. Those that are not available are left out."""
     nic = _with_kept_port(subject.endpoint)

@@ -77,7 +77,7 @@ class Nic(Port, frozen=True, cache_hash=True):
 
     @classmethod
     def of_objects(cls, model: Model, keys: Collection[ObjectKey], cost: Cost) -> Iterator[Self]:
-        """Yield the NICs of pods. Of a node's pods, yield only the unbound NICs: the checks would enter each pod."""
+        """Yield the NICs of pods. For a node, yield only the unbound NICs on it: checking all would enter each pod."""
         for item in (object_of(model, key) for key in keys):
             if isinstance(item, Pod):
                 yield from map(cls.of, filter(needs_port, nics_of_pod(item)))
