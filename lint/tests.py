@@ -27,7 +27,10 @@ def violations(root: Path) -> Iterator[str]:
     for path in sorted((root / "tests").rglob("*.py")):
         name = path.relative_to(root).as_posix()
         tree = ast.parse(path.read_text("utf-8"))
-        has_tests = any(getattr(node, "name", "").startswith("test_") for node in ast.walk(tree))
+        functions = (
+            node for node in ast.walk(tree) if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)
+        )
+        has_tests = any(function.name.startswith("test_") for function in functions)
         if has_tests and not (_is_in(name, IN_CI + EXCEPTIONS) and path.name.startswith("test_")):
             yield f"{name}: no target runs it. Name it test_*.py, in one of tests/{{{','.join(IN_CI)}}}."
         elif _is_in(name, EXCEPTIONS):

@@ -20,6 +20,8 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import LogProblem, Problem
 from ko_tui.backend.network.nodes.daemons import NoFlows
 from ko_tui.backend.network.nodes.devices import NoBridgeMapping
+from ko_tui.backend.network.ports.row_differences import NoPort
+from ko_tui.backend.network.ports.rows import Missing
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.paths.reach import reachability
 from ko_tui.backend.paths.trace.request import EVERY_SOURCE, parse_words
@@ -115,9 +117,10 @@ def test_why_names_each_problem_that_status_finds_for_an_object(
             continue  # why has no view of a namespace, and does not read the logs of all nodes
         why = Why(f"{item.kind}/{item.key}").run(cluster.session)
         steps = [*why.findings, *getattr(why, "checks", ())]
-        assert problem.key in [key for step in steps for key in (step.key, step.facts.get("reason"))], (
-            item.key
-        )
+        key = (
+            Missing.key if isinstance(problem, NoPort) else problem.key
+        )  # the failed step of the pod's setup
+        assert key in [each for step in steps for each in (step.key, step.facts.get("reason"))], item.key
         assert not why.ok or problem.severity is Severity.INFO
 
 
