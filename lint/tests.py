@@ -16,8 +16,8 @@ import grimp
 
 ROOT = Path(__file__).parent.parent
 IN_CI = ("unit", "thorough", "integration", "lab")
-EXCEPTIONS = ("cluster", "long/controller", "long/kernel", "long/releases", "long/generated")
-"""The real cluster, the real controller, the kernel in QEMU, other releases of OVN, and long generated runs."""
+EXCEPTIONS = ("cluster", "long/controller", "long/kernel", "long/generated")
+"""The real cluster, the real controller, the kernel in QEMU, and long generated runs."""
 _HIDING_MARKERS = ("long", "skip", "xfail")
 _WORDING = re.compile(r"[A-Za-z]{2,}[,:]? [a-z]+ [a-z]{2,}")  # three words in a row
 

@@ -35,10 +35,8 @@ def pytest_configure(config: pytest.Config) -> None:
 
 def _commit(config: pytest.Config) -> str:
     with suppress(OSError, subprocess.CalledProcessError):
-        command = ["git", "rev-parse", "--short", "HEAD"]
-        return subprocess.check_output(
-            command, cwd=config.rootpath, text=True, stderr=subprocess.DEVNULL
-        ).strip()
+        command = ["git", "rev-parse", "HEAD"]
+        return subprocess.check_output(command, cwd=config.rootpath, text=True, stderr=subprocess.DEVNULL)[:9]
     return "0"
 
 
