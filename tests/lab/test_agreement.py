@@ -87,9 +87,11 @@ def with_stale_flows(lab: Lab) -> Iterator[None]:
         "Interface",
         "external_ids:iface-id=server.default",
     )
+    interface = run(*find).stdout.strip()
+    other_number = int(run("ovs-vsctl", "get", "Interface", interface, "ofport").stdout) + 100
     lab.stop_controller(WORKER)
     try:
-        run("ovs-vsctl", "set", "Interface", run(*find).stdout.strip(), "ofport_request=77")
+        run("ovs-vsctl", "set", "Interface", interface, f"ofport_request={other_number}")
         yield
     finally:
         lab.start_controller(WORKER)
