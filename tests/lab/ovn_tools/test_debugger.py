@@ -49,6 +49,8 @@ class Served(NamedTuple):
     ovn: ScratchOvn
 
     def real_trace(self, request: TraceRequest) -> str:
+        """Return the output of ovn-trace. Without a select ID, it would choose an ECMP member at random."""
+        request = replace(request, select_id=request.select_id or 1)
         return self.ovn.trace(make_plan(self.cluster, request).ovn_trace[1:]).stdout
 
     def random_traces(self, random: Random, kinds: tuple[str, ...]) -> Iterator[Connection]:
