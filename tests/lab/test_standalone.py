@@ -11,6 +11,7 @@ import pytest
 
 from tests.lab.command_line import CommandLine
 from tests.support.lab import central
+from tests.support.lab.leaders import ROLES
 from tests.support.lab.places import end, run, until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NAMESPACE, NODES
@@ -37,6 +38,9 @@ def single() -> Iterator[RunningLab]:
             file = f"/etc/ovn/ovn{database}_db.db"
             place.script(f"mv {file} {file}.raft; ovsdb-tool cluster-to-standalone {file} {file}.raft")
             central.start_server(lab.cluster, index, database)
+        # The lab's leader checker reads Raft roles. Without Raft, the only ovn-central leads everything.
+        lab.runtime.leads = lambda name: dict.fromkeys(ROLES, name == node)
+        lab.labels.check()
         yield lab
 
 
