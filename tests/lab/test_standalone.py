@@ -11,7 +11,6 @@ import pytest
 
 from tests.lab.command_line import CommandLine
 from tests.support.lab import central
-from tests.support.lab.leaders import ROLES
 from tests.support.lab.places import end, run, until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NAMESPACE, NODES
@@ -38,8 +37,7 @@ def single() -> Iterator[RunningLab]:
             file = f"/etc/ovn/ovn{database}_db.db"
             place.script(f"mv {file} {file}.raft; ovsdb-tool cluster-to-standalone {file} {file}.raft")
             central.start_server(lab.cluster, index, database)
-        # The lab's leader checker reads Raft roles. Without Raft, the only ovn-central leads everything.
-        lab.runtime.leads = lambda name: dict.fromkeys(ROLES, name == node)
+        until(lambda: all(lab.runtime.leads(node).values()), "ovn-central to lead everything")
         lab.labels.check()
         yield lab
 

@@ -129,7 +129,8 @@ class ClusterRuntime:
         found: dict[Role, bool] = {}
         for database in central.DATABASES:
             ctl = place.path(f"/var/run/ovn/ovn{database}_db.ctl")
-            found[database] = "Role: leader" in ask(ctl, "cluster/status", central.NAME[database])
+            status = ask(ctl, "cluster/status", central.NAME[database])
+            found[database] = "Role: leader" in status if status else _is_standalone(ctl)
         pid = daemon_pid(place, "ovn-northd")
         found["northd"] = "Status: active" in ask(place.path(f"/var/run/ovn/ovn-northd.{pid}.ctl"), "status")
         return found
@@ -183,6 +184,12 @@ def daemon_pid(place: Place, name: str) -> int:
         return 0
     # A pid file outlives a killed daemon, and its number may be somebody else's by now.
     return pid if comm in ("ovsdb-server", "ovn-northd") else 0
+
+
+def _is_standalone(ctl: Path) -> bool:
+    """Return whether a server runs without Raft. It then lacks the commands of a cluster."""
+    commands = ask(ctl, "list-commands")
+    return bool(commands) and "cluster/status" not in commands
 
 
 def ask(ctl: Path, method: str, *parameters: str) -> str:
