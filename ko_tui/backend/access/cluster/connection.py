@@ -27,7 +27,7 @@ from ko_tui.backend.access.cluster.pods import (
     find_namespace,
     list_app,
     rbac_command,
-    ready_pod,
+    running_pod,
     tool_container,
 )
 from ko_tui.backend.access.cluster.question import current_question, question
@@ -253,11 +253,11 @@ class Cluster:
 
     def ovs(self, node: str, *, max_age: float = PODS_AGE) -> PodRef:
         """Return the Open vSwitch container of a node, with or without DPDK. Raises ComponentNotFoundError."""
-        return tool_container(ready_pod(self.app_pods(*OVS_LABELS, max_age=max_age), node))
+        return tool_container(running_pod(self.app_pods(*OVS_LABELS, max_age=max_age), node))
 
     def cni(self, node: str) -> PodRef:
         """Return the kube-ovn-cni container of a node. Raises ComponentNotFoundError."""
-        return tool_container(ready_pod(self.app_pods(CNI), node, CNI), CNI)
+        return tool_container(running_pod(self.app_pods(CNI), node, CNI), CNI)
 
     def node_container(self, node: str, argv: Sequence[str] = ()) -> PodRef:
         """Return the container for a command in the kernel of a node; see :func:`node_containers`."""

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 
-from ko_tui.backend.access.cluster.pods import CNI, ComponentNotFoundError, ready_pod, tool_container
+from ko_tui.backend.access.cluster.pods import CNI, ComponentNotFoundError, running_pod, tool_container
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import PodRef
@@ -39,26 +39,26 @@ def node_containers(app_pods: AppPods, node: str, argv: Sequence[str] = ()) -> I
     Root comes first, so that all reads of a node can share an exec. The node agent is listed only if it is needed.
     Raises ComponentNotFoundError or NoRootContainerError instead of yielding none.
     """
-    cni = _ready(app_pods, CNI, node)
+    cni = _running(app_pods, CNI, node)
     if cni and _IPSEC in argv[:1] and any(container.name == _IPSEC for container in cni.containers):
         yield PodRef(cni.namespace, cni.name, _IPSEC)
     has_root = False
     for app in (CNI, NODE_AGENT):
-        pod = cni if app == CNI else _ready(app_pods, app, node)
+        pod = cni if app == CNI else _running(app_pods, app, node)
         if pod and _is_root_on_node(pod):
             has_root = True
             yield tool_container(pod.raw)
     if not has_root:
-        unprivileged = tool_container(ready_pod(app_pods(CNI), node, CNI))
+        unprivileged = tool_container(running_pod(app_pods(CNI), node, CNI))
         if not argv or argv[0] not in _FOR_ANY_USER or "xfrm" in argv:
             raise _no_root(app_pods(NODE_AGENT), unprivileged.namespace)
         yield unprivileged
 
 
-def _ready(app_pods: AppPods, app: str, node: str) -> Pod | None:
+def _running(app_pods: AppPods, app: str, node: str) -> Pod | None:
     pods = app_pods(app)
     with suppress(ComponentNotFoundError):
-        return Pod(ready_pod(pods, node, app))
+        return Pod(running_pod(pods, node, app))
     return None
 
 
@@ -83,6 +83,8 @@ def _no_root(agents: Sequence[KubeObject], namespace: str) -> NoRootContainerErr
             tr("Install the DaemonSet {agent} from the chart of Kube-OVN.", agent=NODE_AGENT),
         )
     return NoRootContainerError(
-        tr("kube-ovn-cni is unprivileged, and the node has no ready, privileged {agent}.", agent=NODE_AGENT),
+        tr(
+            "kube-ovn-cni is unprivileged, and the node has no running, privileged {agent}.", agent=NODE_AGENT
+        ),
         tr("See {command}", command=f"kubectl get pods -n {namespace} -l app={NODE_AGENT} -o wide"),
     )

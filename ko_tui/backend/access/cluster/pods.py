@@ -58,7 +58,7 @@ class KubeOvnNotFoundError(ComponentNotFoundError):
 
 
 class OvsNotReadyError(ComponentNotFoundError):
-    """A node has an Open vSwitch pod, but that pod is not ready."""
+    """A node has an Open vSwitch pod, but its container does not run."""
 
 
 def why_not_running(pod: KubeObject) -> str:
@@ -180,15 +180,29 @@ def list_app(source: Source, namespace: str | None, *apps: str) -> Sequence[Kube
     return source.list(PODS, namespace=namespace, label_selector=selector).items
 
 
-def ready_pod(pods: Sequence[KubeObject], node: str, daemon: str = "Open vSwitch") -> KubeObject:
-    """Return the ready pod on a node; the newest if an update has started a second. Raises ComponentNotFoundError."""
+def runs_commands(pod: Pod) -> bool:
+    """Return whether the container with the tools of a Kube-OVN pod runs, ready or not.
+
+    The pods of a lost node are marked as not ready, but their containers keep their last status. They do not count,
+    since each command there would wait for its time limit.
+    """
+    if pod.is_ready:
+        return True
+    name = tool_container(pod.raw).container
+    statuses = pod.container_statuses
+    is_running = any(status.name == name and status.state == "running" for status in statuses)
+    return is_running and not all(status.ready for status in statuses)
+
+
+def running_pod(pods: Sequence[KubeObject], node: str, daemon: str = "Open vSwitch") -> KubeObject:
+    """Return the pod for commands on a node: if possible a ready one, and the newest. Raises ComponentNotFoundError."""
     on_node = [pod for pod in map(Pod, pods) if pod.node == node]
     if not on_node:
         raise _no_pod_on_node(pods, node, daemon)
-    ready = [pod.raw for pod in on_node if pod.is_ready]
-    if not ready:
+    running = list(filter(runs_commands, on_node))
+    if not running:
         raise _not_ready(on_node, node, daemon)
-    return sorted(ready, key=lambda pod: pod.metadata.creation_timestamp)[-1]
+    return sorted(running, key=lambda pod: (pod.is_ready, pod.metadata.creation_timestamp))[-1].raw
 
 
 def _not_ready(pods: Sequence[Pod], node: str, daemon: str) -> ComponentNotFoundError:

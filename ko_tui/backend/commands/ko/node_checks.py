@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from ko_tui.backend.access.cluster.all_nodes import map_parallel
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.node_containers import PLAIN_READ
-from ko_tui.backend.access.cluster.pods import CNI
+from ko_tui.backend.access.cluster.pods import CNI, runs_commands
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import NODES, Cancel, ForbiddenError, NotInSnapshotError, PodRef
 from ko_tui.backend.model.finding import Finding, OnFindings, Report, Severity, unread
@@ -23,7 +23,7 @@ def check_all_nodes(
 ) -> Report:
     """Return the checks of all nodes. ``on_checks`` gets those of each node as soon as it has finished.
 
-    A node without a ready pod, or one that does not respond, gets a check of severity UNKNOWN.
+    A node without a running pod, or one that does not respond, gets a check of severity UNKNOWN.
     """
     report = Report(title)
 
@@ -32,13 +32,13 @@ def check_all_nodes(
         on_checks(list(checks))
 
     pods = {pod.node: pod for pod in map(Pod, cluster.app_pods(CNI))}
-    for check in _nodes_without_ready_pod(cluster, pods):
+    for check in _nodes_without_running_pod(cluster, pods):
         add(check)
-    ready = [node for node, pod in pods.items() if pod.is_ready]
+    running = [node for node, pod in pods.items() if runs_commands(pod)]
     finished = 0
     is_saved = True
     for node, outcome in map_parallel(
-        ready,
+        running,
         lambda node: checker(cluster, node, cluster.node_container(node, PLAIN_READ), cancel),
         cancel=cancel,
     ):
@@ -50,7 +50,7 @@ def check_all_nodes(
     if not is_saved:
         add(needs_live_cluster(title))
     if cancel and cancel.cancelled:
-        facts = {"answered": finished, "count": len(ready)}
+        facts = {"answered": finished, "count": len(running)}
         add(stopped(tr("stopped when {answered} of {count} nodes had responded", **facts), **facts))
     return report
 
@@ -65,9 +65,9 @@ def stopped(evidence: str, **facts: int) -> Finding:
     return Finding(Severity.UNKNOWN, "stopped", tr("Other checks"), evidence, facts=facts)
 
 
-def _nodes_without_ready_pod(cluster: Cluster, pods: Mapping[str, Pod]) -> Iterator[Finding]:
+def _nodes_without_running_pod(cluster: Cluster, pods: Mapping[str, Pod]) -> Iterator[Finding]:
     for node, pod in pods.items():
-        if not pod.is_ready:
+        if not runs_commands(pod):
             yield unread(CNI, tr("{name} is not ready", name=pod.name), about=node)
     try:
         nodes = {node.name for node in cluster.source.list(NODES).items}

@@ -29,7 +29,7 @@ from ko_tui import __version__
 from ko_tui.backend.access.cluster.all_nodes import UnresponsiveNodes
 from ko_tui.backend.access.cluster.components import ADD_ONS, COMPONENT_NAMES
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.pods import CENTRAL, CONTROLLER, OVS_LABELS, node_ips
+from ko_tui.backend.access.cluster.pods import CENTRAL, CONTROLLER, OVS_LABELS, node_ips, runs_commands
 from ko_tui.backend.access.cluster.tool_calls import prepare_call
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.guard.modes import STRICT
@@ -212,7 +212,7 @@ def _recording_cluster(cluster: Cluster, writer: ArchiveWriter) -> Cluster:
 
 
 class _Nodes(Struct, frozen=True):
-    """The nodes whose Open vSwitch is saved, and whether they are all that are ready."""
+    """The nodes whose Open vSwitch is saved, and whether they are all that can be read."""
 
     chosen: Sequence[str]
     are_all: bool
@@ -285,8 +285,8 @@ class _Saver(Struct):
     def _node_jobs(self, nodes: Sequence[str]) -> Iterator[_Job]:
         """Yield each job for all nodes before the next one, so that an unresponsive node is noticed early."""
         pods = [Pod(pod) for pod in self.recorded.app_pods(*OVS_LABELS)]
-        ready_nodes = sorted({pod.node for pod in pods if pod.is_ready})
-        for node in sorted({pod.node for pod in pods} - {"", *ready_nodes}):
+        readable_nodes = sorted({pod.node for pod in pods if runs_commands(pod)})
+        for node in sorted({pod.node for pod in pods} - {"", *readable_nodes}):
             # This job fails with the reason, so that the snapshot does not appear complete.
             yield f"Open vSwitch of {node}", partial(self.recorded.ovs, node)
         for jobs in zip(*map(self._jobs_of_node, nodes), strict=True):
@@ -298,7 +298,7 @@ class _Saver(Struct):
         limit = NodeLimit(self.cluster, MAX_NODES)
         limit.require(named)
         pods = map(Pod, self.recorded.app_pods(*OVS_LABELS))
-        chosen = limit.admit(sorted({pod.node for pod in pods if pod.is_ready}))
+        chosen = limit.admit(sorted({pod.node for pod in pods if runs_commands(pod)}))
         reason = tr("Only {count:,} nodes are read. Choose them with --nodes.", count=len(chosen))
         self.writer.failed += [SaveFailure(f"Open vSwitch of {node}", reason) for node in limit.left_out]
         return _Nodes(chosen, are_all=not limit.left_out)

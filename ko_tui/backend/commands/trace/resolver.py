@@ -12,7 +12,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.node_containers import PLAIN_READ
 from ko_tui.backend.access.cluster.object_cache import whole_object
-from ko_tui.backend.access.cluster.pods import PINGER, ready_pod, tool_container
+from ko_tui.backend.access.cluster.pods import PINGER, running_pod, tool_container
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.kinds.pods import Pod, PodSpec
 from ko_tui.backend.access.source import PODS, Cancel, PodRef, UnknownNameError
@@ -283,7 +283,7 @@ def _cluster_resolver(cluster: Cluster, client: Endpoint) -> _Resolver:
 
 def _pinger_resolver(cluster: Cluster, node: str) -> _Resolver:
     return _read_resolv_conf(
-        cluster, tool_container(ready_pod(cluster.app_pods(PINGER), node, PINGER), PINGER)
+        cluster, tool_container(running_pod(cluster.app_pods(PINGER), node, PINGER), PINGER)
     )
 
 

@@ -9,7 +9,7 @@ from functools import partial
 from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.pods import CENTRAL, OVS_LABELS, ready_pod, tool_container
+from ko_tui.backend.access.cluster.pods import CENTRAL, OVS_LABELS, running_pod, tool_container
 from ko_tui.backend.access.kinds.containers import image_tag
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import ForbiddenError, NotInSnapshotError, PodRef
@@ -34,7 +34,7 @@ def rejected_flow(cluster: Cluster, node: str) -> RejectedFlow | None:
     """
     try:
         own, others = releases(cluster, node)
-        container = tool_container(ready_pod(cluster.app_pods(*OVS_LABELS), node))
+        container = tool_container(running_pod(cluster.app_pods(*OVS_LABELS), node))
     except KoError:
         return None
     if not others:
@@ -48,7 +48,7 @@ def rejected_flow(cluster: Cluster, node: str) -> RejectedFlow | None:
 
 def releases(cluster: Cluster, node: str) -> tuple[set[str], set[str]]:
     """Return the releases of ovs-ovn on a node, and the other ones of ovn-central. Raises KoError."""
-    own = set(map(_release, Pod(ready_pod(cluster.app_pods(*OVS_LABELS), node)).images))
+    own = set(map(_release, Pod(running_pod(cluster.app_pods(*OVS_LABELS), node)).images))
     return own, {_release(image) for pod in cluster.app_pods(CENTRAL) for image in Pod(pod).images} - own
 
 

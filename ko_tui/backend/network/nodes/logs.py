@@ -7,7 +7,7 @@ from contextlib import suppress
 from functools import partial
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.pods import CNI, OVS_LABELS, ComponentNotFoundError, ready_pod
+from ko_tui.backend.access.cluster.pods import CNI, OVS_LABELS, ComponentNotFoundError, running_pod
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import (
     ForbiddenError,
@@ -108,7 +108,7 @@ def _grouped(cluster: Cluster, node: str) -> tuple[list[LogMessage], list[LogLin
 def _ready_since(cluster: Cluster, node: str, daemon: str) -> str:
     """Return when the pod of a daemon last became ready. What it logged until then is over."""
     pods = cluster.app_pods(CNI) if daemon == CNI else cluster.app_pods(*OVS_LABELS)
-    ready = Pod(ready_pod(pods, node)).condition("Ready")
+    ready = Pod(running_pod(pods, node)).condition("Ready")
     return ready.since if ready else ""
 
 

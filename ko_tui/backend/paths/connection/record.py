@@ -138,6 +138,7 @@ def reading(part: Part, place: str) -> Iterator[None]:
         yield
     except KoError as failure:
         error = UnreadError.of(failure, place)
+        place = f"node/{error.node}" if error.node and place.startswith("node/") else place
         title = error.what
         if not isinstance(failure, NoDestinationMacError):  # that concerns the next hop, and not this place
             title = tr("{name} could not be read: {why}", name=place, why=title)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from ko_tui.backend.access.cluster.all_nodes import UnresponsiveNodes, map_parallel
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.pods import PINGER, rbac_command, tool_container
+from ko_tui.backend.access.cluster.pods import PINGER, rbac_command, runs_commands, tool_container
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import Cancel, NotInProfileError, ProgramStartError
 from ko_tui.backend.model.facts.pinger_output import Probe, parse_probes
@@ -52,7 +52,7 @@ def run_pingers(
         return parse_pinger_output(run.stdout + run.stderr, run.exit_code, pod.node)
 
     for pod, outcome in map_parallel(
-        [pod for pod in pods if pod.is_ready],
+        list(filter(runs_commands, pods)),
         ping,
         cancel=cancel,
         progress=N_("{done:,} of {count:,} pingers finished"),
@@ -70,7 +70,7 @@ def _missing_pingers(pods: list[Pod], node: str) -> list[Finding]:
     return [
         _outcome(Severity.INFO, pod.node, N_("{pod} is not ready"), pod=pod.name)
         for pod in pods
-        if not pod.is_ready
+        if not runs_commands(pod)
     ]
 
 

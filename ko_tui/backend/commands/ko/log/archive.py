@@ -20,7 +20,7 @@ from msgspec import Struct
 
 from ko_tui.backend.access.cluster.all_nodes import UnresponsiveNodes, map_parallel
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.pods import CENTRAL, CNI, OVS_LABELS, tool_container
+from ko_tui.backend.access.cluster.pods import CENTRAL, CNI, OVS_LABELS, runs_commands, tool_container
 from ko_tui.backend.access.cluster.runner import MAX_FILE_OUTPUT
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import (
@@ -105,13 +105,13 @@ class _Collector:
         self._silent_nodes = UnresponsiveNodes()
         cni_pods = [Pod(item) for item in cluster.app_pods(CNI)]
         ovs_pods = [Pod(item) for item in cluster.app_pods(*OVS_LABELS)]
-        self._cni = {pod.node: tool_container(pod.raw, CNI) for pod in cni_pods if pod.is_ready}
-        self._ovs = {pod.node: tool_container(pod.raw) for pod in ovs_pods if pod.is_ready}
+        self._cni = {pod.node: tool_container(pod.raw, CNI) for pod in cni_pods if runs_commands(pod)}
+        self._ovs = {pod.node: tool_container(pod.raw) for pod in ovs_pods if runs_commands(pod)}
         # A hosted ovn-central has its logs in its pods, and not in the directory of a node.
         is_hosted = cluster.options.central_context or cluster.central_namespace != cluster.namespace
         hosted = [pod for pod in map(Pod, cluster.app_pods(CENTRAL) if is_hosted else ()) if pod.is_running]
         self._hosted = {pod.name: tool_container(pod.raw) for pod in hosted}
-        self._unready_nodes = sorted({pod.node for pod in cni_pods + ovs_pods if not pod.is_ready})
+        self._unready_nodes = sorted({pod.node for pod in cni_pods + ovs_pods if not runs_commands(pod)})
 
     def collect(self, parts: Sequence[str], on_text: OnText) -> list[MissingLog]:
         failed = [MissingLog(node, "", tr("its pods are not ready")) for node in self._unready_nodes]

@@ -7,7 +7,7 @@ from typing import Unpack
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.pods import CENTRAL, ComponentNotFoundError, tool_container
+from ko_tui.backend.access.cluster.pods import CENTRAL, ComponentNotFoundError, runs_commands, tool_container
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.cluster.tool_calls import ToolCall, appctl_target
 from ko_tui.backend.access.guard.arguments import RefusedError
@@ -64,15 +64,15 @@ def _node_container(cluster: Cluster, call: ToolCall) -> PodRef:
 
 
 def _interconnection_leader(cluster: Cluster, database: str) -> PodRef:
-    """Return the ovn-ic-server pod that is labelled as leader of a database, or else any ready one."""
-    ready = [pod for pod in cluster.app_pods("ovn-ic-server") if Pod(pod).is_ready]
-    if not ready:
+    """Return the ovn-ic-server pod that is labelled as leader of a database, or else any that runs."""
+    running = list(filter(runs_commands, map(Pod, cluster.app_pods("ovn-ic-server"))))
+    if not running:
         raise ComponentNotFoundError(
             tr("No ovn-ic-server pod is ready."),
             tr("This cluster may not use OVN interconnection; see kubectl get pods."),
         )
-    labelled = (pod for pod in ready if pod.labels.get(f"ovn-{database}-leader") == "true")
-    return tool_container(next(labelled, ready[0]))
+    label = f"ovn-{database}-leader"
+    return tool_container(max(running, key=lambda pod: (pod.is_ready, pod.labels.get(label) == "true")).raw)
 
 
 def _run_on_leader(
@@ -126,10 +126,10 @@ def _run_on_rows(cluster: Cluster, database: DatabaseName, call: ToolCall) -> Co
 
 def _central_container(cluster: Cluster, node: str) -> PodRef:
     """Return the ovn-central container of a node. Raises ComponentNotFoundError."""
-    ready = [pod for pod in map(Pod, cluster.app_pods(CENTRAL)) if pod.is_ready]
-    if on_node := [pod for pod in ready if pod.node == node]:
+    running = list(filter(runs_commands, map(Pod, cluster.app_pods(CENTRAL))))
+    if on_node := [pod for pod in running if pod.node == node]:
         return tool_container(on_node[-1].raw)
-    others = ", ".join(sorted(pod.node for pod in ready)) or tr("no node")
+    others = ", ".join(sorted(pod.node for pod in running)) or tr("no node")
     raise ComponentNotFoundError(
         tr("No ovn-central pod is ready on node {node}.", node=node),
         tr("ovn-northd runs on {others}.", others=others),

@@ -9,7 +9,7 @@ from __future__ import annotations
 import shlex
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.pods import CNI, tool_container
+from ko_tui.backend.access.cluster.pods import CNI, runs_commands, tool_container
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.kinds.containers import image_release, image_tag
 from ko_tui.backend.access.kinds.pods import Pod
@@ -94,7 +94,7 @@ def remove_module(cluster: Cluster, action: str, *, on_text: OnText = quiet) -> 
     """Remove the files of a module from every kube-ovn-cni pod. Return a message for each pod where that failed."""
     problems: list[str] = []
     for pod in map(Pod, cluster.app_pods(CNI)):
-        if not pod.is_ready:
+        if not runs_commands(pod):
             problems.append(tr("{name} is not ready", name=pod.name))
             continue
         container = tool_container(pod.raw, CNI)
