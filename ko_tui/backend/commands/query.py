@@ -54,16 +54,28 @@ import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, Self, TextIO, TypeVar
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    ClassVar,
+    Generic,
+    Literal,
+    Self,
+    TextIO,
+    TypeVar,
+    get_args,
+    get_type_hints,
+)
 
 from msgspec import UNSET, Struct, to_builtins
-from msgspec.structs import replace
+from msgspec.structs import asdict, fields, replace
 
 from ko_tui import JSON_SCHEMA
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.question import fresh_facts, question
 from ko_tui.backend.access.progress import step
 from ko_tui.backend.access.source import Cancel, SourceInfo
+from ko_tui.backend.model.advice import not_advising, without_commands
 from ko_tui.backend.model.crashes import (
     CRASHED,
     Crash,
@@ -71,6 +83,7 @@ from ko_tui.backend.model.crashes import (
     without_repeated_crashes,
 )
 from ko_tui.backend.model.finding import PASSED, Finding, Severity
+from ko_tui.command_line.queries import QUERIES
 from ko_tui.errors import KoError, NotConfirmed, PolicyRefusal, UsageError
 from ko_tui.texts.i18n import N_, english, tr
 
@@ -372,6 +385,23 @@ class Query(Struct, Generic[R_co], frozen=True, kw_only=True):
         """Return the query with whole names in place of those that a screen shortens. Raises UsageError."""
         return self
 
+    def own_commands(self, result: Result | None) -> list[str]:
+        """Return the ways in which advice could name this query or its flags; see ``model.advice.without_commands``.
+
+        Override this if the ``result`` has other names for the arguments. It is None after an error.
+        """
+        path = f"{type(self).__module__}:{type(self).__name__}"
+        hints = get_type_hints(type(self), include_extras=True)
+        words: list[str] = []
+        flags = []
+        for each in fields(self):
+            value = getattr(self, each.name)
+            if value is True:
+                flags.append(f"--{each.name.replace('_', '-')}")
+            elif value != each.default and any(_is_argument(mark) for mark in get_args(hints[each.name])):
+                words += value if isinstance(value, tuple) else [str(value)]
+        return [*(" ".join((name, *words)) for name, entry in QUERIES.items() if entry.query == path), *flags]
+
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> R_co:
         """Do the work. Pass ``cancel`` to every call that takes one: a thread cannot be killed."""
         raise NotImplementedError
@@ -397,13 +427,31 @@ class Query(Struct, Generic[R_co], frozen=True, kw_only=True):
         if cluster is None:
             raise TypeError(f"{type(self).__name__}.run() needs a cluster")
         with fresh_facts() if self.observes_changes else question(), collecting_crashes() as crashes:
-            result = self.with_whole_names(cluster).execute(
-                cluster, cancel or Cancel(), frontend or Frontend()
-            )
+            result = self._execute_without_own_commands(cluster, cancel or Cancel(), frontend or Frontend())
             if self.judges_network and not self.observes_changes:
                 result = _with_doubts(result, cluster, frontend or Frontend())
         result = _with_file_warnings(result, cluster.info)
         return _with_crashes(result, crashes, frontend or Frontend()) if crashes else result
+
+    def _execute_without_own_commands(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> R_co:
+        """Execute the query, and remove itself from the advice of its error, or of each list of findings."""
+        query = self.with_whole_names(cluster)
+        try:
+            result = query.execute(cluster, cancel, frontend)
+        except KoError as error:
+            error.next_step = without_commands(error.next_step, query.own_commands(None))
+            raise
+        commands = query.own_commands(result)
+        lists = {
+            name: type(value)(not_advising(finding, commands) for finding in value)
+            for name, value in asdict(result).items()
+            if type(value) in (list, tuple) and value and all(isinstance(each, Finding) for each in value)
+        }
+        return replace(result, **lists) if lists else result
+
+
+def _is_argument(mark: object) -> bool:
+    return isinstance(mark, Parameter) and mark.is_positional
 
 
 def _with_doubts(result: R, cluster: Cluster, frontend: Frontend) -> R:

@@ -13,6 +13,7 @@ from ko_tui.backend.access.cluster.pods import CENTRAL
 from ko_tui.backend.access.cluster.question import question
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import Cancel, check_server
+from ko_tui.backend.commands.status.advice import with_own_advice
 from ko_tui.backend.commands.status.database_updates import raft_version, update_databases
 from ko_tui.backend.commands.status.gateway_checks import with_gateway_checks
 from ko_tui.backend.commands.status.lost_pings import with_examined_path
@@ -189,13 +190,9 @@ def _with_findings(cluster: Cluster, health: Health) -> Health:
     findings = with_gateway_checks(cluster, findings)
     if not health.is_plane_down:
         findings += doubts(cluster)
-    add_flags = cluster.options.add_cluster_flags_to_advice
     return replace(
         health,
-        findings=[
-            replace(finding, next_step=add_flags(finding.next_step))
-            for finding in with_onsets(cluster, findings)
-        ],
+        findings=with_own_advice(cluster, with_onsets(cluster, findings)),
         crashes=[finding for finding in findings if isinstance(finding, Crash)],
         databases_unknown=CHASSIS in health.unread or are_unknown(health.plane.members),
     )

@@ -7,6 +7,7 @@ from collections.abc import Hashable, Iterator, Mapping, Sequence
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.commands.status.advice import with_own_advice
 from ko_tui.backend.commands.status.connections import (
     OTHER_VPC_DNS,
     TARGET_NAMES,
@@ -148,10 +149,7 @@ def with_connections(cluster: Cluster, health: Health, connections: PodConnectio
     """Return a state with its traced connections, and with their findings below the causes."""
     unread = health.unread | ({CONNECTIONS: why} if (why := why_unfinished(connections)) else {})
     add_flags = cluster.options.add_cluster_flags_to_advice
-    added = [
-        replace(finding, next_step=add_flags(finding.next_step))
-        for finding in findings_of(connection_findings, connections, health.findings)
-    ]
+    added = with_own_advice(cluster, findings_of(connection_findings, connections, health.findings))
     findings = causes_first(without_repeated_crashes([*health.findings, *added, *connections.crashes]))
     crashes = [finding for finding in findings if isinstance(finding, Crash)]
     connections = replace(connections, not_checked=add_flags(connections.not_checked))

@@ -13,6 +13,7 @@ from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import CENTRAL
 from ko_tui.backend.access.progress import step
+from ko_tui.backend.commands.status.advice import with_own_advice
 from ko_tui.backend.commands.status.model import Health
 from ko_tui.backend.commands.status.rules import evaluate_health
 from ko_tui.backend.model.budget import Budget
@@ -80,7 +81,6 @@ def _preview(model: Model) -> StatusPreview:
         components=read_or((), all_components, model),
     )
     health = Health(time.time(), model.namespace, plane, checked=checked)
-    add_flags = model.cluster.options.add_cluster_flags_to_advice
-    findings = [replace(item, next_step=add_flags(item.next_step)) for item in evaluate_health(health)]
+    findings = with_own_advice(model.cluster, evaluate_health(health))
     not_ready = sum(isinstance(problem, NotReady) for problem in (*checked.problems, *checked.expected))
     return StatusPreview(replace(health, findings=findings), len(nodes), len(nodes) - not_ready)

@@ -62,7 +62,7 @@ class NotInNorthbound(Missing, frozen=True):
 
 class NotHandled(NotInNorthbound, frozen=True):
     advice = N_(
-        "kube-ovn-controller has not handled the pod yet. Read its log, and check that it is running: ko-tui status"
+        "kube-ovn-controller has not handled the pod yet. Read its log. Check that it is running: ko-tui status"
     )
 
 

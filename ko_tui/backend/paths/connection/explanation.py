@@ -8,6 +8,7 @@ from contextlib import suppress
 
 from msgspec.structs import replace
 
+from ko_tui.backend.model.advice import without_commands
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.outcome import Outcome
@@ -104,8 +105,17 @@ def _next_steps(connection: ConnectionData, hop: Hop) -> list[NextStep]:
         steps = (NextStep(OFFER_PROBE, tr("Use --probe to test it with real packets.")), *steps)
     with suppress(SkippedError):  # a preview has no cluster
         add_options = connection.leg.model.cluster.options.add_cluster_flags_to_advice
-        return [NextStep(step.key, add_options(step.text)) for step in steps]
+        texts = ((step.key, without_commands(step.text, _own_commands(connection))) for step in steps)
+        return [NextStep(key, add_options(text)) for key, text in texts if text]
     return []
+
+
+def _own_commands(connection: ConnectionData) -> list[str]:
+    """Return the command and the options that show what a connection already has."""
+    request = connection.plan.request
+    words = ("trace", request.source, request.destination, request.protocol, request.dst_port)
+    options = {"--reply": connection.leg.traced.is_reply, "--ovs": connection.datapath}
+    return [" ".join(map(str, filter(None, words))), *filter(options.get, options)]
 
 
 def _needs_summary(connection: ConnectionData) -> bool:
