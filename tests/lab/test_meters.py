@@ -10,7 +10,7 @@ import pytest
 
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.model.current import current_model
-from ko_tui.backend.model.facts.meters import MeterDrops, meter_drops, meter_owner
+from ko_tui.backend.model.facts.meters import MeterDrops, meter_drops, meter_owner, meter_switches
 from ko_tui.backend.model.unread import UnreadError
 from tests.lab.sessions import opened_session
 from tests.support.generated_faults.states import run_json
@@ -57,6 +57,20 @@ def test_the_drops_rise_only_during_traffic(running_lab: RunningLab, flow: str) 
     with opened_session(running_lab) as session:
         owner = meter_owner(current_model(session), flow)
     assert owner is not None and (owner.kind, owner.name) == ("QoS", "100")
+
+
+def test_equal_rules_of_two_switches_share_a_meter(running_lab: RunningLab) -> None:
+    lab = running_lab.cluster
+    rule = ("from-lport", "10", "udp.dst == 81")
+    for switch in ("ovn-default", "dhcp-net"):
+        lab.nbctl("--wait=hv", "qos-add", switch, *rule, "rate=7", "burst=7")
+    try:
+        uuid = re.findall(r"uuid=0x(\w+).*set_meter\(7, 7\)", lab.sbctl("--uuid", "lflow-list"))[0].zfill(8)
+        with opened_session(running_lab) as session:
+            assert meter_switches(current_model(session), uuid) == ["dhcp-net", "ovn-default"]
+    finally:
+        for switch in ("ovn-default", "dhcp-net"):
+            lab.nbctl("--wait=hv", "qos-del", switch, *rule)
 
 
 @pytest.mark.usefixtures("flow")

@@ -14,11 +14,13 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.model.facts.nodes import node_fact
 from ko_tui.backend.model.facts.switch_ports import BRIDGE
+from ko_tui.backend.model.flows.logical import datapaths, flow_rows
 from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.ovsdb.datapaths import datapath_groups
 from ko_tui.texts.i18n import tr
 
 SECONDS_BETWEEN_READS = 1.0
@@ -36,6 +38,15 @@ def meter_owner(model: Model, flow_uuid: str) -> ObjectRef | None:
     """Return the QoS row behind a logical flow, with its object as ``owner``; None if it is unknown."""
     owners = read_or(None, flow_objects, model.cluster, [flow_uuid])
     return owners.get(flow_uuid) if owners else None
+
+
+def meter_switches(model: Model, flow_uuid: str) -> list[str]:
+    """Return the switches that share the meter of a logical flow: equal QoS rules become one flow. Raises KoError."""
+    cluster = model.cluster
+    rows = flow_rows(cluster, [flow_uuid], ("logical_dp_group",))
+    groups = datapath_groups(cluster.database("sb"))
+    members = {uuid for row in rows for uuid in groups.get(row["logical_dp_group"] or "", ())}
+    return [datapath.name for datapath in datapaths(cluster).value if datapath.uuid in members]
 
 
 @node_fact

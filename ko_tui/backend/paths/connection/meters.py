@@ -4,15 +4,17 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ko_tui.backend.model.facts.meters import meter_drops, meter_owner
+from ko_tui.backend.model.facts.meters import meter_drops, meter_owner, meter_switches
 from ko_tui.backend.model.findings import unread_finding
 from ko_tui.backend.model.packet_findings import verdict_finding
-from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.explain.trace.lossy_actions import Meter, lossy_actions
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import abbreviate, join, tr
+
+MAX_NAMED = 3  # switches
 
 
 def meter_hops(leg: Leg) -> list[Hop]:
@@ -41,8 +43,16 @@ def _read(leg: Leg, meter: Meter) -> Hop:
         limit=text,
         match=stage.stage.match,
     )
+    others = [
+        name for name in read_or([], meter_switches, leg.model, stage.stage.uuid) if name != stage.datapath
+    ]
+    if others:
+        shared = tr(
+            "{switch} shares it with {others}.", switch=stage.datapath, others=abbreviate(others, MAX_NAMED)
+        )
+        title = join(" ", (title, shared))
     advice = tr("List the QoS rules: ko-tui nbctl qos-list {switch}", switch=stage.datapath)
     finding = verdict_finding(
-        "meter", Effect.STOPS_SOME if drops.is_rising else Effect.MAY_STOP, title, advice
+        "meter", Effect.STOPS_SOME if drops.is_rising else Effect.MAY_STOP, title, advice, shared_with=others
     )
     return Hop.of(hop.part, hop.place, replace(finding, cause=rule), text)
