@@ -43,6 +43,7 @@ SECONDS = 5  # for one ofproto/trace
 _SOURCE = regex(r"\b(nw_src|ipv6_src)=[^,]+")
 _SOURCE_PORT = regex(r"\b((?:tp|tcp|udp|sctp)_src)=[^,]+")
 _TRANSLATES = regex(r"\bnat\((src|dst)=")
+_SAME_PORT = "learned port is input port"  # why the action NORMAL drops a packet
 _DEPENDS_ON_FLAGS = regex(r"(?m)^Megaflow: .*tcp_flags")
 
 
@@ -325,6 +326,8 @@ def _difference(leg: Leg, trace: DatapathTrace, ends: str) -> Finding:
     detail = "".join(trace.notes[:1]) if last.end == "tunnel" else describe_culprit(last.lookups)
     if last.end == "dropped" and any(map(is_foreign, last.lookups[-1:])):
         title = tr("Dropped on {node} by an OpenFlow flow that OVN did not create.", node=last.node)
+    elif any(_SAME_PORT in line for lookup in last.lookups[-1:] for line in lookup.rule.lines):
+        return _returned_to_sender(leg, last.node, last.lookups[-1].bridge)
     known = leg.end.statement
     if not detail and is_of_problem(known) and known.object == last.node:
         title = join(" ", (known.title, title))
@@ -333,6 +336,23 @@ def _difference(leg: Leg, trace: DatapathTrace, ends: str) -> Finding:
     return verdict_finding(
         NODE_DIFFERS, verdict, join(" ", (title, *details)), _advice(trace), node=last.node
     )
+
+
+def _returned_to_sender(leg: Leg, node: str, name: str) -> Finding:
+    mac = leg.traced.last_packet.get("eth.dst", "")
+    title = tr(
+        "Bridge {bridge} of {node} drops the packet: it has learned the destination {mac} from OVN itself.",
+        bridge=name,
+        node=node,
+        mac=mac,
+    )
+    advice = tr(
+        "The MAC address may be that of a deleted router. List the bridge's entries: ko-tui appctl {node} fdb/show "
+        "{bridge}",
+        node=node,
+        bridge=name,
+    )
+    return verdict_finding("bridge_drops", Effect.STOPS, title, advice, node=node, mac=mac)
 
 
 def _advice(trace: DatapathTrace) -> str:

@@ -46,6 +46,7 @@ from ko_tui.backend.paths.diagnosis import (
 )
 from ko_tui.backend.paths.diagnosis.cause import CauseDetail, find_cause
 from ko_tui.backend.paths.diagnosis.lossy_hops import action_hops
+from ko_tui.backend.paths.diagnosis.mac_bindings import stale_mac_binding
 from ko_tui.backend.paths.diagnosis.model import unconfirmed_drop, undefined_path
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, obstacle
@@ -132,7 +133,10 @@ BEFORE_TABLES = (
 AFTER_TABLES = (
     Place(Part.ACTION, [action_hops]),
     Place(Part.UPLINK, [node_rules.no_physical_network, exit_rules.no_gateway_node]),
-    Place(Part.NEIGHBOUR, [route_rules.unclaimed_virtual_address, route_rules.next_hop_without_port]),
+    Place(
+        Part.NEIGHBOUR,
+        [route_rules.unclaimed_virtual_address, route_rules.next_hop_without_port, stale_mac_binding],
+    ),
     Place(Part.RECEIVER, [route_rules.diverted_request, endpoint_rules.other_port]),
     Place(
         Part.NODE,

@@ -112,8 +112,8 @@ def describe_drop(node_pass: NodePass) -> str:
         if lookup.bridge != BRIDGE and lookup.rule.actions[:1] == ["drop"]:
             return tr("dropped in {stage}", stage=lookup.bridge)
     last = node_pass.lookups[-1]
-    if last.stage:
-        return tr("dropped in {stage}", stage=last.stage)
+    if last.stage or last.bridge != BRIDGE:
+        return tr("dropped in {stage}", stage=last.stage or last.bridge)
     return tr("dropped in table {table}", table=last.rule.table)
 
 
@@ -150,10 +150,17 @@ def _block_lookups(index: int, block: OfBlock) -> Iterator[TableLookup]:
     """Yield the lookups of one block. Those that are nested below an output to a patch port are in another bridge."""
     tracking = _conntrack_state(block.flow)
     entered: list[tuple[int, str]] = []  # bridges, each with the depth of the lookup that led there
+    outer = block.bridge or BRIDGE
+    last_named = next((rule.bridge for rule in block.rules), "")
     for rule in block.rules:
         while entered and rule.depth <= entered[-1][0]:
             entered.pop()
-        bridge = entered[-1][1] if entered else block.bridge or BRIDGE
+        if (
+            not rule.depth and rule.bridge != last_named
+        ):  # after an output of the outermost flow, it is not indented
+            outer = rule.bridge
+        last_named = rule.bridge
+        bridge = entered[-1][1] if entered else outer
         yield TableLookup(rule, bridge, index, tracking=tracking)
         if any(action.startswith(("ct(", "ct_clear")) for action in rule.actions):
             tracking = frozenset()  # the switch clears the state when it sends the packet to conntrack
