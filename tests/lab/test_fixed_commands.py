@@ -11,6 +11,7 @@ from ko_tui.backend.access.guard.check import guard_for
 from ko_tui.backend.access.guard.tables import (
     COMPLETE,
     DROPPING,
+    FAULT_COUNTERS,
     FIXED,
     LIST_NAT_CHAINS,
     LIST_NFT_TABLES,
@@ -132,7 +133,11 @@ def state(lab: RunningLab) -> list[str]:
 
 
 def test_an_example_for_every_entry() -> None:
-    examples = [words(line) for line in (*CENTRAL, *NODE, *IN_PODS, *WITH_TLS)] + [DROPS, WRITES]
+    examples = [words(line) for line in (*CENTRAL, *NODE, *IN_PODS, *WITH_TLS)] + [
+        DROPS,
+        FAULT_COUNTERS,
+        WRITES,
+    ]
     assert not [e for e in examples if find_fixed(e) is None]
     assert not [entry.words for entry in FIXED if not any(entry.matches(e) for e in examples)]
 

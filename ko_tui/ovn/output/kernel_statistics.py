@@ -28,7 +28,7 @@ _DATAPATH = regex(r"(?m)^ *(system|netdev)@(\S+):$")
 _PORT = regex(r"(?m)^\s*port \d+: (\S+)(?: \((\w+))?")
 _PORT_COUNTERS = regex(r"([RT]X) (packets:.*)")
 _COUNTER = regex(r"\b([a-z]+): ?(\d{1,20})\b")
-_COVERAGE = regex(r"(?m)^ *(\w+) +\S+/sec +(\d+\.\d+)/sec +\S+/sec +total: (\d{1,20})$")
+_COVERAGE = regex(r"(?m)^ *(\w+) +(\d+\.\d+)/sec +(\d+\.\d+)/sec +\S+/sec +total: (\d{1,20})$")
 
 
 class DeviceStatistics(NamedTuple):
@@ -82,6 +82,7 @@ class CoverageCounter(NamedTuple):
     name: str
     per_second: float
     total: int
+    latest_rate: float = 0.0  # per second, in the last 5 seconds
 
 
 def parse_device_statistics(text: str) -> list[DeviceStatistics]:
@@ -162,7 +163,10 @@ def _counters(line: str) -> dict[str, int]:
 
 def parse_coverage(text: str) -> list[CoverageCounter]:
     """Return the counters in the output of ``coverage/show``."""
-    return [CoverageCounter(name, float(rate), int(total)) for name, rate, total in _COVERAGE.findall(text)]
+    return [
+        CoverageCounter(name, float(rate), int(total), float(latest))
+        for name, latest, rate, total in _COVERAGE.findall(text)
+    ]
 
 
 def parse_protocol_statistics(text: str) -> dict[str, int]:

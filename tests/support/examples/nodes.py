@@ -18,12 +18,14 @@ from ko_tui.backend.network.nodes import (
     devices,
     foreign_flows,
     kernel,
+    overload,
     registration,
     tunnels,
+    vlans,
 )
 from ko_tui.util.escaping import utc_time
 from tests.support.changed_rows import ChangedCluster
-from tests.support.problem_examples import Example
+from tests.support.problem_examples import Example, patched
 
 NODE = "kube-ovn-worker2"
 _TO_POD = ("default/server default/web-1 tcp 8080", "default/web-1")
@@ -34,13 +36,18 @@ _HANGS = ExecResult(b"", b"terminating with signal 14 (Alarm clock)", 142, 0.0)
 _NO_DATABASE = ExecResult(
     b"", b"ovs-vsctl: unix:db.sock: database connection failed (Connection refused)", 1, 0.0
 )
+_NO_GATEWAY = "ping check to gateway ip 100.64.0.1 failed"
+_FULL_SWITCH = (
+    "conntrack_full           336.2/sec   294.133/sec        7.2017/sec   total: 27611\n"
+    "zone=userspace,limit=2000,count=2000\n"
+)
 _Change = Callable[[ChangedCluster], object]
 
 
-def _condition(name: str, status: str) -> _Change:
+def _condition(name: str, status: str, **details: str) -> _Change:
     def edit(node: dict[str, Any]) -> None:
         others = [entry for entry in node["status"]["conditions"] if entry["type"] != name]
-        node["status"]["conditions"] = [*others, {"type": name, "status": status}]
+        node["status"]["conditions"] = [*others, {"type": name, "status": status, **details}]
 
     return lambda cluster: cluster.edit_object("Node", NODE, edit)
 
@@ -56,6 +63,35 @@ def _edit_links(old: str, new: str) -> _Change:
 def _add_drop_flow(cookie: str) -> _Change:
     flow = f" cookie={cookie}, duration=90.1s, table=0, n_packets=4, n_bytes=296, priority=500,sctp actions=drop\n"
     return lambda cluster: cluster.edit_output(NODE, "dump-flows br-int", lambda text: text + flow)
+
+
+def set_load(text: str) -> _Change:
+    """Return a change that gives the node an output of the script FAULT_COUNTERS."""
+    return _output("coverage/show", text)
+
+
+def lost_upcalls(*totals: int, start: float = 90.0) -> str:
+    """Return readings of the kernel datapath that are 0.25 s apart."""
+    return "".join(
+        f"{start + index / 4:.2f} 80.00\nsystem@ovs-system:\n  lookups: hit:7050 missed:260 lost:{total}\n"
+        for index, total in enumerate(totals)
+    )
+
+
+def _use_full_kernel_table(cluster: ChangedCluster) -> None:
+    cluster.set_south("Chassis", f"hostname={NODE}", other_config=["map", [["datapath-type", "system"]]])
+    set_load("90.00 80.00\ncpu=0 \tinsert_failed=0 drop=329\nzone=kernel,limit=2000,count=2000\n")(cluster)
+
+
+def change_vlan_id(cluster: ChangedCluster, dropped: int = 31) -> None:
+    """Let the ID of the external network's Vlan be 39 s old, and the node drop frames."""
+    patched("Vlan", "vlan0", metadata={"generation": 2})(cluster)
+    flows = (
+        " cookie=0xb5, duration=39.0s, table=0, n_packets=2, idle_age=1, priority=150,in_port=7,"
+        "vlan_tci=0x0000/0x1000 actions=resubmit(,8)\n"
+        f" cookie=0x0, duration=1728.1s, table=0, n_packets={dropped}, idle_age=0, priority=0 actions=drop\n"
+    )
+    _output("dump-flows br-int table=0$", flows)(cluster)
 
 
 def _remove_port_name(cluster: ChangedCluster) -> None:
@@ -191,6 +227,13 @@ EXAMPLES = [
     Example(kernel.NoNatRules, NODE, partial(use_real_rules, flushed="OVN-POSTROUTING")),
     Example(kernel.NoProxyRules, NODE, partial(use_real_rules, flushed="KUBE-NODEPORTS")),
     Example(foreign_flows.ForeignDrop, NODE, _add_drop_flow("0x0"), pod="default/web-1"),
+    Example(overload.ConntrackFull, NODE, _use_full_kernel_table, *_FROM_POD),
+    Example(overload.SwitchConntrackFull, NODE, set_load(_FULL_SWITCH), *_FROM_POD),
+    Example(
+        overload.ZoneFull, NODE, set_load("owner web-1.default 7\nzone=7,limit=10,count=10\n"), _FROM_POD[0]
+    ),
+    Example(overload.Dropping, NODE, set_load(lost_upcalls(500, 700)), _TO_POD[0]),
+    Example(vlans.OtherVlanArrives, "vlan0", change_vlan_id, _OUTSIDE),
     Example(foreign_flows.DropWithoutRow, NODE, _add_drop_flow("0x1234")),
     Example(errors.KnownError, NODE, partial(log_errors, minutes=(3, 2, 1))),
     Example(
@@ -209,6 +252,9 @@ EXAMPLES = [
     Example(conditions.NodeLost, NODE, _condition("Ready", "Unknown"), *_TO_POD),
     Example(conditions.UnderPressure, NODE, _condition("MemoryPressure", "True")),
     Example(conditions.NetworkUnavailable, NODE, _condition("NetworkUnavailable", "True")),
+    Example(
+        conditions.GatewayUnreachable, NODE, _condition("NetworkUnavailable", "True", message=_NO_GATEWAY)
+    ),
     Example(conditions.NoJoinPort, NODE, _remove_port_name),
     Example(registration.NoChassis, NODE, _rename_chassis, *_TO_POD),
     Example(registration.StrayChassis, "gone", _rename_chassis),

@@ -1,4 +1,4 @@
-"""The allow lists of the guard: those of ``allowed.toml``, and the shell script of ``drops``."""
+"""The allow lists of the guard: those of ``allowed.toml``, and the scripts that read drops and firewalls."""
 
 from __future__ import annotations
 
@@ -105,6 +105,25 @@ DROPPING = (
     "grep -s . /proc/net/stat/nf_conntrack || conntrack -S || echo unread conntrack",
     "drops",
 )
+# FAULT_COUNTERS prints what a trace needs to know about the load of a node. First come the drop counters of
+# ovs-vswitchd, which have a rate. Those of the kernel have none. They follow the uptime, and are read twice if the
+# datapath or a NIC has ever lost a packet. Then come the conntrack tables, in the format of ct-get-limits, and, only
+# if a zone has a limit, all zones with their owners.
+FAULT_COUNTERS = (
+    "sh",
+    "-c",
+    'o() { ovs-appctl -T 2 "$@"; }; v=$(o coverage/show) || exit; exec 2>/dev/null; '
+    'echo "$v" | grep -E "^(conntrack_|datapath_drop|drop_action)"; '
+    'k() { cat /proc/uptime; o dpctl/show | grep -E "^(netdev|system)@|^  lookups"; '
+    'ip -o -s link show | grep -v _h@ | grep -E "(mcast|collsns)[^0-9]+[0-9]+ +[0-9]+ +(0 +[0-9]+ +)?[1-9]"; '
+    "grep . /proc/net/stat/nf_conntrack || conntrack -S; }; "
+    'v=$(k); echo "$v"; case $v in *lost:[1-9]*|*mtu*) sleep 0.2; k;; esac; '
+    "f=/proc/sys/net/netfilter/nf_conntrack; echo zone=kernel,limit=$(cat ${f}_max),count=$(cat ${f}_count); "
+    "case $v in *netdev@*) echo zone=userspace,limit=$(o dpctl/ct-get-maxconns),count=$(o dpctl/ct-get-nconns);; "
+    "esac; case $(o dpctl/ct-get-limits) in *limit=[1-9]*) v=$(ovn-appctl -T 2 -t ovn-controller ct-zone-list); "
+    'echo "$v" | sed "s/^/owner /"; o dpctl/ct-get-limits zone=0$(echo "$v" | sed "s/.* /,/" | tr -d "\\n");; '
+    "esac; true",
+)
 COMPLETE = frozenset(f"complete {number}" for number in range(4))
 ALL_FLOWS = "cookie=0/0"
 OWN_FLOWS = "cookie=0/-1"  # flows of ovn-controller that have no logical flow
@@ -195,17 +214,20 @@ _LIST_NAT_CHAINS = FixedCommand(
     (*map(literal, LIST_NAT_CHAINS), "ip6?tables-nft", f"{COMMON_CHAINS}|{SERVICE_CHAIN}")
 )
 _DROPPING = FixedCommand((*map(literal, DROPPING), f"{_SELECTOR}( {_SELECTOR}){{0,99}}"))
+_FAULT_COUNTERS = FixedCommand(tuple(map(literal, FAULT_COUNTERS)))
 FIXED = (
     FixedCommand(NFT_LISTING, in_pods=True),
     _LIST_NFT_TABLES,
     _LIST_NAT_CHAINS,
     *(_read_fixed(**row) for row in _ALLOWED["fixed"]),
     _DROPPING,
+    _FAULT_COUNTERS,
 )
 SMALL_READS = (
     *map(_read_fixed, _ALLOWED["small_reads"]),
     *(_read_fixed(words, in_pods=True) for words in _ALLOWED["small_reads_in_pods"]),
     _DROPPING,
+    _FAULT_COUNTERS,
     _LIST_NFT_TABLES,
     _LIST_NAT_CHAINS,
 )

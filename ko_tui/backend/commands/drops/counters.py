@@ -31,10 +31,8 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.dump_flows import OpenFlow, logical_keys
 from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import now
-from ko_tui.util.regex import regex
 
 MAX_NODES = 32  # of one reading
-_IDLE_AGE = regex(r"\bidle_age=(\d+)")
 
 
 class RuleDrops(Struct, frozen=True):
@@ -428,7 +426,7 @@ def _growth(
 
 
 def _idle_seconds(flows: Sequence[OpenFlow]) -> int | None:
-    return min((int(age[1]) for flow in flows if (age := _IDLE_AGE.search(flow.raw))), default=None)
+    return min((flow.idle for flow in flows if flow.idle is not None), default=None)
 
 
 def hottest_first(row: RuleDrops) -> tuple[float, bool, int, str]:

@@ -26,6 +26,7 @@ from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.chassis import Chassis, ChassisTable, read_chassis
 from ko_tui.backend.model.facts.clock import cluster_now
+from ko_tui.backend.model.facts.overload import read_load
 from ko_tui.backend.model.facts.rejected_flows import rejected_flow
 from ko_tui.backend.model.facts.routes import Link, route_to
 from ko_tui.backend.model.facts.switch_ports import Bridge, read_bridge
@@ -265,11 +266,12 @@ def ovs_release(cluster: Cluster, node: str) -> tuple[int, int] | None:
 
 
 last_rejected_flow = node_fact(rejected_flow)
+node_load = node_fact(read_load)
 
 
 def node_reads(model: Model, node: str) -> list[SlowRead]:
     """Return the reads of the facts that are checked on every node."""
-    facts = (controller_status, is_controller_paused, flow_count, bridge, unrouted_peers)
+    facts = (controller_status, is_controller_paused, flow_count, bridge, unrouted_peers, node_load)
     return [SlowRead(partial(read, model, node), node) for read in facts]
 
 

@@ -13,6 +13,9 @@ from ko_tui.backend.model.problem import Capability, Problem
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import N_
+from ko_tui.util.regex import regex
+
+_GATEWAY = regex(r"ping check to gateway ip ([\da-f.:]+) failed")
 
 
 class ConditionProblem(Problem, frozen=True):
@@ -88,6 +91,13 @@ class NetworkUnavailable(ConditionProblem, frozen=True):
         return Capability.NODE | (Capability.FLOWS if lacks_flows else Capability.NONE)
 
 
+class GatewayUnreachable(NetworkUnavailable, frozen=True):
+    """kube-ovn-cni gets no reply from the ``gateway`` of the join subnet."""
+
+    advice = N_("Find where the pings are lost: ko-tui trace node/{name} {gateway} icmp")
+    gateway: str
+
+
 class NoJoinPort(ConditionProblem, frozen=True):
     key = "node.no_port"
     requires = Capability.NODE | Capability.CONTROLLER
@@ -127,7 +137,9 @@ def _problem_of(node: NodeSubject, condition: StatusCondition) -> Problem | None
     if not condition.is_true:
         return None
     if condition.type == "NetworkUnavailable":
-        return NetworkUnavailable(node, ": ".join(filter(None, (condition.reason, condition.message))))
+        message = ": ".join(filter(None, (condition.reason, condition.message)))
+        gateway = _GATEWAY.search(message)
+        return GatewayUnreachable(node, message, gateway[1]) if gateway else NetworkUnavailable(node, message)
     if condition.type == "DiskPressure":
         return DiskPressure(node, condition.type)
     return UnderPressure(node, condition.type) if condition.type.endswith("Pressure") else None

@@ -8,14 +8,16 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.subnets import Subnet, Vlan
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.facts.nodes import in_userspace, ovs_release
+from ko_tui.backend.model.facts.port_bindings import PortBinding
 from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.unread import read_if_available, read_or
 from ko_tui.backend.network.nodes.devices import NicDown, missing_mappings
 from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.nodes.vlans import EditedVlan
 from ko_tui.backend.paths.diagnosis.bindings import exit_port, nodes_passed, place_stages
 from ko_tui.backend.paths.diagnosis.subject_rules import deciding_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
@@ -68,7 +70,17 @@ def check_physical_network(source: Endpoint, node: str, localnet: str, model: Mo
     path = PacketPath(
         model=model, sender=source.lsp, end_nodes=(node, ""), destination="", exit=(node, port.network)
     )
-    return deciding_finding([*unmapped, *down], path)
+    return deciding_finding([*unmapped, *down], path) or _changed_vlan(port, path)
+
+
+def _changed_vlan(localnet: PortBinding, path: PacketPath) -> Finding | None:
+    """Return that the physical network has not followed a new VLAN ID. Raises UnreadError."""
+    edited = read_if_available((), EditedVlan.all, path.model)
+    own = (vlan for vlan in edited if (vlan.network, vlan.tag) == (localnet.network, localnet.tag))
+    result = check_subjects(path.model, own)
+    if not result.problems and (failed := [error for error in result.errors if error.withholds_verdict]):
+        raise failed[0]
+    return deciding_finding(result.problems, path)
 
 
 def _vlan_id(pod: Endpoint, model: Model) -> str:

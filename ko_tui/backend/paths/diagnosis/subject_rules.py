@@ -31,13 +31,17 @@ from ko_tui.backend.network.nodes.daemons import (
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.inside import AddressRemoved, MacChanged
 from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
-from ko_tui.backend.paths.diagnosis.bindings import exit_port, nodes_passed
+from ko_tui.backend.paths.diagnosis.bindings import exit_port, nodes_passed, place_stages
 from ko_tui.backend.paths.diagnosis.endpoint_rules import other_vpc
 from ko_tui.backend.paths.diagnosis.model import unconfirmed_drop
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.output.trace_model import UNBOUND
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.util.regex import regex
+
+_COMMITS = regex(r"\bct_commit|\bct_(lb\w*|[sd]nat\w*)\(")  # the actions that create a conntrack entry
+_WORST_FIRST = (Effect.STOPS, Effect.STOPS_SOME)
 
 
 def problems_in_flows(trace: TracedPacket, model: Model) -> Finding | None:
@@ -146,7 +150,11 @@ def deciding_finding(problems: Iterable[Problem], path: PacketPath) -> Finding |
     if not verdicts:
         return None
     worst = min(
-        verdicts, key=lambda problem: (verdicts[problem] is not Effect.STOPS, verdicts[problem] is None)
+        verdicts,
+        key=lambda problem: (
+            *(verdicts[problem] is not each for each in _WORST_FIRST),
+            verdicts[problem] is None,
+        ),
     )
     finding = path_finding(worst, verdicts[worst], path.model.namespace)
     return replace(finding, facts={**finding.facts, "is_sender": finding.facts.get("port") == path.sender})
@@ -226,11 +234,17 @@ def packet_path(trace: TracedPacket, model: Model) -> PacketPath:
         last_source=trace.last_address("src"),
         end_nodes=(trace.source.node, _destination_node(trace, model)),
         tunnel_nodes=nodes if is_overlay and len(nodes) > 1 else (),
+        tracking_nodes=_tracking_nodes(trace, model),
         addresses={address for _, address in _addresses(trace)},
         exit=(next(reversed(nodes), ""), network) if network else None,
         unbound_port=_unbound_port(trace),
         is_filtered=trace.reason in ("acl", "acl_default", "reject"),
     )
+
+
+def _tracking_nodes(trace: TracedPacket, model: Model) -> set[str]:
+    place_stages(trace, model)
+    return {stage.node for stage in trace.flows.stages if any(map(_COMMITS.search, stage.stage.actions))}
 
 
 def _destination_node(trace: TracedPacket, model: Model) -> str:

@@ -15,8 +15,10 @@ from ko_tui.backend.access.progress import check_cancelled
 from ko_tui.backend.model.checks import check_subjects, with_dependencies
 from ko_tui.backend.model.facts.nodes import chassis_of
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.gateways.learned_routes import competing_routes
+from ko_tui.backend.network.nodes.overload import ZoneFull
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.policies.unchecked import unchecked_policies
 from ko_tui.backend.network.ports.subject import Nic, needs_port
@@ -83,7 +85,13 @@ def _conditions(model: Model, endpoints: Sequence[Endpoint]) -> dict[str, Hashab
     nodes.update(problem.subject.node for problem in problems if problem.subject in node_ports)
     nodes.update(error.node for error in result.errors if error.withholds_verdict and error.node)
     special = {*(problem.subject for problem in problems), *map(NodeSubject.named, nodes)}
+    special.update(_with_full_zones(nics, problems))
     if not special:
         return {}
     affecting = ((nic.name, special.intersection(with_dependencies(model, [nic]))) for nic in nics)
     return {key: frozenset(subjects) for key, subjects in affecting if subjects}
+
+
+def _with_full_zones(nics: Sequence[Nic], problems: Sequence[Problem]) -> list[Nic]:
+    ports = {problem.port for problem in problems if isinstance(problem, ZoneFull)}
+    return [nic for nic in nics if nic.endpoint.lsp in ports]

@@ -14,7 +14,7 @@ from typing import IO, BinaryIO, NamedTuple, cast
 import msgspec
 from msgspec.structs import replace
 
-from ko_tui.backend.access.guard.tables import LIST_NFT_TABLES
+from ko_tui.backend.access.guard.tables import FAULT_COUNTERS, LIST_NFT_TABLES
 from ko_tui.backend.access.kinds.vpcs import VpcEgressGateway
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.access.progress import check_cancelled, counted
@@ -213,7 +213,7 @@ class _Copier:
 
     def _redact_run(self, run: SavedRun) -> SavedRun:
         text = self._redactor.text
-        argv = tuple(word if word in LIST_NFT_TABLES else text(word) for word in run.argv)
+        argv = tuple(word if word in (*LIST_NFT_TABLES, *FAULT_COUNTERS) else text(word) for word in run.argv)
         return replace(
             run, namespace=text(run.namespace), pod=text(run.pod), container=text(run.container), argv=argv
         )
