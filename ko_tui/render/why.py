@@ -13,15 +13,21 @@ from ko_tui.backend.commands.whois.query import WhoisResult
 from ko_tui.backend.commands.why.connections import PATH_NOT_CHECKED
 from ko_tui.backend.commands.why.doubts import is_only_allowed
 from ko_tui.backend.commands.why.objects import VIEW_KEYS, ObjectReport, ServiceReport
+from ko_tui.backend.commands.why.purposes import PURPOSE
 from ko_tui.backend.commands.why.query import Why, WhyResult
 from ko_tui.backend.commands.why.sources import SourcesResult
+from ko_tui.backend.commands.why.workloads import WORKLOAD_PODS
 from ko_tui.backend.model.finding import PASSED, RANK, Finding, Severity
 from ko_tui.backend.model.findings import in_brief, is_of_problem
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.network.messages.errors import ObjectError
+from ko_tui.backend.network.object_view import ObjectView
 from ko_tui.backend.network.ports.subject import PortProblem
+from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.render.finding import detail_lines
 from ko_tui.render.lines import BLANK, Line, section, spaced, text_lines
 from ko_tui.render.object_view import (
+    MAX_ERRORS,
     MESSAGES_TITLE,
     failed_read_lines,
     message_lines,
@@ -37,8 +43,11 @@ from ko_tui.render.status.signs import sign
 from ko_tui.render.trace.command import render_trace
 from ko_tui.render.whois import whois_lines
 from ko_tui.texts.i18n import english, tr
+from ko_tui.util.escaping import visible
 from ko_tui.util.regex import regex
 
+_QUOTE_END = 80  # characters
+_IN_HEADLINE = (PURPOSE, WORKLOAD_PODS)
 _SENTENCE_START = regex(r"(?<=\.) |(?<=。)(?=.)")
 
 
@@ -52,11 +61,21 @@ def render_why(result: WhyResult, query: Why, page: Page) -> Iterator[Block]:
     if view and isinstance(result, ReportResult) and result.ok is False and not query.all:
         evidence = message_lines(view, is_cut_off=any(step.key == "pod.step" for step in result.checks))
         sections[MESSAGES_TITLE] = failed_read_lines(view)
+        result = replace(result, checks=[_without_quote(step, view) for step in result.checks])
     yield from _checks(result, query, page, evidence)
     for title, lines in sections.items():
         yield from section(tr(title), lines)
     if isinstance(result, ReportResult):
         yield from _next_step(result, page)
+
+
+def _without_quote(step: Finding, view: ObjectView) -> Finding:
+    """Return a logged error without its shortened quote, if the messages above it have more of that."""
+    ends = (
+        each.lines[-1][-_QUOTE_END:] for each in view.messages[:MAX_ERRORS] if each.is_error and each.lines
+    )
+    is_shown = step.key == ObjectError.key and any(map(step.evidence.endswith, ends))
+    return replace(step, evidence="") if is_shown else step
 
 
 def _checks(result: WhyResult, query: Why, page: Page, messages: Sequence[Line]) -> Iterable[Block]:
@@ -70,21 +89,40 @@ def _checks(result: WhyResult, query: Why, page: Page, messages: Sequence[Line])
                 result if query.all else _with_setup_folded(shown), messages, others, page.text_width
             )
         case SourcesResult():
-            causes = [
-                finding
-                for finding in result.findings
-                if is_of_problem(finding) or finding.key in ("unread", *VIEW_KEYS)
-            ]
-            sources = [
-                *source_lines(result.sources, result.port, causes, lists_all=query.all),
-                *port_lines(result.other_ports),
-                *trace_advice(result, words, page),
-            ]
-            cause_lines = report_lines(causes, page.text_width, show_passed=True)[1:]  # the first is empty
-            return [*cause_lines, *others, BLANK, *sources] if causes or others else sources
+            return _sources(result, query, page, others)
         case WhoisResult():
             return whois_lines(result)
     return render_trace(result, query.trace_query(words), page)
+
+
+def _sources(result: SourcesResult, query: Why, page: Page, others: Sequence[Line]) -> list[Line]:
+    """Return the endpoints, the problems and the sources. If only some endpoints fail, the sources are folded."""
+    is_empty = any(each.key == NoEndpoints.key and is_of_problem(each) for each in result.findings[:1])
+    endpoints = None if is_empty else result.endpoints  # that problem states more
+    causes = [each for each in result.findings if is_of_problem(each) or each.key in ("unread", *VIEW_KEYS)]
+    sources = [
+        *source_lines(result.sources, result.port, causes, lists_all=query.all),
+        *port_lines(result.other_ports),
+    ]
+    if endpoints and endpoints.facts.get("missed") and endpoints.facts["reached"] and not query.all:
+        sources = text_lines(tr("--all lists the sources."), tone="dim")
+    parts = (
+        _endpoint_lines(result, endpoints, page.text_width) if endpoints else [],
+        [*report_lines(causes, page.text_width, show_passed=True)[1:], *others],  # the first line is empty
+        [*sources, *trace_advice(result, (query.pod, *query.words), page)],
+    )
+    return [line for part in parts if part for line in (BLANK, *part)][1:]
+
+
+def _endpoint_lines(result: SourcesResult, endpoints: Finding, width: int) -> list[Line]:
+    """Return the headline of a Service. It has the sign of its outcome only if the whole result has that."""
+    outcome = Outcome(endpoints.facts.get("outcome", Outcome.NOT_CHECKED))
+    is_verdict = endpoints.severity is not Severity.INFO and outcome.works == result.ok
+    glyph, tone = outcome_sign(outcome) if is_verdict else sign(Severity.INFO)
+    return [
+        [(f"{glyph} ", tone), (visible(endpoints.title), "strong")],
+        *detail_lines(endpoints, width, indent=2),
+    ]
 
 
 def _with_setup_folded(result: ReportResult) -> ReportResult:
@@ -119,12 +157,15 @@ def _report(
     result: ReportResult, messages: Sequence[Line], related: Sequence[Line], width: int
 ) -> list[Line]:
     """Return the fault with its log lines and its next step, the other problems, and then the other steps."""
-    problems = [
+    checks = [
         step
         for step in result.checks
-        if RANK[step.severity] < RANK[Severity.INFO] and step.key != PATH_NOT_CHECKED
+        if step.key not in _IN_HEADLINE or step.title not in result.title or step.next_step
     ]
-    steps = list(_with_causes_once(step for step in result.checks if step not in problems))
+    problems = [
+        step for step in checks if RANK[step.severity] < RANK[Severity.INFO] and step.key != PATH_NOT_CHECKED
+    ]
+    steps = list(_with_causes_once(step for step in checks if step not in problems))
     problems = list(_without_repeats(problems, result.title))
     fault = next(iter(problems or [step for step in steps if step.severity is Severity.INFO]), None)
     if fault and (title := _joined_title(result, fault)):

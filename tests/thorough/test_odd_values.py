@@ -71,9 +71,10 @@ def test_an_address_set_with_a_digit_that_is_not_decimal(demo: EditableDemo) -> 
 
 def test_two_next_hops_in_one_string() -> None:
     with closing(open_session(SessionOptions(snapshot=str(TWO_HOPS)))) as session:
-        finding, two_addresses = collect_health(session).findings
+        gone, finding, two_addresses = collect_health(session).findings
         assert [route.has_valid_hop for route in unused_routes(session)] == [False]
     assert (finding.key, two_addresses.key) == ("row.invalid", "row.invalid_match")
+    assert gone.key == "object.address"  # the pods that had both next hops were deleted
     assert finding.facts["value"] == "10.60.0.51,10.60.0.52"
     assert finding.cause is not None
     assert (finding.cause.kind, finding.cause.name) == ("Logical_Router_Policy", "100")

@@ -1,4 +1,4 @@
-"""The graph of what depends on what. Its edges are the ``references`` and the ``pod_labels`` of the kinds.
+"""The graph of what depends on what. Its edges are the ``references``, ``creates`` and ``pod_labels`` of the kinds.
 
 Every object also depends on the components of Kube-OVN as a whole. The daemons of one node count as a part of that
 node. An object that cannot be read has no edges.
@@ -56,9 +56,9 @@ def dependencies(model: Model, keys: Iterable[ObjectKey]) -> list[ObjectKey]:
 
 
 def direct_dependencies(model: Model, key: ObjectKey, max_pods: int | None = MAX_PODS) -> list[ObjectKey]:
-    """Return what an object refers to, and the pods that do its work with their nodes. These need not exist."""
+    """Return what an object refers to or creates, and its pods with their nodes. These need not exist."""
     item = object_of(model, key)
-    keys = [(link.kind, link.name) for link in links_of(item)] if item else []
+    keys = [(link.kind, link.name) for link in links_of(item)] + list(item.creates()) if item else []
     if isinstance(item, Pod) and not (item.host_network or item.ovn_annotation("logical_switch")):
         keys.append(("Namespace", item.namespace))  # its Subnet is still to be chosen
     for pod in read_or([], _pods_of, model, key, item)[:max_pods]:
@@ -74,6 +74,13 @@ def _pods_of(model: Model, key: ObjectKey, item: TypedObject | None) -> list[Pod
         return []
     pods = (pod for pod in model.objects(Pod, item.namespace or model.namespace) if item.selects(pod))
     return sorted(pods, key=lambda pod: (pod.has_ended, pod.is_ready, pod.name))
+
+
+def created_by(model: Model, item: TypedObject) -> Iterator[TypedObject]:
+    """Yield the existing objects that the controller has made of one, and what it has made of those."""
+    for created in filter(None, (object_of(model, key) for key in item.creates())):
+        yield created
+        yield from created_by(model, created)
 
 
 def dependents(model: Model, item: TypedObject) -> Iterator[TypedObject]:

@@ -14,7 +14,7 @@ from ko_tui.backend.model.dependencies import SHARED_COMPONENTS, dependencies
 from ko_tui.backend.model.finding import Finding, Severity, causes_first
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import COMPONENT, Cost, ObjectKey, Problem
+from ko_tui.backend.model.problem import COMPONENT, Cost, LogProblem, ObjectKey, Problem
 from ko_tui.backend.model.subjects import subjects_of
 from ko_tui.backend.model.unread import UnreadError
 
@@ -67,7 +67,11 @@ def related_problems(
     if further := further.difference(needed):
         result = check(sorted(further))
     faults = {
-        each for each in result.problems if each.severity is not Severity.INFO or each.subject.object in own
+        each
+        for each in result.problems
+        if each.severity is not Severity.INFO
+        or each.subject.object in own
+        or (isinstance(each, LogProblem) and not set(own).isdisjoint(each.objects(model)))
     }
     kept = (problem for problem in problems if problem in faults or result.causes.get(problem) in faults)
     ordered = (each for problem in kept for each in (result.causes.get(problem, problem), problem))

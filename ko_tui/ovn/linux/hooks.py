@@ -110,7 +110,12 @@ def _pass_chain(
         if chain.type == "route" and packet.mark != before.packet.mark:
             packet = replace(packet, route_mark=packet.mark)
         ways.append(
-            way._replace(packet=packet, doubt=before.doubt or way.doubt, translation=before.translation)
+            way._replace(
+                packet=packet,
+                doubt=before.doubt or way.doubt,
+                translation=before.translation,
+                masquerade=before.masquerade or way.masquerade,
+            )
         )
     return ways
 
@@ -138,7 +143,12 @@ def _translate(hook: Hook, way: Way) -> Way:
     if (address and not is_address(address)) or (port and not port.isdecimal()):
         return way._replace(target=UNKNOWN)  # a range
     change = _change_destination if hook.is_first else _change_source
-    return Way(change(way.packet, address, int(port or 0)), doubt=way.doubt, translation=way)
+    return Way(
+        change(way.packet, address, int(port or 0)),
+        doubt=way.doubt,
+        translation=way,
+        masquerade=way.masquerade,
+    )
 
 
 def _change_destination(packet: KernelPacket, address: str, port: int) -> KernelPacket:

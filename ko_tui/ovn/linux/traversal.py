@@ -9,6 +9,7 @@ from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.linux.rules import MISS, UNKNOWN, BaseChain, Chains, Context, Rule
 from ko_tui.ovn.work import limited_work, spend
 
+MASQUERADE_MARK = 0x4000  # of kube-proxy and Kube-OVN
 MAX_JUMPS = 20
 MAX_CHAIN_STEPS = 2_000_000  # with all chains that it jumps to; each endpoint of a Service takes about 250
 MAX_WAYS = 32  # in one chain: each unknown rule that sets a mark can double them
@@ -26,6 +27,9 @@ class Way(NamedTuple):
     rule: Rule | None = None
     doubt: str = ""
     translation: Way | None = None  # the way as it left a chain for NAT
+    masquerade: Rule | None = (
+        None  # the first rule that has marked it for masquerading, or jumped to a chain for that
+    )
 
 
 def distinct(ways: Iterable[Way]) -> list[Way]:
@@ -77,7 +81,11 @@ class Traversal:
                 if packet.state != before.packet.state:
                     self.notrack_rules.append(rule)
                 doubt = before.doubt or (rule.text if is_guess else "")
-                way = Way(packet, rule=rule, doubt=doubt, translation=before.translation)
+                is_marked = packet.mark & ~before.packet.mark & MASQUERADE_MARK
+                masquerade = before.masquerade or (rule if is_marked or "masq" in to.lower() else None)
+                way = Way(
+                    packet, rule=rule, doubt=doubt, translation=before.translation, masquerade=masquerade
+                )
                 if target in ("JUMP", "GOTO"):
                     yield from self._jump(chains, way, target, to, jumps - 1)
                 else:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import partial
 
 from ko_tui.backend.network.gateways import bfd, bgp, learned_routes, nat, routes, subnet_gateways, vips
+from ko_tui.backend.network.objects.addresses import UnownedAddress
 from ko_tui.backend.network.objects.readiness import NatUnready
 from tests.support.changed_rows import ChangedCluster
 from tests.support.folders import FIXTURES
@@ -20,7 +21,7 @@ _ROUTED = "default/server default/dhcp-pod tcp 8080"
 _HOP = "10.0.2.2"
 
 
-def _reroute(cluster: ChangedCluster, hop: str, subnet: str = "join") -> None:
+def reroute(cluster: ChangedCluster, hop: str, subnet: str = "join") -> None:
     """Give the policy another next hop, and its flow too."""
     (policy,) = cluster.database.find("Logical_Router_Policy", ("_uuid",), [f'match="{_MATCH}"'])
     cluster.set("Logical_Router_Policy", policy["_uuid"], nexthops=hop)
@@ -49,7 +50,7 @@ def _route_to_detached_subnet(cluster: ChangedCluster) -> None:
 
 def _add_nat_gateway(cluster: ChangedCluster, *, is_ready: bool) -> None:
     """Make default/web-1 the NAT gateway of default/server, with an SNAT object but without its rule."""
-    _reroute(cluster, "10.16.0.13", "ovn-default")
+    reroute(cluster, "10.16.0.13", "ovn-default")
     labels = {"ovn.kubernetes.io/vpc-nat-gw": "true", "app": "vpc-nat-gw-gw1"}
     patched("Pod", "default/web-1", metadata={"labels": labels}, status={"containerStatuses": []})(cluster)
     status = {"ready": True, "ip": "203.0.113.32", "v4ip": "203.0.113.32", "natGwDp": "gw1"}
@@ -149,6 +150,15 @@ def _learn_longer_prefix(cluster: ChangedCluster) -> None:
             cluster.set_south("Logical_Flow", f"_uuid={flow['_uuid']}", match="ip4.dst == 10.17.0.0/24")
 
 
+def route_to(cluster: ChangedCluster, hop: str) -> None:
+    """Give the default VPC a static route, in its spec and in the northbound database."""
+    patched("Vpc", "ovn-cluster", spec={"staticRoutes": [{"cidr": "192.0.2.0/24", "nextHopIP": hop}]})(
+        cluster
+    )
+    route = {"ip_prefix": "192.0.2.0/24", "nexthop": hop, "policy": "dst-ip"}
+    cluster.insert("Logical_Router_Static_Route", route, ("Logical_Router", "ovn-cluster", "static_routes"))
+
+
 EXAMPLES = [
     Example(learned_routes.LearnedLocal, "ovn-cluster", partial(learn_route, prefix="10.17.0.1/16"), _ROUTED),
     Example(learned_routes.Diverted, "ovn-cluster", _learn_longer_prefix, _ROUTED),
@@ -167,9 +177,10 @@ EXAMPLES = [
         "default/server",
     ),
     Example(vips.UnroutedVip, "ovn-default", _allow_vip),
-    Example(routes.DeadRoute, "ovn-cluster", partial(_reroute, hop="10.99.0.1")),
+    Example(routes.DeadRoute, "ovn-cluster", partial(reroute, hop="10.99.0.1")),
     Example(routes.NoExternalPort, "ovn-cluster", _route_to_detached_subnet, _OUT),
-    Example(routes.OwnHop, "ovn-cluster", partial(_reroute, hop="100.64.0.1"), _OUT),
+    Example(routes.OwnHop, "ovn-cluster", partial(reroute, hop="100.64.0.1"), _OUT),
+    Example(UnownedAddress, "ovn-cluster", partial(route_to, hop="10.16.0.99")),
     Example(routes.EmptyRouter, "ovn-cluster", _empty_router),
     Example(nat.RulesNotApplied, "gw1", partial(_add_nat_gateway, is_ready=True), _OUT),
     Example(NatUnready, "out", partial(_add_nat_gateway, is_ready=False), _OUT),

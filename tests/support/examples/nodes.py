@@ -187,7 +187,7 @@ def log_errors(cluster: ChangedCluster, minutes: Sequence[int], ready_minutes: i
 
 
 def repeat_error(
-    cluster: ChangedCluster, pod: str, text: str = "something new", minutes: Sequence[int] = (3, 2, 0)
+    cluster: ChangedCluster, pod: str, text: str = "something new", minutes: Sequence[float] = (3, 2, 0)
 ) -> None:
     """Let a ready pod of Kube-OVN log an error so many minutes ago."""
     ready = [{"type": "Ready", "status": "True"}]

@@ -17,7 +17,7 @@ from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.dependencies import object_of
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import LogProblem, Problem
+from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.nodes.daemons import NoFlows
 from ko_tui.backend.network.nodes.devices import NoBridgeMapping
 from ko_tui.backend.network.ports.row_differences import NoPort
@@ -111,10 +111,8 @@ def test_why_names_each_problem_that_status_finds_for_an_object(
     model = Model(cluster.session)
     problem = problem_of(example, check_its_subject(model, example))
     for item in filter(None, (object_of(model, key) for key in problem.objects(model))):
-        if item.kind == "Namespace" or (
-            isinstance(problem, LogProblem) and problem.subject.object[0] != item.kind
-        ):
-            continue  # why has no view of a namespace, and does not read the logs of all nodes
+        if item.kind == "Namespace":
+            continue  # why has no view of a namespace
         why = Why(f"{item.kind}/{item.key}").run(cluster.session)
         steps = [*why.findings, *getattr(why, "checks", ())]
         key = (

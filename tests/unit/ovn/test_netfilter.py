@@ -54,6 +54,7 @@ def test_node_port_leads_to_each_endpoint(source: str, port: int, endpoints: lis
     decisions = decide("nat", "PREROUTING", KernelPacket(source, NODE, "tcp", port))
     assert [decision.to for decision in decisions if decision.rule] == endpoints
     assert {decision.packet.mark for decision in decisions} == {mark}
+    assert {bool(decision.masquerade) for decision in decisions} == {bool(mark)}
 
 
 @pytest.mark.parametrize(

@@ -165,6 +165,10 @@ class TypedObject(Struct, HasMetadata, frozen=True, gc=False):
         """The labels of the pods that do its work; none if it has no pods."""
         return {}
 
+    def creates(self) -> Sequence[tuple[str, str]]:
+        """Return the kind and the key of each object that the controller makes of it, apart from pods."""
+        return ()
+
     def selects(self, pod: TypedObject) -> bool:
         """Return whether a pod of its namespace does its work."""
         return bool(self.pod_labels) and self.pod_labels.items() <= pod.labels.items()

@@ -143,6 +143,9 @@ class BalancerRule(TypedObject, frozen=True):
     spec: BalancerRuleSpec = BalancerRuleSpec()
     status: BalancerRuleStatus = BalancerRuleStatus()
 
+    def creates(self) -> list[tuple[str, str]]:
+        return [("Service", f"{self.spec.namespace or 'default'}/{self.service_prefix}{self.name}")]
+
 
 class SwitchLBRuleSpec(BalancerRuleSpec, frozen=True):
     vip: str = ""

@@ -215,6 +215,10 @@ class Subnet(AddressOwner, frozen=True):
         return split_list(self.status.v4_using_ip_range if family == 4 else self.status.v6_using_ip_range)
 
 
+VLAN_IDS = range(4096)  # ovn-nb(5), Logical_Switch_Port, tag_request
+INVALID_VLAN = N_("Set spec.id of the Vlan to a number from 0 to 4095.")
+
+
 class VlanSpec(Part, frozen=True):
     id: int = 0
     provider: str = ""
@@ -241,10 +245,12 @@ class Vlan(TypedObject, frozen=True):
 
     @property
     def is_ready(self) -> bool:
-        return not self.status.conflict
+        return self.spec.id in VLAN_IDS and not self.status.conflict
 
     @property
     def unready_reason(self) -> str:
+        if self.spec.id not in VLAN_IDS:
+            return tr("{id} is not a valid VLAN ID", id=self.spec.id)
         return super().unready_reason or tr("another Vlan of its provider network has the same ID")
 
 

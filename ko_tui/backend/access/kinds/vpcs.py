@@ -111,6 +111,9 @@ class VpcDns(TypedObject, frozen=True):
     def is_ready(self) -> bool:
         return self.status.active is not False
 
+    def creates(self) -> list[tuple[str, str]]:
+        return [("SwitchLBRule", f"vpc-dns-{self.name}")]
+
     @property
     def vpc(self) -> str:
         return self.spec.vpc

@@ -29,7 +29,7 @@ from ko_tui import __version__
 from ko_tui.backend.access.cluster.all_nodes import UnresponsiveNodes
 from ko_tui.backend.access.cluster.components import ADD_ONS, COMPONENT_NAMES
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.pods import CENTRAL, CONTROLLER, OVS_LABELS, node_ips, runs_commands
+from ko_tui.backend.access.cluster.pods import CENTRAL, CNI, CONTROLLER, OVS_LABELS, node_ips, runs_commands
 from ko_tui.backend.access.cluster.tool_calls import prepare_call
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.guard.modes import STRICT
@@ -56,6 +56,7 @@ from ko_tui.backend.access.snapshot.archive import (
 )
 from ko_tui.backend.access.source import (
     CRDS,
+    DAEMONSETS,
     DEPLOYMENTS,
     EVENTS,
     LEASES,
@@ -87,7 +88,7 @@ from ko_tui.backend.model.crashes import (
 )
 from ko_tui.backend.model.database_log.files import content_argv, fetch_log, prefer_longest_log, size_argv
 from ko_tui.backend.model.facts.controller import controller_container
-from ko_tui.backend.model.facts.controller_flags import arguments_to_save
+from ko_tui.backend.model.facts.controller_flags import arguments_to_save, tproxy_flag
 from ko_tui.backend.model.facts.daemon_logs import read_daemon_logs
 from ko_tui.backend.model.facts.drop_counters import EARLIER_DROPS, NodeCounters, read_node
 from ko_tui.backend.model.facts.manifests import applied_manifest
@@ -468,7 +469,7 @@ class _Saver(Struct):
 
 
 def _to_save(kind: Resource, item: KubeObject) -> KubeObject:
-    """Return an object without secrets. The Deployment of kube-ovn-controller keeps the flags that ko-tui reads."""
+    """Return an object without secrets. kube-ovn-controller and kube-ovn-cni keep the flags that ko-tui reads."""
     saved = without_secrets(item)
     if kind in (SERVICES, NETWORK_POLICIES) or kind.group in CUSTOM_GROUPS:
         return _with_applied_fields(saved, item.annotations.get(LAST_APPLIED, ""))
@@ -477,6 +478,9 @@ def _to_save(kind: Resource, item: KubeObject) -> KubeObject:
             arguments = arguments_to_save(controller_container(Workload(item)))
             if arguments is not None:
                 _main_container(saved)["args"] = arguments
+        is_cni = (kind, item.name) == (DAEMONSETS, CNI)
+        if is_cni and (is_on := tproxy_flag(controller_container(Workload(item)))) is not None:
+            _main_container(saved)["args"] = [f"--enable-tproxy={str(is_on).lower()}"]
         if item.name == CENTRAL and (addresses := node_ips(item)):
             _main_container(saved)["env"] = [{"name": "NODE_IPS", "value": ",".join(addresses)}]
     return saved

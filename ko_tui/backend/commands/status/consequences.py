@@ -29,6 +29,7 @@ from ko_tui.backend.model.problem import ObservedLoss, Problem
 from ko_tui.backend.network.difference import Difference, differences_in
 from ko_tui.backend.network.endpoint_problems import EndpointProblems
 from ko_tui.backend.network.invalid_matches import InvalidMatch
+from ko_tui.backend.network.objects.addresses import UnownedAddress
 from ko_tui.backend.network.policies.written_rows.differences import PolicyDifference
 from ko_tui.backend.network.ports.row_differences import (
     InOtherGatewayGroup,
@@ -99,6 +100,11 @@ def with_problems(connections: PodConnections, result: CheckResult) -> PodConnec
 def _problem_of_rule(failure: ConnectionSummary, problems: Sequence[Problem]) -> Problem | None:
     """Return a problem of the object that drops the packets. That of a policy must affect one of the ends."""
     if not failure.is_intended:
+        problems = [
+            each
+            for each in problems
+            if not isinstance(each, UnownedAddress) or failure.reason == "unowned_address"
+        ]
         return min(problems, key=lambda problem: RANK[problem.severity], default=None)
     names = {name for end in failure.suspects for name in (end.key, end.display_key, end.lsp)}
     faults = (item for item in differences_in(problems) if item.is_fault)

@@ -37,6 +37,7 @@ from ko_tui.texts.i18n import english, join, tr
 NO_WAY_OUT = "connection.outside"
 PATH_NOT_CHECKED = "pod.unverified"
 _WITHOUT_ROUTE = ("no_route", "no_router", "kernel.no_route")
+_WITHOUT_SNAT = ("own_address", "unused_nat")  # the reply needs a route outside of the cluster
 
 
 class _Followed(NamedTuple):
@@ -206,7 +207,7 @@ def _other_steps(target: Target | Purpose, followed: Sequence[_Followed]) -> Ite
     alike: dict[tuple[Outcome, str], list[str]] = {}
     for each in followed:
         summary = each.summary
-        if summary.works:
+        if summary.works and summary.reason not in _WITHOUT_SNAT:
             alike.setdefault((summary.outcome, each.limit), []).append(each.address)
         else:
             is_inside = not (

@@ -6,12 +6,16 @@ from collections.abc import Iterator, Mapping
 from functools import partial
 from typing import NamedTuple
 
-from ko_tui.backend.access.cluster.pods import why_not_running
+from ko_tui.backend.access.cluster.pods import CNI, why_not_running
 from ko_tui.backend.access.kinds.containers import ContainerProbe
 from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.workloads import DaemonSet
 from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.model.facts.controller import controller_container
+from ko_tui.backend.model.facts.controller_flags import tproxy_flag
 from ko_tui.backend.model.finding import RANK, Finding, Severity, plain_facts
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.connection.round_trip import follow_connections
 from ko_tui.backend.paths.connection.summary import ConnectionSummary, summarize_connection
 from ko_tui.backend.paths.trace.request import TraceRequest
@@ -76,9 +80,15 @@ def _finding(model: Model, pod: Pod, probe: _KubeletProbe, summary: ConnectionSu
     """In a custom VPC, kube-ovn-cni relays the probes past OVN (Kube-OVN 1.16, pkg/daemon/tproxy_linux.go)."""
     works = summary.works
     why = summary.why
+    advice = summary.trace_advice
     if summary.is_lost and pod.ovn_annotation("logical_router") not in ("", model.flags.cluster_router):
         works = None
         why = tr("In a custom VPC, it needs the TPROXY rules that kube-ovn-cni adds with --enable-tproxy.")
+        cni = read_or(None, model.object, DaemonSet, f"{model.namespace}/{CNI}")
+        if cni and tproxy_flag(controller_container(cni)) is False:
+            works = False
+            why = tr("The kubelet cannot reach a custom VPC: kube-ovn-cni runs without --enable-tproxy.")
+            advice = tr("Set --enable-tproxy=true in Kube-OVN's chart, or use an exec probe.")
     severity, result = {
         False: (Severity.CRITICAL, N_("is blocked") if summary.is_intended else N_("fails")),
         None: (Severity.UNKNOWN, N_("was not checked")),
@@ -86,5 +96,5 @@ def _finding(model: Model, pod: Pod, probe: _KubeletProbe, summary: ConnectionSu
     }[works]
     facts = {"pod": pod.key, "probe": probe.field, "port": probe.port, "node": pod.node}
     title = tr("its {probe} from {node} to TCP {port} {result}", result=tr(result), **facts)
-    advice = summary.trace_advice if severity is Severity.CRITICAL else ""
+    advice = advice if severity is Severity.CRITICAL else ""
     return Finding(severity, NOT_READY, title, why, "", advice, pod.key, plain_facts(facts), summary.cause)

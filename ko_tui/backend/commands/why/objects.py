@@ -12,7 +12,9 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.kinds.workloads import Workload
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.ko.diagnose.checks import subnet_summary
 from ko_tui.backend.commands.pod_states.pod_network import passed_step
@@ -28,11 +30,17 @@ from ko_tui.backend.commands.status.consequences import (
     with_problems,
 )
 from ko_tui.backend.commands.why.dependencies import additions, with_additions
+from ko_tui.backend.commands.why.endpoints import ENDPOINTS
+from ko_tui.backend.commands.why.purposes import PURPOSES, purpose_finding
 from ko_tui.backend.commands.why.sources import SourcesResult
+from ko_tui.backend.commands.why.workloads import workload_findings
+from ko_tui.backend.model.ages import is_established
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.current import current_model
-from ko_tui.backend.model.finding import RANK, Finding, Report, Severity, causes_first
-from ko_tui.backend.model.findings import add_unread, cluster_findings
+from ko_tui.backend.model.dependencies import created_by
+from ko_tui.backend.model.finding import RANK, Finding, Report, Severity, causes_first, is_consequence
+from ko_tui.backend.model.findings import add_unread, cluster_findings, finding_of, noting_unread
+from ko_tui.backend.model.links import is_missing
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.syntax import kind_of
 from ko_tui.backend.model.outcome import Outcome
@@ -40,16 +48,19 @@ from ko_tui.backend.model.problem import Cost, ObjectKey
 from ko_tui.backend.model.slow_reads import list_in_parallel
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.dependency_checks import RelatedProblems, related_problems
+from ko_tui.backend.network.messages.errors import ObjectError
 from ko_tui.backend.network.nodes.pinger import DNS_SERVICE
 from ko_tui.backend.network.object_view import ObjectView, read_view
 from ko_tui.backend.network.objects.deletions import StuckDeletion, deletion_obstacle
+from ko_tui.backend.network.objects.readiness import SEE_CONTROLLER_LOG
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy
 from ko_tui.backend.network.policies.summary import describe_subject, summarize_rules
 from ko_tui.backend.network.services.endpoints import NoEndpoints
+from ko_tui.backend.network.services.selected_pods import why_empty
 from ko_tui.backend.network.settings.fields import MAX_LISTED, FieldEffect
 from ko_tui.errors import UsageError
-from ko_tui.texts.i18n import abbreviate, join, tr
+from ko_tui.texts.i18n import N_, abbreviate, join, tr
 from ko_tui.util.short_names import is_shortened, matching_names
 
 DIFFERING_FIELD = "setting.differs"
@@ -95,21 +106,29 @@ def find_object(cluster: Cluster, text: str) -> TypedObject | None:
 
 
 def problems_of_object(model: Model, item: TypedObject, *others: ObjectKey) -> RelatedProblems:
-    """Return the problems that ``status`` finds in an object, in all that it depends on, and in some ``others``."""
-    key = item.kind, item.key
-    return related_problems(model, [key, *others], Cost.EXTRA_READS, own=[key])
+    """Return the problems that ``status`` finds in an object, what it creates or depends on, and ``others``."""
+    own = [(each.kind, each.key) for each in (item, *created_by(model, item))]
+    return related_problems(model, [*own, *others], Cost.EXTRA_READS, own=own)
 
 
-def check_object(model: Model, item: TypedObject, related: RelatedProblems, cancel: Cancel) -> Report:
-    """Return the report on an object with its ``related`` problems. Its own come first, each after its cause."""
+def check_object(
+    model: Model, item: TypedObject, related: RelatedProblems, created: Sequence[Finding], cancel: Cancel
+) -> Report:
+    """Return the report on an object with its ``related`` problems. Its own come first, each after its cause.
+
+    ``created`` are the findings about a Service that was made of it. Without a fault, the report has no title.
+    """
     result = related.result
     problems = sorted(
         related.problems, key=lambda problem: (item.kind, item.key) not in problem.objects(model)
     )
     checks = [*cluster_findings(problems, result.causes, model.namespace), *result.crashes]
+    checks = [*(_as_own_error(item, check) for check in checks), *created]
+    if isinstance(item, Workload):
+        checks = list(dict.fromkeys((*workload_findings(model, item), *checks)))
     if item.kind in _SOURCE_FIELDS:
         checks += _connection_checks(model.cluster, item, result, checks, cancel)
-    checks = causes_first([*checks, *_deletion(model, item, checks)])
+    checks = causes_first([*checks, *_deletion(model, item, checks), *read_or([], _not_created, model, item)])
     for error in related.own_errors:
         add_unread(checks, error)
     if any((item.kind, item.key) in each.objects(model) for each in (*result.passing, *result.expected)):
@@ -119,10 +138,46 @@ def check_object(model: Model, item: TypedObject, related: RelatedProblems, canc
         )
     faults = (check for check in checks if RANK[check.severity] < RANK[Severity.INFO])
     worst = next(chain(faults, (check for check in checks if check.key in CLUSTER_KEYS.values())), None)
-    title = (
-        worst.title if worst else tr("No check of {kind} {name} has failed.", kind=item.kind, name=item.key)
+    return Report(worst.title if worst else "", [*checks, *_description(item)])
+
+
+def _as_own_error(item: TypedObject, check: Finding) -> Finding:
+    """Return an error that repeats in a log as a fault of its object, without the advice that leads here."""
+    if check.key != ObjectError.key or (check.facts["kind"], check.facts["path"]) != (item.kind, item.key):
+        return check
+    advice = "" if is_consequence(check) else tr("Correct the cause of that error.")
+    return replace(check, severity=Severity.WARNING, next_step=advice)
+
+
+def _not_created(model: Model, item: TypedObject) -> list[Finding]:
+    """Return a finding for each object that the controller should have made of one. Raises UnreadError."""
+    text = N_("{kind} {name} has no effect: its {target} {key} does not exist")
+    advice = tr(SEE_CONTROLLER_LOG, namespace=model.namespace, name=item.name)
+    return [
+        Finding(
+            Severity.WARNING,
+            "object.not_created",
+            tr(text, kind=item.kind, name=item.key, target=kind, key=key),
+            next_step=advice,
+        )
+        for kind, key in item.creates()
+        if item.is_ready and is_established(model, item) and is_missing(model, kind, key)
+    ]
+
+
+def with_purpose(model: Model, item: TypedObject, result: ObjectReport) -> ObjectReport:
+    """Return a result without a fault with what the object is for, and what was found about that."""
+    if not result.ok or item.kind not in PURPOSES:
+        return replace(result, title=result.title or result.checks[0].title)
+    endpoints = [check for check in result.checks if check.key == ENDPOINTS]
+    finding = purpose_finding(model, item, result.view, *(check.title for check in endpoints))
+    return replace(
+        result,
+        title=result.title or finding.title,
+        ok=None if finding.severity is Severity.UNKNOWN else True,
+        worst=min(result.worst, finding.severity, key=RANK.__getitem__),
+        checks=[finding, *(check for check in result.checks if check not in endpoints or check.evidence)],
     )
-    return Report(title, [*checks, *_description(item)])
 
 
 def _deletion(model: Model, item: TypedObject, checks: Sequence[Finding]) -> Iterator[Finding]:
@@ -159,7 +214,7 @@ def _description(item: TypedObject) -> Iterator[Finding]:
         yield subnet_summary(item)
     if item.kind in POLICY_KINDS:
         policy = decode_policy(item.kind, item.raw)
-        for text in (describe_subject(policy), *summarize_rules(policy)):
+        for text in filter(None, (describe_subject(policy), *summarize_rules(policy))):
             yield Finding(Severity.OK, "object.rule", text)
     else:
         yield Finding(Severity.OK, "object.created", tr("Created"), item.metadata.creation_timestamp)
@@ -172,6 +227,8 @@ def with_related(
     lacks_dns = any(finding.facts.get("reason") == NoEndpoints.key for finding in result.findings)
     dns = [("Service", DNS_SERVICE)] if lacks_dns and isinstance(item, Pod) else []
     related = problems_of_object(model, item, *dns)
+    if isinstance(item, Service) and isinstance(result, SourcesResult):
+        result = with_source_findings(result, _service_findings(model, item, related, result))
     added = additions(model, item, related, result.findings)
     for error in related.own_errors:
         if result.ok and error.is_error:  # if it is not ok, its own steps have the error
@@ -182,6 +239,23 @@ def with_related(
         else:
             result = with_source_findings(result, findings)
     return with_view(model, item, result, related, added.others)
+
+
+def _service_findings(
+    model: Model, service: Service, related: RelatedProblems, result: SourcesResult
+) -> list[Finding]:
+    """Return the problems of a Service itself, after why it is empty if a source has found that."""
+    key = service.kind, service.key
+    own = (each for each in related.problems if key in each.objects(model) and type(each) is not NoEndpoints)
+    findings = [_as_own_error(service, each) for each in cluster_findings(own, {}, model.namespace)]
+    for error in related.own_errors:
+        if error.withholds_verdict:
+            add_unread(findings, error)
+    with noting_unread(findings):
+        if any(row.summary.reason == NoEndpoints.key for row in result.sources):
+            findings.insert(0, finding_of(why_empty(model, service), model.namespace))
+    add_flags = model.cluster.options.add_cluster_flags_to_advice
+    return [replace(finding, next_step=add_flags(finding.next_step)) for finding in findings]
 
 
 def with_view(

@@ -24,13 +24,17 @@ from ko_tui.backend.model.findings import inventory_findings
 from ko_tui.backend.model.names.lookup import find_destination
 from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.network.services.endpoints import backend_nodes
+from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.round_trip import follow_connections
 from ko_tui.backend.paths.connection.summary import ConnectionSummary, like_sample, summarize_connection
 from ko_tui.backend.paths.reach.later_packets import rules_for_later_packets, unread_meters
 from ko_tui.backend.paths.reach.policy_rows import failed_comparison
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.default_port import with_default_port
+from ko_tui.backend.paths.trace.recorded import recorded_connections
 from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest, check_request, parse_words
+from ko_tui.errors import KoError
+from ko_tui.ovn.packet import with_port
 from ko_tui.texts.i18n import N_, tr
 
 _MAX_SAMPLES = 2
@@ -41,8 +45,9 @@ class SourceRow(Struct, frozen=True):
 
     source: Endpoint
     summary: ConnectionSummary
+    is_followed: bool = False  # through the kernels
 
-    not_in_json = ("source", "summary")
+    not_in_json = ("source", "summary", "is_followed")
     also_in_json = {
         "source.key": "source",
         "source.node": "node",
@@ -77,6 +82,13 @@ class SourcesResult(Result, frozen=True):
     sources: Sequence[SourceRow] = ()
     port: str = ""  # that the sources were traced to, if it is one of several
     other_ports: Sequence[PortRow] = ()
+    endpoints: Finding | None = None  # of a Service
+
+    @property
+    def sample(self) -> ConnectionSummary | None:
+        """The best of the connections that were followed to the sockets."""
+        samples = (row.summary for row in self.sources if row.is_followed)
+        return max(samples, key=lambda summary: summary.outcome.rank, default=None)
 
 
 def check_sources(
@@ -125,40 +137,59 @@ def _trace_all(
         )
     has_all_receivers = all(map(nodes.allows, backend_nodes(cluster, destination)))
     rows = list(starmap(SourceRow, sources))
-    if cluster.live and not cancel.cancelled:
+    if not cancel.cancelled:
         with suppress(RequestCancelledError, ExecCancelledError):
-            rows = _with_samples(cluster, with_default_port(request, destination), rows, cancel)
+            rows = _with_samples(cluster, with_default_port(request, destination), destination, rows, cancel)
     return rows, len(sources) >= counter.count and has_all_receivers
 
 
 def _with_samples(
-    cluster: Cluster, request: TraceRequest, rows: Sequence[SourceRow], cancel: Cancel
+    cluster: Cluster, request: TraceRequest, destination: Endpoint, rows: Sequence[SourceRow], cancel: Cancel
 ) -> list[SourceRow]:
     """Return the rows, with one connection that OVN allows followed to its socket.
 
     If that does not work, a pod on another node is tried. If neither works, the other allowed sources are in doubt.
+    In a snapshot, only a recorded connection can be followed.
     """
+    recorded = _recorded_clients(cluster, request, destination)
     allowed = [row for row in rows if row.summary.works and not row.summary.reason]
-    by_node = {row.source.node: row.source for row in reversed(allowed) if has_own_netns(row.source)}
+    pods = (row.source for row in reversed(allowed) if has_own_netns(row.source))
+    by_node = {pod.node: pod for pod in pods if cluster.live or pod.key in recorded}
     followed: dict[str, ConnectionSummary] = {}
     for node in sorted(by_node)[:_MAX_SAMPLES]:
         own = replace(request, source=by_node[node].key)
         followed[own.source] = follow_briefly(cluster, [own], cancel)[0]
         if not followed[own.source].is_bad:
             break
+    samples = set(followed)
     if followed and all(sample.is_bad for sample in followed.values()):
         doubt = like_sample(request, next(iter(followed.values())))
         followed = dict.fromkeys((row.source.key for row in allowed), doubt) | followed
-    updated = (SourceRow(row.source, followed.get(row.source.key, row.summary)) for row in rows)
+    updated = (
+        SourceRow(row.source, followed.get(row.source.key, row.summary), row.source.key in samples)
+        for row in rows
+    )
     return sorted(updated, key=lambda row: row.summary.outcome.rank)
+
+
+def _recorded_clients(cluster: Cluster, request: TraceRequest, destination: Endpoint) -> set[str]:
+    targets = {with_port(address, request.dst_port or None) for address in destination.ips}
+    keys = (each.key for each in recorded_connections(cluster))
+    return {key.client for key in keys if key.target in targets and key.protocol == request.protocol}
 
 
 def follow_briefly(
     cluster: Cluster, requests: Sequence[TraceRequest], cancel: Cancel
 ) -> list[ConnectionSummary]:
     """Return the summary of each whole connection, without a text if it works. Raises only when cancelled."""
-    summaries = map(summarize_connection, requests, follow_connections(cluster, requests, cancel))
-    return [replace(summary, why="") if summary.works else summary for summary in summaries]
+    return list(map(_briefly, requests, follow_connections(cluster, requests, cancel)))
+
+
+def _briefly(request: TraceRequest, result: Connection | KoError) -> ConnectionSummary:
+    summary = summarize_connection(request, result)
+    paths = result.endpoints if isinstance(result, Connection) else {}
+    missed = tuple(sorted(address for address, path in paths.items() if path.responds is False))
+    return replace(summary, why="" if summary.works else summary.why, tried=len(paths) or 1, missed=missed)
 
 
 def _answers(sources: Sequence[SourceRow], *, faults_only: bool) -> list[bool | None]:

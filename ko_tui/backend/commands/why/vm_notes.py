@@ -8,7 +8,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint, has_port
 from ko_tui.backend.access.kinds.vms import VmDefinition
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.vms.guest import Guest, GuestNic, reported_addresses, vm_definition
+from ko_tui.backend.model.vms.guest import Guest, vm_definition
 from ko_tui.texts.i18n import tr
 
 NOT_CONFIRMED = "vm.not_confirmed"
@@ -31,7 +31,7 @@ def guest_notes(model: Model, guest: Guest) -> Iterator[Finding]:
 
 def _unconfirmed_addresses(guest: Guest) -> Iterator[Finding]:
     """Yield the NICs whose address no guest agent reports. An offer does not show that the guest has taken it."""
-    names = [nic.name for nic in guest.nics if nic.port and not _is_confirmed(guest, nic, nic.port)]
+    names = [nic.name for nic in guest.nics if nic.port and not guest.has_confirmed_address(nic)]
     if names:
         yield Finding(
             Severity.UNKNOWN,
@@ -42,15 +42,6 @@ def _unconfirmed_addresses(guest: Guest) -> Iterator[Finding]:
             tr("Check in the guest that each NIC is up and has its address: ip address"),
             facts={"interfaces": names},
         )
-
-
-def _is_confirmed(guest: Guest, nic: GuestNic, port: Endpoint) -> bool:
-    """Return whether the guest agent reports an address on a NIC, or that of its port on a bridge or a bond."""
-    for status in guest.vm.status.interfaces:
-        addresses = {*reported_addresses([status], 4), *reported_addresses([status], 6)}
-        if status.is_from_agent and addresses and (status == nic.status or addresses.intersection(port.ips)):
-            return True
-    return False
 
 
 def _failed_migration(guest: Guest) -> Iterator[Finding]:

@@ -120,6 +120,14 @@ def arguments_to_save(container: Container) -> list[str] | None:
     return [f"--{flag}={_UNREAD_VALUE if '$' in text else text}" for flag, text in values.items()]
 
 
+def tproxy_flag(container: Container) -> bool | None:
+    """Return ``--enable-tproxy`` of kube-ovn-cni, which is off by default; None if it is unknown."""
+    words = _command_line(container)
+    parts = (word.strip("\"'").partition("=") for word in words or ())
+    values = [text if equals else "true" for flag, equals, text in parts if flag == "--enable-tproxy"]
+    return None if words is None else _BOOLEANS.get(values[-1] if values else "false")
+
+
 def _command_line(container: Container) -> list[str] | None:
     """Return the words of a container's command; None if it is missing or a variable may add flags to it."""
     if container.command is None and container.args is None:

@@ -129,6 +129,19 @@ class Guest(Struct, frozen=True):
             if device not in assigned
         )
 
+    def has_confirmed_address(self, nic: GuestNic) -> bool:
+        """Return whether the guest agent reports an address on a NIC, or that of its port on a bridge or a bond."""
+        assigned = nic.port.ips if nic.port else ()
+        for status in self.vm.status.interfaces:
+            addresses = {*reported_addresses([status], 4), *reported_addresses([status], 6)}
+            if (
+                status.is_from_agent
+                and addresses
+                and (status == nic.status or addresses.intersection(assigned))
+            ):
+                return True
+        return False
+
     def nic_on(self, port: str) -> GuestNic | None:
         """Return the NIC behind a logical port; None if only the pod has that port."""
         return next((nic for nic in self.nics if nic.port and nic.port.lsp == port), None)

@@ -51,7 +51,8 @@ class Unavailable(ComponentProblem, frozen=True):
 
     def objects(self, model: Model) -> Iterable[ObjectKey]:
         pods = read_or([], component_pods, model.cluster, self.name)
-        return self.objects_of((pod.name, pod.node) for pod in pods if not pod.is_ready)
+        yield from self.objects_of((pod.name, pod.node) for pod in pods if not pod.is_ready)
+        yield self.kind, f"{self.namespace}/{self.name}"
 
 
 class PodDown(Unavailable, frozen=True):

@@ -11,16 +11,16 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import PodRef
-from ko_tui.backend.model.ages import is_within, last_edit
+from ko_tui.backend.model.ages import is_being_applied, is_within, last_edit
 from ko_tui.backend.model.facts.clock import seconds_since, unix_time
 from ko_tui.backend.model.facts.daemon_logs import LogLine
 from ko_tui.backend.model.facts.logged_errors import WRITE_CONFLICT, quoted
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Capability, LogProblem, ObjectKey, Problem, Subject
-from ko_tui.backend.network.difference import Difference
+from ko_tui.backend.network.difference import Difference, last_change
 from ko_tui.backend.network.messages.entries import LogEntry, count_repeats, log_entries
-from ko_tui.backend.network.messages.mentions import named_object
+from ko_tui.backend.network.messages.mentions import is_failed_sync, named_object
 from ko_tui.backend.network.nodes.daemons import NEED_FLOWS, NEEDS_FLOWS
 from ko_tui.ovn.explain.logs.messages import LogMessage, denial_in, is_passing, kube_ovn_message
 from ko_tui.texts.i18n import N_, abbreviate
@@ -28,6 +28,9 @@ from ko_tui.texts.i18n import N_, abbreviate
 RECENT_SECONDS = 600.0  # an error that was last logged before that is over
 QUIET_SECONDS = 90.0  # the same for a short burst; OVN limits most messages to one a minute
 LASTING_SECONDS = 120  # for which an error must repeat
+SYNC_SECONDS = (
+    10  # the same for a work queue; its first attempts often fail only because another object is late
+)
 MIN_REPEATS = 3  # occurrences of a log message before it is reported
 MAX_ERRORS = 10  # of one log
 MAX_RESOURCES = 3  # that a title names
@@ -145,6 +148,22 @@ class ObjectError(LogProblem, frozen=True):
         return named == (self.kind, self.path) and cause.severity is not Severity.INFO
 
 
+class FailedSync(ObjectError, frozen=True):
+    """A work queue fails again at each retry."""
+
+    severity = Severity.WARNING
+    title = N_("{daemon} keeps failing to apply {kind} {path}")
+    many = N_("{daemon} keeps failing to apply {count} objects of kind {kind}")
+
+    def follows_from(self, cause: Problem) -> bool:
+        return not isinstance(cause, Difference) and super().follows_from(cause)
+
+    def explains(self, other: Problem) -> bool:
+        return (
+            isinstance(other, Difference) and other.is_central and other.owner.key == (self.kind, self.path)
+        )
+
+
 def logged_problems(
     model: Model, subject: Subject, daemon: str, pod: PodRef, lines: Sequence[LogLine]
 ) -> list[Problem]:
@@ -159,7 +178,8 @@ def logged_problems(
         item = named_object(model, entry.text, subject.node or None)
         named = (item.kind, item.key) if item else None
         message = None if subject.node else _known_message(entry)
-        is_current = _is_lasting(entry) or (item and message and not is_passing(message.key))
+        is_failing = _keeps_failing(model, entry, item)
+        is_current = is_failing or _is_lasting(entry) or (item and message and not is_passing(message.key))
         if is_current and (denial := denial_in(entry.text)):
             problems[denial] = RequestDenied(subject, daemon, *denial, entry.last[11:19])
         elif not is_current or (item and has_recovered(model, item, entry.last)):
@@ -167,6 +187,8 @@ def logged_problems(
         elif message:
             known = KnownError(subject, daemon, message.key, line, message.cause, message.next_step, named)
             problems[named or message.key] = known
+        elif named and is_failing:
+            problems[named] = FailedSync(subject, daemon, *named, line)
         else:
             named = named or (subject.object if subject.node else (Pod.kind, f"{pod.namespace}/{pod.name}"))
             problems.setdefault(named, ObjectError(subject, daemon, *named, line))
@@ -181,7 +203,7 @@ def _current_errors(cluster: Cluster, lines: Sequence[LogLine]) -> list[LogEntry
         entry
         for entry in count_repeats(parts)
         if continues(cluster, entry.last, entry.span) and not _is_harmless(entry)
-        if _is_lasting(entry) or _known_message(entry)
+        if _is_lasting(entry) or _known_message(entry) or _is_retried(cluster, entry)
     ]
     return sorted(current, key=lambda entry: (not _is_lasting(entry), -len(entry.text)))[:MAX_ERRORS]
 
@@ -194,6 +216,19 @@ def _known_message(entry: LogEntry) -> LogMessage | None:
 
 def _is_lasting(entry: LogEntry) -> bool:
     return entry.count >= MIN_REPEATS and entry.span >= LASTING_SECONDS
+
+
+def _is_retried(cluster: Cluster, entry: LogEntry) -> bool:
+    """Return whether a work queue still repeats an error. Its delay doubles, so a longer silence means success."""
+    is_repeated = entry.count >= MIN_REPEATS and entry.span >= SYNC_SECONDS and is_failed_sync(entry.text)
+    return is_repeated and seconds_since(cluster, f"{entry.last[:19]}Z") < 2 * entry.span
+
+
+def _keeps_failing(model: Model, entry: LogEntry, item: TypedObject | None) -> bool:
+    """A new object needs time. Pods that wait and objects that are being deleted have checks of their own."""
+    if item is None or isinstance(item, Pod) or item.is_terminating:
+        return False
+    return _is_retried(model.cluster, entry) and not is_being_applied(model, last_change(item))
 
 
 def has_recovered(model: Model, item: TypedObject, last: str) -> bool:

@@ -7,9 +7,11 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from ko_tui.backend.access.cluster.endpoints import logical_ports
 from ko_tui.backend.access.kinds.base import AddressHolder, TypedObject
+from ko_tui.backend.access.kinds.ips import IP
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.policies import NetworkPolicy
+from ko_tui.backend.access.kinds.registry import CLUSTER_POLICY_KINDS
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.facts.logged_errors import queue_name
@@ -25,7 +27,14 @@ _KIND_WORDS = (
 )
 _WORD = regex(r"\w[\w.:-]*(?:/[a-z][\w.-]*)?(?<![.:])")
 _QUEUE_KEY = regex(r"""error syncing (?:\S+ ([\w ]+) )?["']([^"']+)["']""")
-_NAMED_KINDS: Sequence[type[TypedObject]] = (Pod, Service, NetworkPolicy, *CHECKED_KINDS.values(), Node)
+_NAMED_KINDS: Sequence[type[TypedObject]] = (
+    Pod,
+    Service,
+    NetworkPolicy,
+    *CHECKED_KINDS.values(),
+    Node,
+    *CLUSTER_POLICY_KINDS.values(),
+)
 
 
 def mention_pattern(item: TypedObject, *, by_address: bool = True) -> re.Pattern[str]:
@@ -44,6 +53,11 @@ def _name_pattern(name: str) -> str:
     if name.isalpha():
         return rf"""(?:["'=]|{_KIND_WORDS}:? ){name}"""
     return rf"(?<![\w.-]){re.escape(name)}" + (r"(?!:[\da-f])" if ":" in name else "")
+
+
+def is_failed_sync(text: str) -> bool:
+    """Return whether an error is that of a work queue, which has failed to apply an object and will retry."""
+    return _QUEUE_KEY.search(text) is not None
 
 
 def is_about_namesake(item: TypedObject, text: str) -> bool:
@@ -74,6 +88,8 @@ def _other_names(item: TypedObject) -> Iterable[str]:
 def named_object(model: Model, text: str, node: str | None = None) -> TypedObject | None:
     """Return the existing object that an error is about, or None. On a ``node``, an address names its pod."""
     queue = _QUEUE_KEY.search(text)
+    if queue and queue[1] == "ip":  # there are too many IP objects to search them for other errors
+        return read_or(None, model.object, IP, queue[2])
     words = [queue[2]] if queue else list(dict.fromkeys(_WORD.findall(text)))
     candidates = [item for word in words for item in _objects_called(model, word, node)]
     return next(

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
 from functools import partial
+from typing import Self
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import CNI, OVS_LABELS, ComponentNotFoundError, running_pod
@@ -16,12 +17,12 @@ from ko_tui.backend.access.source import (
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.facts.cni_log import cni_messages
-from ko_tui.backend.model.facts.daemon_logs import LogLine, read_daemon_logs, read_log_file
-from ko_tui.backend.model.facts.nodes import bridge, controller_status
+from ko_tui.backend.model.facts.daemon_logs import LogLine, read_daemon_logs, read_log, read_log_file
+from ko_tui.backend.model.facts.nodes import all_node_names, bridge, controller_status, unready_nodes
 from ko_tui.backend.model.facts.northd import northd_options
 from ko_tui.backend.model.facts.rejected_flows import releases
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import Cost, ObjectKey, Problem
 from ko_tui.backend.model.shared_facts import log_fact
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import read_or
@@ -35,6 +36,7 @@ from ko_tui.backend.network.messages.errors import (
 )
 from ko_tui.backend.network.nodes.daemons import NEED_FLOWS
 from ko_tui.backend.network.nodes.subject import NodePart
+from ko_tui.backend.network.objects.subject import CHECKED_KINDS
 from ko_tui.errors import PolicyRefusal
 from ko_tui.ovn.explain.logs.context import without_recovered
 from ko_tui.ovn.explain.logs.messages import (
@@ -50,6 +52,8 @@ from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import utc_time
 from ko_tui.util.regex import regex
 
+MAX_CNI_LOGS = 10  # that are read for a question about an object
+CNI_LOG_SECONDS = 3.0
 MIN_SPAN_SECONDS = 1.5  # lines that are closer are one event
 # Other checks read these states from the node, so they also see them end. The message is only their evidence.
 _READ_DIRECTLY = (
@@ -70,6 +74,40 @@ class NodeLogs(NodePart, frozen=True):
 
     def slow_reads(self, model: Model) -> Iterable[SlowRead]:
         return [SlowRead(partial(_logged, model, self.node), self.node)] if model.may_query(self.node) else ()
+
+
+class CniLog(NodePart, frozen=True):
+    """The log of kube-ovn-cni on a node, for a question about an object that each node applies."""
+
+    cost = Cost.WHOLE_KIND
+    object_kinds = (*CHECKED_KINDS, "Service")
+
+    @classmethod
+    def all(cls, model: Model) -> Iterable[Self]:
+        return ()  # NodeLogs has the same problems
+
+    @classmethod
+    def of_objects(cls, model: Model, keys: Collection[ObjectKey], cost: Cost) -> Iterable[Self]:
+        nodes = [node for node in all_node_names(model) if node not in unready_nodes(model)]
+        return map(cls.named, nodes[:MAX_CNI_LOGS] if model.cluster.options.log_seconds else ())
+
+    def slow_reads(self, model: Model) -> Iterable[SlowRead]:
+        return [SlowRead(partial(read_or, (), _cni_errors, model, self.node))]
+
+
+@log_fact
+def _cni_errors(cluster: Cluster, node: str) -> list[LogLine]:
+    lines = read_log(cluster, cluster.cni(node), CNI, timeout=CNI_LOG_SECONDS)
+    return [line for line in lines if not line.text.startswith("I")]
+
+
+@CniLog.check
+def check_cni_log(model: Model, log: CniLog) -> Sequence[Problem]:
+    """Check what kube-ovn-cni logs about objects. This runs no command on the node. Logs are optional."""
+    errors = read_or((), _cni_errors, model, log.node)
+    subject = NodeLogs.named(log.node)
+    problems = logged_problems(model, subject, CNI, model.cluster.cni(log.node), errors) if errors else ()
+    return [problem for problem in problems if subject.object not in problem.objects(model)]
 
 
 def _recent_lines(cluster: Cluster, node: str) -> list[LogLine]:

@@ -13,7 +13,7 @@ from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.ovn_nat import OvnEip
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.kinds.services import RouterLBRule
-from ko_tui.backend.access.kinds.subnets import ProviderNetwork, Subnet
+from ko_tui.backend.access.kinds.subnets import INVALID_VLAN, VLAN_IDS, ProviderNetwork, Subnet, Vlan
 from ko_tui.backend.model.ages import is_being_applied
 from ko_tui.backend.model.facts.controller_flags import disabling_flag
 from ko_tui.backend.model.links import ObjectLink, broken_link, links_of
@@ -77,7 +77,7 @@ class Unready(ObjectProblem, frozen=True):
 
 
 class NetworkUnready(Unready, frozen=True):
-    """A ProviderNetwork. It is a problem of the pods on its ``failed_nodes`` alone."""
+    """A ProviderNetwork or Vlan. With ``failed_nodes``, it is a problem of the pods on these alone."""
 
     stops = Capability.UPLINK
     failed_nodes: tuple[str, ...] = ()
@@ -124,6 +124,8 @@ def check_ready(model: Model, subject: ObjectSubject, item: TypedObject) -> Iter
         problem = NatUnready(
             subject, reason, fix, serves=item.internal_side if isinstance(item, NatRuleObject) else ""
         )
+    elif isinstance(item, Vlan) and item.spec.id not in VLAN_IDS:
+        problem = NetworkUnready(subject, reason, tr(INVALID_VLAN))
     else:
         command = kubectl_command("describe", item.kind, item.key)
         problem = Unready(subject, reason, tr("Its events may show more: {command}", command=command))

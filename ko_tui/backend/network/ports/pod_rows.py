@@ -26,6 +26,7 @@ from ko_tui.backend.network.ports.row_differences import (
     NoGatewayGroup,
     NoPort,
     NoPortSecurity,
+    NoServiceGroup,
     NotInGatewayGroup,
     NotInNodeGroup,
     PortDifference,
@@ -180,7 +181,7 @@ class _PodPort:
             lacks_gateway = subnet.in_gateway_group and gateway not in groups and self._lacks_gateway(gateway)
             lacks_node = subnet.in_node_group and node_group not in groups and self._lacks_node(node_group)
             yield from self._missing_members(
-                gateway if lacks_gateway else "", node_group if lacks_node else ""
+                subnet, gateway if lacks_gateway else "", node_group if lacks_node else ""
             )
 
     def _lacks_gateway(self, group: str) -> bool:
@@ -196,13 +197,12 @@ class _PodPort:
         group = self._model.named(GROUPS, name, ("ports",))
         return None if group is None else self._uuid in group["ports"]
 
-    def _missing_members(self, gateway: str, node_group: str) -> Iterator[Difference]:
+    def _missing_members(self, settings: SubnetPorts, gateway: str, node_group: str) -> Iterator[Difference]:
         """Yield the differences for the groups that lack the port; "" stands for one that does not."""
         if gateway and not self._model.uuid_of(GROUPS, gateway):
             subnet = ObjectRef("Subnet", self._nic.switch)
-            yield self._difference(
-                NoGatewayGroup, "missing", belongs_to=subnet, table=GROUPS, row=gateway, uuid=""
-            )
+            problem = NoGatewayGroup if settings.in_node_group else NoServiceGroup
+            yield self._difference(problem, "missing", belongs_to=subnet, table=GROUPS, row=gateway, uuid="")
         elif gateway and node_group:
             yield from (
                 self._membership(NotInGatewayGroup, "missing", group) for group in (gateway, node_group)

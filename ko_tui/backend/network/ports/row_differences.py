@@ -143,6 +143,21 @@ class NoGatewayGroup(PortDifference, frozen=True):
     impact = N_("Affected pods cannot reach addresses outside the cluster.")
 
 
+class NoServiceGroup(NoGatewayGroup, frozen=True):
+    """With u2oInterconnection and no load balancers, the group only leads to kube-proxy.
+
+    kube-ovn-controller 1.16.2 deletes it at its start (pkg/controller/gc.go), and writes it when the spec changes.
+    """
+
+    title = N_("Subnet {name} lacks the port group that sends the Service traffic of {pods} to their node")
+    many = N_("{count} subnets lack the port group that sends the Service traffic of {pods} to their node")
+    impact = N_("Their connections to cluster IPs go to the physical gateway.")
+    advice = N_(
+        "kube-ovn-controller can delete it when it starts, and writes it when the spec of the subnet changes: kubectl "
+        "edit subnet {subnet}"
+    )
+
+
 class NotInNodeGroup(PortDifference, frozen=True):
     key = "drift.node_member"
     title = N_("{kind} {name} is not in the port group of its node")

@@ -15,12 +15,14 @@ from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Namespace, Pod
 from ko_tui.backend.access.kinds.registry import CLUSTER_POLICY_KINDS
 from ko_tui.backend.access.kinds.services import Service
-from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.kinds.subnets import Subnet, Vlan
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.facts.manifests import applied_manifest
 from ko_tui.backend.model.facts.pods import pod_links, uses_host_kernel
+from ko_tui.backend.model.facts.ports import binding
 from ko_tui.backend.model.facts.routes import Link
 from ko_tui.backend.model.facts.stack import Stack
+from ko_tui.backend.model.links import referrers
 from ko_tui.backend.model.unread import SkippedError, UnreadError, read_if_available, read_or
 from ko_tui.backend.network.gateways.pods import running_gateway_pods
 from ko_tui.backend.network.gateways.routes import DeadRoute, LogicalRouter
@@ -273,8 +275,23 @@ def _bound_namespaces(field: SetField) -> Found | None:
     return combined(results)
 
 
+def _localnet_ports(field: SetField) -> Found | None:
+    """Compare the network or the tag of a Vlan with the localnet port of each of its subnets."""
+    subnets = sorted(referrers(field.model, Subnet, Vlan.kind, field.item.name))
+    ports = filter(None, (binding(field.model, f"localnet.{name}") for name in subnets))
+    values = ((port.name, port.tag if field.key == "id" else port.network) for port in ports)
+    return combined(
+        [
+            Found.read(value == field.value, tr("{name} has {value}", name=name, value=value))
+            for name, value in values
+        ]
+    )
+
+
 READERS: Mapping[tuple[str, str], Reader] = {
     **KERNEL_READERS,
+    ("Vlan", "id"): _localnet_ports,
+    ("Vlan", "provider"): _localnet_ports,
     ("Pod", "/eip"): _row_for_pod("NAT", "logical_ip", "external_ip", "dnat_and_snat"),
     ("Pod", "/ip_address"): _in_interface,
     ("Pod", "/ip_pool"): _in_pool,

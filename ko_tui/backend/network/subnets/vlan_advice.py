@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ko_tui.backend.access.kinds.subnets import INVALID_VLAN, VLAN_IDS
 from ko_tui.backend.network.difference import nbctl_command
 from ko_tui.texts.i18n import tr
 
@@ -12,6 +13,8 @@ def vlan_advice(port: str, vlan: int) -> str:
     ovn-northd copies ``tag_request`` over ``tag``. A tag without a request stays before 26.03.2, and is erased since.
     Kube-OVN 1.16 writes only ``tag``, so the request also overrides its later changes.
     """
+    if vlan not in VLAN_IDS:
+        return tr(INVALID_VLAN)
     value = vlan or "[]"
     command = nbctl_command("set", "Logical_Switch_Port", port, f"tag={value}", f"tag_request={value}")
     if not vlan:

@@ -11,8 +11,11 @@ from msgspec.structs import replace
 
 from ko_tui.backend.model.facts.nftables import KUBE_PROXY
 from ko_tui.backend.model.facts.stack import KUBE_OVN, Stack
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.packet_findings import info_note
 from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, noting
+from ko_tui.backend.paths.hops import Hop
 from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.linux.hooks import Hook, pass_hook
 from ko_tui.ovn.linux.listings import matching_xfrm_policies
@@ -20,9 +23,12 @@ from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.linux.rules import DROPS, UNKNOWN, BaseChain, Context, Rule
 from ko_tui.ovn.linux.traversal import Traversal, Way
 from ko_tui.ovn.packet import solicited_node, split_port
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_, tr
+from ko_tui.util.regex import regex
 
 _USUAL_CHAINS = ("KUBE-", "OVN-", "CNI-")
+_PROXY_CHAINS = ("KUBE-SVC-", "KUBE-SERVICES", "service")
+_OTHER_SOURCES = regex(r"(?:! -s|saddr !=) ([\da-f.:]+/\d+)")
 _OTHER_XFRM_SELECTORS = ("mark", "dev", "if_id", "type")
 _PROXY_DROPS = {
     "KUBE-EXTERNAL-SERVICES": faults.NO_LOCAL_ENDPOINT,
@@ -46,6 +52,7 @@ class Firewall:
         self.record = record
         self.notrack_rules: list[Rule] = []  # that have matched
         self.translations: list[Rule] = []  # that were applied
+        self._masquerade: Rule | None = None  # that has asked for SNAT
         self._has_nat = has_nat
         self._context = Context(stack)
         self._handshake: list[_Passage] = []
@@ -169,7 +176,18 @@ class Firewall:
         if unknown:
             raise faults.FIREWALL_UNKNOWN.at(self.place, rule=unknown[0])
 
+    def _describe_snat(self, source: str, rule: Rule) -> Finding:
+        """Return which rule translates a source. That of kube-proxy for foreign sources has its cluster CIDR."""
+        values = {"place": self.place, "source": source, "rule": rule.text}
+        if rule.chain.startswith(_PROXY_CHAINS) and (excepted := _OTHER_SOURCES.search(rule.text)):
+            text = N_("kube-proxy in {place} masquerades {source}, which is outside its clusterCIDR {cidr}.")
+            return info_note("path.setting", tr(text, cidr=excepted[1], **values))
+        return info_note(
+            "path.setting", tr("{place} replaces the source {source} because of this rule: {rule}", **values)
+        )
+
     def _note_translation(self, way: Way) -> None:
+        self._masquerade = self._masquerade or way.masquerade
         if way.translation is None or (rule := way.translation.rule) is None:
             return
         before = way.translation.packet
@@ -185,7 +203,9 @@ class Firewall:
                 "A rule in {place} translates it: {rule}", place=self.place, rule=rule.text
             )
         if after.source != before.source:
-            self.record.add(Part.NAT, self.place, f"SNAT {before.source} → {after.source}", Effect.REWRITES)
+            causes = (self._describe_snat(before.source, self._masquerade or rule),) if is_usual else ()
+            text = f"SNAT {before.source} → {after.source}"
+            self.record.current.append(Hop(Part.NAT, self.place, text, Effect.REWRITES, causes=causes))
         if after.target != before.target:
             if not is_usual and self.stack.is_local(after.destination):
                 self.record.add(Part.PROXY, self.place, tr("redirected to a local proxy"), Effect.NOT_READ)

@@ -19,6 +19,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.packet_findings import info_note
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.vms.guest import read_guest
 from ko_tui.backend.network.subnets.refusals.subject import find_named
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.diagnosis.deciding_route import rerouting_policy, route_name
@@ -38,6 +39,10 @@ from ko_tui.util.regex import regex
 _TRANSLATION = regex(r"ct_[sd]nat(?:_in_czone)?\(([^,)]+)")
 _SUBNET_GATEWAY = 29000  # the priority of the policy that sends a Subnet's packets to a node
 _NETWORK_STATUS = "k8s.v1.cni.cncf.io/network-status"
+_OWN_MAC = N_(
+    "{device} of {pod} is a {type} on {parent} ({key}), so it has a MAC address of its own and cannot reach its "
+    "node. If the node is a VM, its NIC must accept other MAC addresses."
+)
 
 
 def path_settings(model: Model, connection: Connection) -> list[Finding]:
@@ -48,7 +53,14 @@ def path_settings(model: Model, connection: Connection) -> list[Finding]:
     texts = [
         *(_target_port(leg) for leg in legs if connection.outcome is Outcome.BLOCKED),
         *(read_or("", _unused_range, model, leg.traced) for leg in legs),
-        *(read_or("", _attachment, model, hop) for hop in path.request if hop.part is Part.ROUTE),
+        read_or("", _assumed_source, model, connection),
+        *(
+            cause.title
+            for hop in path.request
+            if hop.part is Part.NAT and not connection.works
+            for cause in hop.causes
+        ),
+        *(read_or("", _attachment, model, hop, path.end) for hop in path.request if hop.part is Part.ROUTE),
         *rules,
         *(read_or("", _exit, model, leg) for leg in legs if not path.end.is_loss),
     ]
@@ -109,6 +121,22 @@ def _unused_range(model: Model, trace: TracedPacket) -> str:
     return tr(text, name=subnet.name, cidr=subnet.spec.cidr_block) if subnet and not subnet.spec.vlan else ""
 
 
+def _assumed_source(model: Model, connection: Connection) -> str:
+    """Return a sentence if the source is a guest whose address no guest agent confirms."""
+    source = connection.plan.client
+    guest = read_guest(model, source) if connection.works else None
+    nic = guest.nic_on(source.lsp) if guest else None
+    if guest is None or nic is None or guest.has_confirmed_address(nic):
+        return ""
+    text = tr(
+        "This holds only if the guest uses its assigned address {address}.",
+        address=connection.plan.packet.ip_src,
+    )
+    return (
+        join(" ", (text, tr("Its cloud-init network data was not read."))) if guest.devices is None else text
+    )
+
+
 def _target_port(leg: Leg) -> str:
     packet = leg.plan.packet
     port = leg.traced.last_packet.get(f"{packet.protocol}.dst", "")
@@ -150,7 +178,7 @@ def _uplink(model: Model, network: str, node: str) -> str:
     return tr("{interface} of {node}", interface=interface, node=node)
 
 
-def _attachment(model: Model, hop: Hop) -> str:
+def _attachment(model: Model, hop: Hop, end: Hop) -> str:
     """Return the type of a pod's interface that leads past OVN, from the status that Multus writes."""
     device = hop.text.removeprefix("dev ").partition(" ")[0]
     pod = model.object(Pod, hop.place) if "/" in hop.place and not hop.place.startswith("node/") else None
@@ -164,6 +192,8 @@ def _attachment(model: Model, hop: Hop) -> str:
                 text = N_(
                     "{device} of {pod} is a {type} on {parent}, so it cannot reach its own node ({key})."
                 )
+                if plugin.type == "macvlan" and (end.part, end.place) == (Part.NEIGHBOUR, hop.place):
+                    text = _OWN_MAC
                 key = f"{item.kind} {item.key}"
                 return tr(text, device=device, pod=hop.place, type=plugin.type, parent=plugin.master, key=key)
     return ""

@@ -17,6 +17,7 @@ from ko_tui.backend.access.kinds.vpcs import Vpc, VpcEgressGateway
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import read_if_available
+from ko_tui.backend.network.objects.addresses import former_owner
 from ko_tui.ovn.addresses import in_networks, split_addresses
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.texts.i18n import join, tr
@@ -27,6 +28,9 @@ def with_intended_owner(model: Model, loss: Finding, router: str, hop: str) -> F
     subnets = (item for item in model.objects(Subnet) if item.vpc == router)
     subnet = next((item for item in subnets if in_networks(hop, item.spec.cidr_block)), None)
     owner = next(_owners(model, subnet, hop), None) if subnet else None
+    if owner is None and subnet and (former := former_owner(model, subnet.name, hop)):
+        advice = tr("Correct the next hop, or give that pod a fixed address.")
+        return replace(loss, title=join(" ", (loss.title, tr("{text}.", text=former))), next_step=advice)
     if owner is None:
         return replace(loss, title=join(" ", (loss.title, *_other_hops(model, router, hop))))
     text = tr("That address belongs to {kind} {name}.", kind=owner.kind, name=owner.key)

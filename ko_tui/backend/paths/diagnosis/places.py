@@ -110,6 +110,7 @@ BEFORE_TABLES = (
         Part.ROUTER,
         [
             route_rules.no_router,
+            route_rules.next_hop_is_gone,
             route_rules.returns_to_router,
             kernel_rules.needs_other_nic,
             endpoint_rules.other_vpc,

@@ -23,7 +23,11 @@ from ko_tui.backend.paths.diagnosis.endpoint_rules import (
 )
 from ko_tui.backend.paths.diagnosis.exit_rules import is_up_to_nat_outgoing, leaves_ovn
 from ko_tui.backend.paths.diagnosis.kernel_rules import may_leave_by_other_nic
-from ko_tui.backend.paths.diagnosis.second_address import SECOND_ADDRESS, may_be_second_address
+from ko_tui.backend.paths.diagnosis.second_address import (
+    SECOND_ADDRESS,
+    describe_port_security,
+    may_be_second_address,
+)
 from ko_tui.backend.paths.diagnosis.subject_rules import end_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.backend.paths.diagnosis.unused_rows import invalid_reroute, unused_policy, unused_route
@@ -82,9 +86,7 @@ def next_hop_without_port(trace: TracedPacket, model: Model) -> Finding | None:
     port = known_bindings(model).dead_end_port(trace.last_stage.block.inport, hop)
     if not port:
         return None
-    title = tr("No port has {target}, the next hop behind router port {port}.", target=hop, port=port)
-    advice = text_for("next.unowned_address", target=hop)
-    loss = verdict_finding("unowned_address", Effect.STOPS, title, advice)
+    loss = _unowned_hop(hop, port)
     if hop == trace.last_hop:  # otherwise it is the destination itself
         from ko_tui.backend.paths.diagnosis.intended_hops import with_intended_owner
 
@@ -99,8 +101,39 @@ def next_hop_without_port(trace: TracedPacket, model: Model) -> Finding | None:
             is_from_nat or may_be_second_address(model.cluster, trace.destination, hop)
         )
     if may_exist:
-        return replace(loss, verdict=Effect.MAY_STOP, title=join(" ", (loss.title, tr(SECOND_ADDRESS))))
+        secured = read_or(
+            "", describe_port_security, model.cluster, known_bindings(model).ports[port].peer, hop
+        )
+        title = join(" ", filter(None, (loss.title, tr(SECOND_ADDRESS), secured)))
+        return replace(loss, verdict=Effect.MAY_STOP, title=title)
     return loss
+
+
+def next_hop_is_gone(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a next hop that no port has, although its router still has a MAC address for it."""
+    route = trace.last_route
+    end = trace.last_stage
+    if (
+        route is None
+        or end is None
+        or end.stage.name != "ls_in_l2_unknown"
+        or trace.flows.effect is not Effect.STOPS
+    ):
+        return None
+    if known_bindings(model).owners(f"{end.datapath}-{route.datapath}", trace.last_hop):
+        return None
+    from ko_tui.backend.paths.diagnosis.intended_hops import with_intended_owner
+
+    port = f"{route.datapath}-{end.datapath}"
+    loss = _unowned_hop(trace.last_hop, port)
+    return read_or(loss, with_intended_owner, model, loss, route.datapath, trace.last_hop)
+
+
+def _unowned_hop(hop: str, port: str) -> Finding:
+    title = tr("No port has {target}, the next hop behind router port {port}.", target=hop, port=port)
+    return verdict_finding(
+        "unowned_address", Effect.STOPS, title, text_for("next.unowned_address", target=hop)
+    )
 
 
 def _has_pods(model: Model, router_port: str) -> bool:

@@ -34,7 +34,11 @@ from ko_tui.backend.model.names.lookup import owner_of_address
 from ko_tui.backend.model.shared_facts import question_fact
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.node_rules import check_physical_network
-from ko_tui.backend.paths.diagnosis.second_address import SECOND_ADDRESS, may_be_second_address
+from ko_tui.backend.paths.diagnosis.second_address import (
+    SECOND_ADDRESS,
+    describe_port_security,
+    may_be_second_address,
+)
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.addresses import EXAMPLE_ADDRESS, in_family, in_networks, parse_networks, split_list
@@ -193,12 +197,16 @@ def _neighbour_mac(cluster: Cluster, source: Endpoint, destination: Endpoint, ad
             tr("Use --probe to test it with real packets."),
         )
     error = _unowned_address(cluster, source, destination, address)
-    if is_resolved is None and may_be_second_address(cluster, destination, address):
-        advice = error.next_step
-        if cluster.live:
-            advice = join(" ", (tr("Use --probe to test it with real packets."), advice))
-        raise UnlistedAddressError(join(" ", (error.what, tr(SECOND_ADDRESS))), advice)
-    raise error
+    if not may_be_second_address(cluster, destination, address):
+        raise error
+    secured = read_or("", describe_port_security, cluster, source.lsp, address)
+    if is_resolved is not None:
+        raise type(error)(join(" ", filter(None, (error.what, secured))), error.next_step)
+    probe = tr("Use --probe to test it with real packets.") if cluster.live else ""
+    raise UnlistedAddressError(
+        join(" ", filter(None, (error.what, tr(SECOND_ADDRESS), secured))),
+        join(" ", filter(None, (probe, error.next_step))),
+    )
 
 
 def _unowned_address(
