@@ -42,12 +42,26 @@ class Metadata(msgspec.Struct, frozen=True, rename="camel"):
         return []
 
 
-class ManagedFields(msgspec.Struct, frozen=True):
+class _OwnedSpec(msgspec.Struct, frozen=True):
+    """The fields of a spec that a manager owns. They are not decoded."""
+
+
+class _OwnedFields(msgspec.Struct, frozen=True, omit_defaults=True):
+    spec: _OwnedSpec | None = msgspec.field(default=None, name="f:spec")
+
+
+class ManagedFields(msgspec.Struct, frozen=True, omit_defaults=True):
     """An entry of ``metadata.managedFields``: ``manager`` last wrote the object at ``time``."""
 
     manager: str = ""
     time: str = ""
     subresource: str = ""
+    owned: _OwnedFields | None = msgspec.field(default=None, name="fieldsV1")
+
+    @property
+    def may_own_spec(self) -> bool:
+        """False if the manager has written only labels, annotations or other metadata."""
+        return self.owned is None or self.owned.spec is not None
 
 
 class HasMetadata:

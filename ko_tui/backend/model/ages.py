@@ -8,6 +8,8 @@ from ko_tui.backend.model.facts.clock import STARTUP_SECONDS, seconds_since, uni
 from ko_tui.backend.model.model import Model
 from ko_tui.texts.i18n import format_duration, tr
 
+_SYSTEM_MANAGERS = ("kube-controller-manager", "kubelet")
+
 
 def is_within(model: Model, timestamp: str, seconds: float = STARTUP_SECONDS) -> bool:
     """Return whether an RFC 3339 timestamp is less than ``seconds`` old. An older one stays so, and needs no fact."""
@@ -28,21 +30,26 @@ def is_established(model: Model, item: HasMetadata) -> bool:
     return not item.is_terminating and not is_within(model, item.metadata.creation_timestamp)
 
 
-def last_writes(item: KubeObject) -> list[tuple[float, str]]:
+def last_writes(item: KubeObject, *, of_spec: bool = False) -> list[tuple[float, str]]:
     """Return when each field manager last wrote an object, with its name. Status and Kube-OVN are left out."""
     return [
         (unix_time(entry.time), entry.manager)
         for entry in item.metadata.managed_fields
         if entry.time and not entry.subresource and not entry.manager.startswith("kube-ovn")
+        if entry.may_own_spec or not of_spec
     ]
 
 
-def last_edit(item: TypedObject) -> tuple[float, str]:
-    """Return the Unix time at which an object was last created, edited or deleted, and which of these it was."""
+def last_edit(item: TypedObject, *, of_spec: bool = False) -> tuple[float, str]:
+    """Return the Unix time at which an object was last created, edited or deleted, and which of these it was.
+
+    With ``of_spec``, an edit of its metadata does not count. One by Kubernetes itself never does.
+    """
+    writes = [write for write in last_writes(item.raw, of_spec=of_spec) if write[1] not in _SYSTEM_MANAGERS]
     changes = [
         (unix_time(item.metadata.creation_timestamp), tr("created")),
         (unix_time(item.metadata.deletion_timestamp or ""), tr("deletion requested")),
-        *((time, tr("edited by {name}", name=manager)) for time, manager in last_writes(item.raw)),
+        *((time, tr("edited by {name}", name=manager)) for time, manager in writes),
     ]
     return max(changes, key=lambda change: change[0])
 

@@ -43,7 +43,8 @@ def _causes_of(
         for cause in by_object.get(key, ()):
             if key in SHARED_COMPONENTS and key not in own and cause.stops & problem.requires & _OF_ONE_POD:
                 continue  # all objects depend on the component, but not on one of its pods
-            if problem.follows_from(cause) or (key in near and cause.explains(problem)):
+            follows = problem.follows_from(cause) and not problem.rules_out(model, cause)
+            if follows or (key in near and cause.explains(problem)):
                 yield cause
 
 

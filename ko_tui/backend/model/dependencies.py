@@ -42,17 +42,26 @@ def dependencies(model: Model, keys: Iterable[ObjectKey]) -> list[ObjectKey]:
     """Return some objects and all that they depend on, the nearest first.
 
     A node counts only as a direct dependency: a pod does not stop with one gateway node of its Subnet. If the Subnet
-    does, it has a problem of its own.
+    does, it has a problem of its own. The same holds for a peered Vpc, and for the Vpc of an external Subnet.
     """
-    own = list(keys)
-    ordered = list(
-        dict.fromkeys((*own, *(other for key in own for other in direct_dependencies(model, key))))
-    )
+    own = dict.fromkeys(keys)
+    ordered = list(own)
+    external: set[ObjectKey] = set()
     for key in ordered:  # which grows meanwhile
-        ordered += (
-            other for other in direct_dependencies(model, key) if other[0] != "Node" and other not in ordered
-        )
+        skipped = ("Node", "Vpc") if key[0] == "Vpc" or key in external else ("Node",)
+        new = [
+            other
+            for other in direct_dependencies(model, key)
+            if other not in ordered and (key in own or other[0] not in skipped)
+        ]
+        external |= _external_networks(model, key).intersection(new)
+        ordered += new
     return ordered
+
+
+def _external_networks(model: Model, key: ObjectKey) -> set[ObjectKey]:
+    links = links_of(item) if (item := object_of(model, key)) else ()
+    return {(link.kind, link.name) for link in links if link.reference.is_external}
 
 
 def direct_dependencies(model: Model, key: ObjectKey, max_pods: int | None = MAX_PODS) -> list[ObjectKey]:

@@ -41,7 +41,7 @@ def cluster_findings(
     for key, group in groups.items():
         if root := merged.get((key[1], None)):
             merged[key] = caused_by(_merged(group, namespace, root.evidence), root)
-            if all(causes[problem].resolves(problem) for problem in group):
+            if all(causes[each].resolves(each) and not each.outlasts_cause for each in group):
                 merged[key] = replace(merged[key], next_step="")
     return list(merged.values())
 

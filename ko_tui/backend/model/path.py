@@ -44,6 +44,9 @@ class Routing(Struct, frozen=True, kw_only=True):
     is_lost: bool
     leaves: bool  # to a node or a physical network
     misses_balancer: bool
+    ends_at_port: bool  # the port of a pod loses it
+    is_internal: bool  # neither end is an address outside the cluster
+    needs_other_network: bool = False  # its destination is in another VPC, or a route for it is not usable
 
     def rank(self, router: str, table: str) -> int:
         """Return the priority of the policy, or the prefix length of the route, that the packet took; -1 for none."""

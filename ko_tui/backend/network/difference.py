@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Hashable, Iterable, Mapping, Sequence
+from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import ClassVar, Literal, Self
 
@@ -20,8 +20,10 @@ from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import NORTHBOUND, Model
 from ko_tui.backend.model.problem import Capability, Problem
 from ko_tui.backend.model.row_subjects import ObjectRows, TableRow
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.services.backends import TRIGGERED_AT
 from ko_tui.errors import KoError
+from ko_tui.ovn.explain.changes.deltas import NBCTL
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import NULL
 from ko_tui.ovn.ovsdb.history import History
@@ -52,7 +54,8 @@ class Difference(Problem, frozen=True, kw_only=True):
     fix: str = ""  # for the advice: a sentence
     command: str = ""
 
-    is_central = True
+    is_central: ClassVar[bool] = True
+    """Whether kube-ovn-controller is meant to correct it."""
     delay = 10.0
     impacts: ClassVar[Mapping[str, str]] = {}
     evidence = "{seen}"
@@ -136,6 +139,10 @@ class Difference(Problem, frozen=True, kw_only=True):
     def requires(self) -> Capability:
         return Capability.CONTROLLER | Capability.DATABASES if self.is_central else Capability.NONE
 
+    def rules_out(self, model: Model, cause: Problem) -> bool:
+        """A controller that is down does not alter a row."""
+        return bool(self.uuid) and self.uuid in read_or((), _rows_written_by_hand, model)
+
     def input_age(self, model: Model) -> float:
         return cluster_now(model.cluster) - unix_time(self.changed_at)
 
@@ -195,6 +202,19 @@ def northbound_history(cluster: Cluster) -> History | None:
     with suppress(KoError):
         return read_database_log(cluster, "nb", limit=SMALL_MB).history
     return None
+
+
+@fact(NORTHBOUND)
+def _rows_written_by_hand(model: Model) -> Collection[str]:
+    """Return the UUIDs of the rows that ovn-nbctl has written since kube-ovn-controller last did."""
+    history = northbound_history(model.cluster)
+    writers = {
+        uuid: transaction.comment
+        for transaction in (history.transactions if history else ())
+        if not transaction.comment or transaction.comment.startswith(NBCTL)
+        for _, uuid, _ in transaction.rows()
+    }
+    return {uuid for uuid, comment in writers.items() if comment}
 
 
 @fact(NORTHBOUND)

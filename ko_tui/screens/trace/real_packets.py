@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.recorded import RecordedPackets
 from ko_tui.backend.commands.query import Probe, check_need
+from ko_tui.backend.commands.trace.recent_changes import with_changes
 from ko_tui.backend.paths.trace.recorded import packets_not_recorded, recorded_packets
 from ko_tui.errors import KoError
 from ko_tui.texts.i18n import tr
@@ -61,7 +62,10 @@ class RealPackets:
         def probe(session: Cluster, cancel: Cancel) -> Connection:
             from ko_tui.backend.commands.trace.probe import with_probe  # loads the parsers of a kernel
 
-            return with_probe(session, traced, cancel, lambda failed: screen.report_progress(cancel, failed))
+            probed = with_probe(
+                session, traced, cancel, lambda failed: screen.report_progress(cancel, failed)
+            )
+            return with_changes(session, probed)
 
         screen.run_task(TOPIC, probe, self._show, label=tr("probing"), on_progress=self._show, cleans_up=True)
 

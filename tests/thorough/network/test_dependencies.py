@@ -144,14 +144,11 @@ def test_a_subnet_that_is_being_deleted_names_what_it_waits_for(cluster: Changed
     assert neighbours >= {("Vpc", "ovn-cluster", False), ("Pod", "default/dhcp-pod", True)}
 
 
-@pytest.mark.parametrize(("seconds", "is_listed"), [(120, True), (7200, False)])
-def test_a_trace_has_the_vlan_and_its_recent_change(
-    cluster: ChangedCluster, seconds: float, is_listed: bool
-) -> None:
-    edit(cluster, "Vlan", "vlan100", seconds)
-    found = trace(cluster, "default/underlay 8.8.8.8 tcp 443")
-    assert f"VLAN 100 on eth1 of {NODE}" in found["path.setting"].title
-    assert ("path.changed" in found and "Vlan vlan100" in found["path.changed"].title) == is_listed
+def test_a_trace_has_the_vlan(cluster: ChangedCluster) -> None:
+    assert (
+        f"VLAN 100 on eth1 of {NODE}"
+        in trace(cluster, "default/underlay 8.8.8.8 tcp 443")["path.setting"].title
+    )
 
 
 @pytest.mark.parametrize("is_rolled_back", [False, True])

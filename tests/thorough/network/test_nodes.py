@@ -72,7 +72,7 @@ def test_conditions(
 @pytest.mark.parametrize(
     ("cause", "other", "follows"),
     [
-        (conditions.NotReady, daemons.SwitchSilent, True),
+        (conditions.NotReady, daemons.SwitchSilent, False),  # commands still run there
         (conditions.NotReady, rows.Disabled, False),
         (daemons.SwitchSilent, binding.Unbound, True),
         (daemons.SwitchSilent, rows.WrongMac, False),

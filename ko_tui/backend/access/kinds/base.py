@@ -71,6 +71,11 @@ class ReferenceField(NamedTuple):
     def is_annotation(self) -> bool:
         return "/" in self.field
 
+    @property
+    def is_external(self) -> bool:
+        """Whether its target is a network outside the object's VPC."""
+        return "external" in self.field.lower()
+
 
 NO_NEW_PODS = N_("New pods there may get no network.")
 NO_NAT = N_("External connections through it may fail.")

@@ -364,7 +364,8 @@ def _connection_steps(cluster: Cluster, nic: Endpoint) -> list[Finding]:
     result = check_subjects(model, [subject])
     for problem in result.by_subject.get(subject, ()):
         if isinstance(problem, _CUT_OFF):
-            return [_failed_step(model, nic, result.causes.get(problem, problem))]
+            cause = None if problem.outlasts_cause else result.causes.get(problem)
+            return [_failed_step(model, nic, cause or problem)]
     if result.crashes:
         return [*result.crashes]
     for problem in result.problems:

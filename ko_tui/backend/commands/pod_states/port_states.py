@@ -29,13 +29,13 @@ from ko_tui.backend.network.control_plane.startup import PodFails
 from ko_tui.backend.network.control_plane.summary import PLANE_SOURCES
 from ko_tui.backend.network.difference import differences_in
 from ko_tui.backend.network.endpoint_problems import EndpointProblems
-from ko_tui.backend.network.gateways.routes import LogicalRouter
 from ko_tui.backend.network.messages.errors import ObjectError
 from ko_tui.backend.network.nodes.foreign_flows import ForeignDrop
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.launchers import Launcher
 from ko_tui.backend.network.ports.rows import Missing
 from ko_tui.backend.network.ports.subject import Port
+from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import english, tr
 
 NetworkStates = dict[str, Finding]
@@ -58,13 +58,28 @@ class EndpointChecks(Struct, frozen=True, dict=True):
         return EndpointProblems(self.result)
 
     def findings(self, endpoint: Endpoint) -> list[Finding]:
-        """Return the problems of an endpoint and of what it depends on, causes first; then its rows that differ."""
+        """Return the problems of an endpoint and of what it depends on, causes first, and its rows that differ.
+
+        A problem of its node that only may stop packets, and has caused no other, comes last.
+        """
         own = self.problems.own(endpoint)
         shown = [problem for problem in (*own, *self.problems.inherited(endpoint)) if problem.brief]
         of_exits = [finding_of(problem, self.namespace) for problem in self.problems.of_exits(endpoint)]
         shown.sort(key=lambda problem: (problem in self.result.causes, RANK[problem.severity]))
         rows = dict.fromkeys(self._row_findings[item.group, item.label] for item in differences_in(own))
-        return [*(pod_finding(problem, self.namespace) for problem in shown), *rows, *of_exits]
+        doubts = [problem for problem in shown if problem not in own and self._is_only_a_doubt(problem)]
+        first, last = (
+            [pod_finding(problem, self.namespace) for problem in shown if (problem in doubts) is is_last]
+            for is_last in (False, True)
+        )
+        return [*first, *rows, *of_exits, *last]
+
+    def _is_only_a_doubt(self, problem: Problem) -> bool:
+        return problem.packet_effect is Effect.MAY_STOP and problem not in self._causes
+
+    @cached_property
+    def _causes(self) -> Collection[Problem]:
+        return set(self.result.causes.values())
 
     @cached_property
     def reports(self) -> Mapping[str, Sequence[Finding]]:
@@ -140,9 +155,9 @@ def _unread(source: str, reason: str) -> Finding:
 def _hides_problems(subject: Subject | None, error: UnreadError) -> bool:
     if isinstance(subject, Port | NodeSubject):
         return error.is_error or error.source != "Pod"  # a role may be limited to some namespaces
-    if subject is None or isinstance(subject, LogicalRouter | Launcher):
-        return error.is_error
-    return error.is_error and subject.cost is Cost.PATH
+    return error.is_error and (
+        subject is None or isinstance(subject, Launcher) or subject.cost < Cost.WHOLE_KIND
+    )
 
 
 class EndpointTraces(Struct, frozen=True, dict=True):
@@ -169,6 +184,14 @@ class EndpointTraces(Struct, frozen=True, dict=True):
         failed = self._failed.get(endpoint.key, ())
         policy = self.policies_of(endpoint).note
         return [*failed, policy] if policy else failed
+
+    def reasons(self, endpoint: Endpoint, result: CheckResult) -> set[str]:
+        """Return the keys of the reasons for which connections of an endpoint fail, and of their causes."""
+        results = (check.results.get(endpoint.key) for check in (self.connections or PodConnections()).checks)
+        losses = [loss for loss in results if loss and loss.is_lost and not loss.is_intended]
+        problems = [loss.problem for loss in losses if loss.problem]
+        causes = filter(None, map(result.causes.get, problems))
+        return {*(loss.reason for loss in losses), *(problem.key for problem in (*problems, *causes))}
 
     @property
     def names(self) -> set[str]:
@@ -234,12 +257,18 @@ def endpoint_findings(endpoint: Endpoint, checks: EndpointChecks, traces: Endpoi
     if reason := _why_no_port(endpoint, findings):
         return [reason]
     losses = traces.findings(endpoint)
-    if findings and is_of_problem(findings[0]):  # a cause is as serious as its effect, as in the status
+    reasons = traces.reasons(endpoint, checks.result) if findings else set()
+    findings = sorted([*findings, *losses], key=lambda finding: is_bystander(finding, reasons))
+    if reasons and is_of_problem(findings[0]):  # a cause is as serious as its effect, as in the status
         findings[0] = replace(findings[0], severity=_worst([findings[0], *losses]).severity)
-    findings += losses
     if all(map(is_policy_note, findings)) and not checks.is_preliminary:
         findings.append(_state_without_problem(endpoint, checks, traces))
     return findings
+
+
+def is_bystander(finding: Finding, reasons: Collection[str]) -> bool:
+    """Return whether connections fail for some ``reasons``, and a finding is of another problem."""
+    return bool(reasons) and is_of_problem(finding) and finding.key not in reasons
 
 
 def _why_no_port(endpoint: Endpoint, findings: Sequence[Finding]) -> Finding | None:

@@ -29,6 +29,8 @@ from ko_tui.backend.model.problem import ObservedLoss, Problem
 from ko_tui.backend.network.difference import Difference, differences_in
 from ko_tui.backend.network.endpoint_problems import EndpointProblems
 from ko_tui.backend.network.invalid_matches import InvalidMatch
+from ko_tui.backend.network.nodes.daemons import NEEDS_FLOWS
+from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.objects.addresses import UnownedAddress
 from ko_tui.backend.network.policies.written_rows.differences import PolicyDifference
 from ko_tui.backend.network.ports.row_differences import (
@@ -44,6 +46,8 @@ from ko_tui.backend.network.services.rows import ServiceRows
 from ko_tui.backend.network.subnets.rows.differences import EgressRows, NatRows
 from ko_tui.backend.paths.connection.summary import LIKE_SAMPLE, ConnectionSummary
 from ko_tui.backend.paths.diagnosis.model import SERVICE_SUMMARY
+from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.texts.i18n import N_, abbreviate, join, plural, tr
 
@@ -63,8 +67,9 @@ _POD_TITLES = {
 }
 """By the target, and by whether the loss is partial."""
 _MAY_BE_FILTERED = ("acl", "acl_default", "reject", LOST_REPLY, SERVICE_SUMMARY)
+_MAY_BE_ON_NODE = (NODE_DIFFERS, LOST_REPLY, SERVICE_SUMMARY)
 _HARMLESS_ROWS = (NoDhcpOptions.key, NoPortSecurity.key)
-# A ping to the gateway needs none of these:
+# A packet that is not routed needs none of these:
 _ROUTED_CASES = ("balancer", "gateway")
 _ROUTED_ROWS = (
     ServiceRows.key,
@@ -130,16 +135,22 @@ def _problem_on_path(
 
 def _can_cause(problem: Problem, failure: PodConnection) -> bool:
     """Return whether a fault is in a part of the logical flows that a lost connection uses."""
-    if isinstance(problem, ObservedLoss):  # a symptom
+    reason = failure.summary.reason
+    if (
+        isinstance(problem, ObservedLoss) or failure.summary.place == failure.pod
+    ):  # a symptom, or too far away
         return False
+    if isinstance(problem.subject, NodeSubject) and not problem.is_in_flows:
+        return reason in _MAY_BE_ON_NODE and bool(
+            problem.packet_effect is Effect.STOPS or problem.stops & NEEDS_FLOWS
+        )
     if isinstance(problem, PolicyDifference):
-        return failure.summary.reason in _MAY_BE_FILTERED
+        return reason in _MAY_BE_FILTERED
     if isinstance(problem, Difference):
         if problem.case == "dhcp" or problem.key in _HARMLESS_ROWS:
             return False
-        return failure.target != "gateway" or not (
-            problem.case in _ROUTED_CASES or problem.key in _ROUTED_ROWS
-        )
+        is_routed = failure.target != "gateway" and reason != "port_security"
+        return is_routed or not (problem.case in _ROUTED_CASES or problem.key in _ROUTED_ROWS)
     return problem.is_in_flows or not isinstance(problem.subject, Nic)
 
 

@@ -1,4 +1,4 @@
-"""Mark the findings that are new, by the times in their objects."""
+"""Mark the findings that are new, by the times in their own evidence."""
 
 from __future__ import annotations
 
@@ -11,19 +11,34 @@ from ko_tui.backend.model.dependencies import object_of
 from ko_tui.backend.model.facts.clock import cluster_now, unix_time
 from ko_tui.backend.model.finding import NOTES, Finding, as_new, causes_first, is_consequence
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.network.control_plane.startup import PodFails
+from ko_tui.backend.network.nodes.conditions import NotReady
+from ko_tui.backend.network.objects.readiness import NatUnready, Unready
+
+_OF_CONDITIONS = (NotReady.key, Unready.key, NatUnready.key, PodFails.key)
 
 
 def with_onsets(cluster: Cluster, findings: Sequence[Finding]) -> list[Finding]:
-    """Return findings in order, with the fact NEW_SINCE if their object has just been changed or become unready."""
+    """Return findings in order, with the fact NEW_SINCE if what they were read from has just changed."""
     model = current_model(cluster)
     now = cluster_now(cluster)
     return causes_first([as_new(finding, _changed_at(model, finding), now) for finding in findings])
 
 
 def _changed_at(model: Model, finding: Finding) -> float:
-    is_dated = finding.cause and finding.severity not in NOTES and not is_consequence(finding)
-    item = object_of(model, finding.cause.key) if finding.cause and is_dated else None
+    """Return the Unix time of the write by hand, the condition or the edit of a spec behind a finding; 0 if none."""
+    if finding.cause is None or finding.severity in NOTES or is_consequence(finding):
+        return 0.0
+    if "difference" in finding.facts and finding.facts.get("command") and finding.facts.get("since"):
+        return unix_time(finding.facts["since"])
+    item = object_of(model, finding.cause.key)
     if item is None:
         return 0.0
-    conditions = filter(None, map(item.condition, ("Ready", "Validated")))
-    return max([last_edit(item)[0], *(unix_time(each.since) for each in conditions if not each.is_true)])
+    conditions = filter(
+        None, map(item.condition, ("Ready", "Validated") if finding.key in _OF_CONDITIONS else ())
+    )
+    is_configured = item.kind not in ("Node", "Pod")
+    edited_at = (
+        last_edit(item, of_spec=True)[0] if is_configured else unix_time(item.metadata.creation_timestamp)
+    )
+    return max([edited_at, *(unix_time(each.since) for each in conditions if not each.is_true)])

@@ -63,7 +63,7 @@ def _add_evidence(cluster: Cluster, finding: Finding, difference: Difference) ->
     """Return a finding with the time of the last write (the fact ``since``), and the controller's complaint."""
     read = partial(_read_evidence, cluster, difference)
     evidence = state_since_refresh(cluster, _KnownEvidence).of(difference.identity, read)
-    edited_at = difference.changed_at
+    edited_at = "" if evidence.command else difference.changed_at  # a later edit did not make a write by hand
     written_at = utc_time(evidence.written_at) if evidence.written_at else ""
     sentences = [finding.evidence]
     if written_at and written_at >= edited_at:
@@ -82,7 +82,7 @@ def _add_evidence(cluster: Cluster, finding: Finding, difference: Difference) ->
         next_step
         and evidence.is_retried
         and difference.type in ("missing", "different")
-        and written_at <= edited_at
+        and written_at <= difference.changed_at
     ):
         next_step = _retry_advice(finding, difference.owner, is_certain=evidence.has_history)
     return replace(finding, evidence=join(". ", sentences), next_step=next_step, facts=facts)

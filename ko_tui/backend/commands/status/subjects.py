@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.pods import CENTRAL
+from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KUBE_OVN_KINDS
 from ko_tui.backend.access.source import ForbiddenError, NotInSnapshotError, advice_for_inconclusive
 from ko_tui.backend.commands.status.model import (
@@ -25,6 +26,7 @@ from ko_tui.backend.commands.status.model import (
 )
 from ko_tui.backend.model.budget import has_own_netns
 from ko_tui.backend.model.checks import CheckResult, check_all, check_subjects
+from ko_tui.backend.model.dependencies import object_of
 from ko_tui.backend.model.fact import SOURCES
 from ko_tui.backend.model.facts.drop_counters import DROP_COUNTERS
 from ko_tui.backend.model.facts.nodes import (
@@ -41,7 +43,7 @@ from ko_tui.backend.model.facts.pods import INSIDE_PODS
 from ko_tui.backend.model.facts.ports import BINDINGS, all_bindings
 from ko_tui.backend.model.model import NORTHBOUND, Model
 from ko_tui.backend.model.names.lookup import inventory_on
-from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.problem import LogProblem, Problem, Subject
 from ko_tui.backend.model.row_subjects import RowSubject, uncompared
 from ko_tui.backend.model.subjects import subject_types
 from ko_tui.backend.model.unread import UnreadError
@@ -53,6 +55,7 @@ from ko_tui.backend.network.gateways.nat import GATEWAYS
 from ko_tui.backend.network.gateways.routes import ROUTES
 from ko_tui.backend.network.nodes.kernel import IPTABLES
 from ko_tui.backend.network.nodes.subject import NodePart
+from ko_tui.backend.network.objects.subject import ObjectProblem
 from ko_tui.backend.network.ports.records import NicRecords
 from ko_tui.backend.network.ports.row_differences import PortDifference
 from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
@@ -123,9 +126,19 @@ def check_scope(model: Model, scope: StatusScope) -> CheckResult:
             each for each in types if not issubclass(each, NodePart) and each not in (Port, Nic, NicRecords)
         ],
     )
-    return replace(
-        result, problems=[item for item in result.problems if not _is_out_of_scope(item, nodes, subnet)]
-    )
+    return replace(result, problems=_in_scope(model, result.problems, scope))
+
+
+def _in_scope(model: Model, problems: Iterable[Problem], scope: StatusScope) -> list[Problem]:
+    near = (problem for problem in problems if not _is_out_of_scope(problem, scope.nodes, scope.subnet))
+    return [problem for problem in near if not _is_of_other_pod(model, problem, scope.nodes)]
+
+
+def _is_of_other_pod(model: Model, problem: Problem, nodes: Collection[str]) -> bool:
+    """Return whether a problem was found in the object of a pod on another node, or in a log line about it."""
+    keys = problem.objects(model) if isinstance(problem, ObjectProblem | LogProblem) else ()
+    first = next((object_of(model, key) for key in keys), None)
+    return isinstance(first, Pod) and first.node not in ("", *nodes)
 
 
 def _is_out_of_scope(problem: Problem, nodes: Collection[str], subnet: str) -> bool:

@@ -1,65 +1,57 @@
-"""Add to a trace the settings on its path, the problems of all that it depends on, and recent changes of these."""
+"""Add to a trace the settings and the problems on its path, their causes, and recent changes."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
-from functools import partial
-from typing import TYPE_CHECKING
+from collections.abc import Collection, Hashable, Iterable, Sequence
 
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.access.kinds.pods import Pod
-from ko_tui.backend.access.kinds.registry import KINDS
-from ko_tui.backend.access.kinds.services import Service
-from ko_tui.backend.access.replicas.database_size import SMALL_MB
+from ko_tui.backend.commands.trace.path_objects import (
+    deciding_objects,
+    end_objects,
+    path_objects,
+    reasons_of,
+    with_parts,
+)
+from ko_tui.backend.commands.trace.recent_changes import change_notes, with_changes
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.current import current_model
-from ko_tui.backend.model.dependencies import RECENT_SECONDS, dependencies, recent_edit
-from ko_tui.backend.model.facts.clock import cluster_now
+from ko_tui.backend.model.dependencies import SHARED_COMPONENTS
 from ko_tui.backend.model.facts.rejected_flows import releases
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import RANK, Finding, Severity
 from ko_tui.backend.model.findings import add_unread
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import find_source
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.packet_findings import info_note
-from ko_tui.backend.model.problem import Cost, ObjectKey
+from ko_tui.backend.model.problem import Cost, ObjectKey, Problem
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.network.dependency_checks import first_findings, related_problems
+from ko_tui.backend.network.dependency_checks import RelatedProblems, first_findings, related_problems
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.subject import Port
 from ko_tui.backend.paths.connection.model import Connection
-from ko_tui.backend.paths.connection.settings import path_settings, physical_network, subnet_with_range
-from ko_tui.backend.paths.diagnosis.model import CAUSE_OF, CHANGE_NOTE
+from ko_tui.backend.paths.connection.settings import path_settings, physical_network
+from ko_tui.backend.paths.diagnosis.model import CAUSE_OF
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.simulator_cache import COPY_NOTE
-from ko_tui.texts.i18n import N_, format_duration, join, tr
-
-if TYPE_CHECKING:
-    from ko_tui.ovn.explain.changes.northbound import ObjectChange
-
-MAX_CHANGES = 2
+from ko_tui.texts.i18n import N_, tr
 
 
 def with_surroundings(cluster: Cluster, result: Connection, *, ovn_only: bool = False) -> Connection:
     """Return a connection with these facts. They do not change its outcome. Raises only when cancelled.
 
-    Logs, rows and the control plane cost about 15 round trips, so they are read only if the outcome is in doubt. The
-    database's log is read unless the connection works from socket to socket.
+    Logs, rows and the control plane cost about 15 round trips, so they are read only if the outcome is in doubt.
     """
     model = Model(cluster, is_narrow=True, budget=Budget()) if ovn_only else current_model(cluster)
-    settings = tuple(path_settings(model, result))
-    keys = [*_path_objects(model, result), *(setting.cause.key for setting in settings if setting.cause)]
+    result = replace(result, settings=tuple(path_settings(model, result)))
+    keys = list(path_objects(model, result))
+    on_path = {key for key in with_parts(model, keys) if key[0] != "Vpc"} | deciding_objects(model, result)
     stated = [*result.diagnosis.findings, *result.diagnosis.causes]
-    is_in_doubt = not ovn_only and _is_in_doubt(cluster, result)
-    problems = problem_notes(model, keys, stated, Cost.EXTRA_READS if is_in_doubt else Cost.PATH)
-    if (service := result.plan.service).kind == "service":
-        keys.append((Service.kind, service.title))
-    changes = change_notes(model, keys, reads_log=not (result.works and result.path.is_read))
-    return replace(result.noting(*problems, *changes), settings=settings)
+    cost = Cost.EXTRA_READS if not ovn_only and _is_in_doubt(cluster, result) else Cost.PATH
+    notes = _problem_notes(model, related_problems(model, keys, cost), on_path, reasons_of(result), stated)
+    return with_changes(cluster, result.noting(*notes))
 
 
 def _is_in_doubt(cluster: Cluster, result: Connection) -> bool:
@@ -76,113 +68,75 @@ def sender_notes(cluster: Cluster, request: TraceRequest, stated: Finding) -> li
     """Return the same facts for a packet that is not sent. Raises KoError."""
     model = current_model(cluster)
     source = find_source(cluster, request.source, request.namespace)
-    keys = list(_end_objects([source]))
+    keys = list(end_objects([source]))
+    on_path = with_parts(model, keys)
     network = physical_network(model, source.switch, [source.node])
     return [
-        *problem_notes(model, keys, [stated], Cost.EXTRA_READS),
+        *_problem_notes(model, related_problems(model, keys, Cost.EXTRA_READS), on_path, [stated], [stated]),
         *([info_note("path.setting", network)] if network else []),
-        *change_notes(model, keys, reads_log=True),
+        *change_notes(model, on_path),
     ]
 
 
-def _path_objects(model: Model, result: Connection) -> Iterator[ObjectKey]:
-    """Yield the objects that the shown path passes. The Subnets and Vpcs of its pods follow from those."""
-    legs = result.path.all_legs
-    plans = (leg.plan for leg in legs)
-    pods = list(_end_objects(end for plan in plans for end in (plan.client, plan.source, plan.destination)))
-    yield from pods
-    if result.plan.service.kind == "service" and not result.works:
-        yield Service.kind, result.plan.service.title
-    if (cause := result.diagnosis.cause_object) and cause.kind in KINDS:
-        yield cause.key
-    known = dependencies(model, pods)
-    for leg in legs:
-        yield from (("Node", node) for node in leg.flows.nodes)
-        names = dict.fromkeys((stage.stage.name[:2], stage.datapath) for stage in leg.flows.stages)
-        datapaths = (("Vpc" if prefix == "lr" else "Subnet", name) for prefix, name in names)
-        yield from (key for key in datapaths if key not in known)
-        if subnet := read_or(None, subnet_with_range, model, leg.traced):
-            yield subnet.kind, subnet.name
-
-
-def _end_objects(ends: Iterable[Endpoint]) -> Iterator[ObjectKey]:
-    for end in ends:
-        if end.kind == "node":
-            yield "Node", end.node
-        elif end.namespace and end.kind != "service":
-            yield Pod.kind, end.pod_key
-
-
-def problem_notes(
-    model: Model, keys: Collection[ObjectKey], stated: Sequence[Finding], cost: Cost
+def _problem_notes(
+    model: Model,
+    related: RelatedProblems,
+    on_path: Collection[ObjectKey],
+    reasons: Sequence[Finding],
+    stated: Sequence[Finding],
 ) -> list[Finding]:
-    """Return a note for each first cause among the problems of some objects, unless it is ``stated`` already."""
-    related = related_problems(model, keys, cost)
+    """Return a note for each first cause among the ``related`` problems, unless it is ``stated`` already.
+
+    A note needs a link to the connection: it causes one of the ``reasons`` for the verdict, it or an effect of it
+    is a problem of an object ``on_path``, or it is a problem of the control plane.
+    """
     known = {finding.key for finding in stated}
-    deciding = (problem for problem in related.problems if problem.key in known)
-    causes = {problem.key: cause.key for problem in deciding if (cause := related.result.causes.get(problem))}
-    findings = (finding for finding in first_findings(model, related.roots) if finding.key not in known)
-    notes = [_as_note(finding, [key for key in causes if causes[key] == finding.key]) for finding in findings]
-    if cost is Cost.PATH:  # a trace that is in doubt reads far more, and its verdict names what it lacks
-        notes += _failed_reads(related.result)
-    return sorted(notes, key=lambda note: CAUSE_OF not in note.facts)
-
-
-def _failed_reads(result: CheckResult) -> list[Finding]:
-    """Return a note for each failed read of a check, except for ports and nodes: the hops report those."""
-    notes: list[Finding] = []
-    for subject, errors in result.unread.items():
-        for error in errors:
-            if error.is_error and not isinstance(subject, Port | NodeSubject):
-                add_unread(notes, error)
-    return notes
-
-
-def _as_note(finding: Finding, effects: Sequence[str]) -> Finding:
-    label = N_("Cause: {text}") if effects else N_("Also on this path: {text}")
-    facts = {**finding.facts, CAUSE_OF: effects} if effects else finding.facts
-    return replace(finding, severity=Severity.WARNING, title=tr(label, text=finding.title), facts=facts)
-
-
-def change_notes(model: Model, keys: Collection[ObjectKey], *, reads_log: bool) -> list[Finding]:
-    """Return the latest changes of the last hour to some objects, their namespaces and all that they depend on."""
-    pods = [name for kind, name in keys if kind == Pod.kind]
-    needed = [*dependencies(model, keys), *(("Namespace", pod.partition("/")[0]) for pod in pods)]
-    changes = {key: edit for key in needed if (edit := recent_edit(model, key))}
-    logged = read_or(None, _logged_changes, model.cluster, needed, pods) if reads_log else []
-    for change in logged or ():
-        age = cluster_now(model.cluster) - change.time
-        text = join("; ", (*change.parts[:1], *change.commands[:1]))
-        changes[change.object.key] = (
-            max(age, 0),
-            text if change.existence else tr("in OVN, {text}", text=text),
-        )
-    recent = sorted(changes.items(), key=lambda entry: entry[1][0])
-    texts = [
-        tr(
-            "Changed {age} ago: {kind} {name}: {text}",
-            age=format_duration(age),
-            kind=kind,
-            name=name,
-            text=text,
-        )
-        for (kind, name), (age, text) in recent[:MAX_CHANGES]
+    deciding = {finding.key for finding in reasons}
+    notes = []
+    for roots in _groups(related.roots):
+        effects = [problem for problem in related.problems if related.result.causes.get(problem) in roots]
+        caused = list(dict.fromkeys(problem.key for problem in effects if problem.key in deciding))
+        if roots[0].key not in known and (label := _label(model, roots, effects, on_path, bool(caused))):
+            (finding,) = first_findings(model, roots)
+            facts = {**finding.facts, CAUSE_OF: caused} if caused else finding.facts
+            notes.append(replace(finding, title=tr(label, text=finding.title), facts=facts))
+    notes.sort(key=lambda note: (CAUSE_OF not in note.facts, RANK[note.severity]))
+    return [
+        *(replace(note, severity=Severity.WARNING) for note in notes),
+        *_failed_reads(related.result, stated),
     ]
-    if more := len(recent[MAX_CHANGES:]):
-        texts[-1] = tr("{first} (and {count} more)", first=texts[-1], count=more)
-    notes = [info_note(CHANGE_NOTE, text) for text in texts]
-    if logged is None and model.cluster.live:
-        title = tr("Recent changes in OVN were not read. To read them: ko-tui changes")
-        notes.append(Finding(Severity.UNKNOWN, "path.changes_unread", title))
-    return notes
 
 
-def _logged_changes(cluster: Cluster, keys: Collection[ObjectKey], pods: Sequence[str]) -> list[ObjectChange]:
-    """Return the changes of some objects, and of the ports and policies of pods, oldest first. Raises KoError."""
-    from ko_tui.backend.model.database_log.changes import changes_since  # few traces need the history
+def _groups(problems: Iterable[Problem]) -> Iterable[list[Problem]]:
+    groups: dict[Hashable, list[Problem]] = {}
+    for problem in problems:
+        groups.setdefault(problem.group, []).append(problem)
+    return groups.values()
 
-    read = partial(changes_since, cluster, f"{RECENT_SECONDS}s", limit=SMALL_MB)
-    changes = [change for change in read()[0].listed if change.object.key in keys]
-    changes += (change for pod in dict.fromkeys(pods) for change in read(pod)[0].listed)
-    edits = (change for change in changes if change.object.kind != Pod.kind or not change.existence)
-    return sorted(edits, key=lambda change: change.time)
+
+def _label(
+    model: Model,
+    roots: Sequence[Problem],
+    effects: Sequence[Problem],
+    on_path: Collection[ObjectKey],
+    is_cause: bool,
+) -> str:
+    """Return the template for the note on some alike problems; "" if they have no link to the connection."""
+    own, affected = ({key for each in group for key in each.objects(model)} for group in (roots, effects))
+    if is_cause:
+        return N_("Cause: {text}")
+    if own.isdisjoint(on_path) and not own.isdisjoint(SHARED_COMPONENTS):
+        return N_("Also in the control plane: {text}")
+    return "" if (own | affected).isdisjoint(on_path) else N_("Also on this path: {text}")
+
+
+def _failed_reads(result: CheckResult, stated: Sequence[Finding]) -> list[Finding]:
+    """Return a note for each way in which reads of checks have failed. The hops report those of ports and nodes."""
+    errors = [(subject, error) for subject, each in result.unread.items() for error in each if error.is_error]
+    known = {error.reason for subject, error in errors if isinstance(subject, Port | NodeSubject)}
+    notes = list(stated)
+    for _, error in errors:
+        if error.reason not in known:
+            known.add(error.reason)
+            add_unread(notes, error)
+    return notes[len(stated) :]

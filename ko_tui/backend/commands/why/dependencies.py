@@ -15,8 +15,6 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Capability, Problem
 from ko_tui.backend.network.dependency_checks import RelatedProblems, first_findings
 from ko_tui.backend.network.objects.subject import needs_network
-from ko_tui.backend.network.ports.row_differences import NoPort
-from ko_tui.backend.network.ports.rows import Missing
 from ko_tui.texts.i18n import tr
 
 _FOR_SETUP = ~(Capability.RUNNING | Capability.READY)  # all but the pod itself
@@ -33,15 +31,18 @@ class Additions(NamedTuple):
 def additions(
     model: Model, item: TypedObject, related: RelatedProblems, stated: Sequence[Finding]
 ) -> Additions:
-    """Return the first causes among the ``related`` problems that no ``stated`` finding has."""
-    known = _stated_keys(stated)
-    components = {finding.facts["name"] for finding in stated if finding.key == "pod.component"}
-    roots = [
-        root for root in related.roots if root.key not in known and root.facts().get("name") not in components
-    ]
+    """Return the first causes among the ``related`` problems that no ``stated`` finding has.
+
+    If a running pod has lost a connection, only the cause of that precedes it.
+    """
+    roots = _unstated_roots(related, stated)
     own = [problem for problem in related.problems if (item.kind, item.key) in problem.objects(model)]
-    effects = [problem for problem in related.problems if problem in own or problem.key in known]
-    causes = [root for root in roots if _affects(root, item, map(related.result.causes.get, effects))]
+    behind = [*map(related.result.causes.get, own), *_causes_of(related, stated)]
+    causes = [root for root in roots if _affects(root, item, behind)]
+    own += causes
+    lost = [finding for finding in stated if finding.severity is Severity.CRITICAL][:1]
+    if lost and isinstance(item, Pod) and item.ip:
+        causes = [root for root in causes if root in _causes_of(related, lost)]
     return Additions(
         first_findings(model, causes),
         first_findings(model, (root for root in roots if root in own and root not in causes)),
@@ -49,9 +50,25 @@ def additions(
     )
 
 
-def _stated_keys(stated: Sequence[Finding]) -> set[str | None]:
+def _unstated_roots(related: RelatedProblems, stated: Sequence[Finding]) -> list[Problem]:
+    """Return the first causes, except those that are stated as another check has seen them."""
+    shown = _stated_problems(related, stated)
+    components = {finding.facts["name"] for finding in stated if finding.key == "pod.component"}
+    return [
+        root
+        for root in related.roots
+        if root not in shown and root.facts().get("name") not in components
+        if not any(root.owner == problem.owner and root.explains(problem) for problem in shown)
+    ]
+
+
+def _stated_problems(related: RelatedProblems, stated: Sequence[Finding]) -> list[Problem]:
     keys = {key for finding in stated for key in (finding.key, finding.facts.get("reason"))}
-    return keys | {NoPort.key} if Missing.key in keys else keys  # one fault, seen in both databases
+    return [problem for problem in related.problems if problem.key in keys]
+
+
+def _causes_of(related: RelatedProblems, stated: Sequence[Finding]) -> list[Problem | None]:
+    return list(map(related.result.causes.get, _stated_problems(related, stated)))
 
 
 def _affects(root: Problem, item: TypedObject, known_causes: Iterable[Problem | None]) -> bool:
@@ -75,3 +92,12 @@ def with_additions(result: ReportResult, item: TypedObject, added: Additions) ->
         title = added.own[0].title
     report = Report(title, [*added.causes, *result.checks, *added.own])
     return replace(report_result(report), has_steps=True, source=result.source)
+
+
+def own_first(
+    model: Model, item: TypedObject, related: RelatedProblems, checks: Sequence[Finding]
+) -> list[Finding]:
+    """Return the checks of an object with the problems of its dependencies last, unless they have an effect there."""
+    others = {(other.key, other.object) for other in additions(model, item, related, ()).others}
+    others -= {(check.facts.get("caused_by"), check.facts.get("caused_by_object")) for check in checks}
+    return sorted(checks, key=lambda check: (check.key, check.object) in others)

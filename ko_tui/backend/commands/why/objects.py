@@ -29,7 +29,7 @@ from ko_tui.backend.commands.status.consequences import (
     why_unfinished,
     with_problems,
 )
-from ko_tui.backend.commands.why.dependencies import additions, with_additions
+from ko_tui.backend.commands.why.dependencies import additions, own_first, with_additions
 from ko_tui.backend.commands.why.endpoints import ENDPOINTS
 from ko_tui.backend.commands.why.purposes import PURPOSES, purpose_finding
 from ko_tui.backend.commands.why.sources import SourcesResult
@@ -129,6 +129,7 @@ def check_object(
     if item.kind in _SOURCE_FIELDS:
         checks += _connection_checks(model.cluster, item, result, checks, cancel)
     checks = causes_first([*checks, *_deletion(model, item, checks), *read_or([], _not_created, model, item)])
+    checks = own_first(model, item, related, checks)
     for error in related.own_errors:
         add_unread(checks, error)
     if any((item.kind, item.key) in each.objects(model) for each in (*result.passing, *result.expected)):

@@ -39,7 +39,7 @@ class Unavailable(ComponentProblem, frozen=True):
     @property
     def requires(self) -> Capability:
         """The pods of ovn-central are not ready without a quorum."""
-        return Capability.NODE | (Capability.DATABASES if self.name == CENTRAL else Capability.NONE)
+        return Capability.KUBELET | (Capability.DATABASES if self.name == CENTRAL else Capability.NONE)
 
     @property
     def about(self) -> str:

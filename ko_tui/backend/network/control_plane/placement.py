@@ -32,14 +32,13 @@ class OmitsNode(Problem, frozen=True):
 
     key = "daemonset.omits"
     layer = Layer.PLACEMENT
-    requires = Capability.NODE
+    requires = Capability.KUBELET
     title = N_("DaemonSet {name} runs no pod on {where}")
     evidence = "{seen}"
     impact = N_("New pods there get no network.")
     advice = N_(
         "Change the labels or taints of node {node}, or the DaemonSet: kubectl edit -n {namespace} daemonset {name}"
     )
-    is_central = True
     name: str
     node: str
     reason: str

@@ -110,7 +110,7 @@ class PodFails(ComponentProblem, frozen=True):
         required = Capability.FLOWS if self.message in NEED_FLOWS else Capability.NONE
         for name in set(self.needs) - {self.name}:
             required |= CAPABILITIES.get(name, Capability.NONE)
-        return required if self.has_cause else required | Capability.NODE
+        return required if self.has_cause else required | Capability.KUBELET
 
     def follows_from(self, cause: Problem) -> bool:
         return super().follows_from(cause) and cause.concerns([self.node])

@@ -64,7 +64,6 @@ class Untranslated(DaemonProblem, frozen=True):
     evidence = "{seen}"
     advice = N_("See the log of the active ovn-northd in its ovn-central pod: /var/log/ovn/ovn-northd.log")
     impact = N_("The nodes do not get these changes: policies, Services and ports keep their old state.")
-    is_central = True
     requires = Capability.NORTHD
     delay = (
         1.0  # the southbound rows can be newer than the northbound copy; its log already covers NORTHD_DELAY

@@ -24,7 +24,7 @@ class SubnetGateway(ObjectSubject, frozen=True):
 
 class NoGatewayNode(ObjectProblem, frozen=True):
     key = "subnet.gateway"
-    requires = Capability.NODE
+    requires = Capability.KUBELET
     packet_effect = Effect.STOPS
     title = N_("Subnet {name} has no ready gateway node")
     many = N_("{count} subnets have no ready gateway node")
@@ -42,6 +42,7 @@ class NoGatewayNode(ObjectProblem, frozen=True):
 
 class UnknownGatewayNode(NoGatewayNode, frozen=True):
     title = N_("The gatewayNode of subnet {name} is not a node of this cluster")
+    requires = Capability.NONE
 
 
 class ActiveGatewayDown(NoGatewayNode, frozen=True):

@@ -169,8 +169,8 @@ def logged_problems(
 ) -> list[Problem]:
     """Return a problem for each denied request and each known error, and notes for other errors that last.
 
-    A known error about an existing object counts at once, and until that recovers. For the known errors of a node,
-    see ``nodes/logs.py``.
+    A known error about an existing object counts until that recovers; at once unless it is ready. For the known
+    errors of a node, see ``nodes/logs.py``.
     """
     problems: dict[Hashable, Problem] = {}
     for entry in _current_errors(model.cluster, lines):
@@ -179,7 +179,7 @@ def logged_problems(
         named = (item.kind, item.key) if item else None
         message = None if subject.node else _known_message(entry)
         is_failing = _keeps_failing(model, entry, item)
-        is_current = is_failing or _is_lasting(entry) or (item and message and not is_passing(message.key))
+        is_current = is_failing or _counts_at_once(message, item) or _is_lasting(entry)
         if is_current and (denial := denial_in(entry.text)):
             problems[denial] = RequestDenied(subject, daemon, *denial, entry.last[11:19])
         elif not is_current or (item and has_recovered(model, item, entry.last)):
@@ -229,6 +229,14 @@ def _keeps_failing(model: Model, entry: LogEntry, item: TypedObject | None) -> b
     if item is None or isinstance(item, Pod) or item.is_terminating:
         return False
     return _is_retried(model.cluster, entry) and not is_being_applied(model, last_change(item))
+
+
+def _counts_at_once(message: LogMessage | None, item: TypedObject | None) -> bool:
+    """Return whether an error has a known effect on an object, which does not report that it is ready."""
+    if message is None or item is None or is_passing(message.key):
+        return False
+    ready = item.condition("Ready")
+    return not (ready and ready.is_true)
 
 
 def has_recovered(model: Model, item: TypedObject, last: str) -> bool:

@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ko_tui.backend.access.kinds.base import StatusCondition
-from ko_tui.backend.model.facts.nodes import node_state
+from ko_tui.backend.model.facts.nodes import flow_count, node_state
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Capability, Problem
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import N_
@@ -23,9 +24,9 @@ class ConditionProblem(Problem, frozen=True):
 
 
 class NotReady(ConditionProblem, frozen=True):
+    """The machine ``responds`` if a command has just run there. The faults of its daemons then have other causes."""
+
     key = "node.not_ready"
-    stops = Capability.NODE | Capability.RUNNING | Capability.READY
-    requires = Capability.NONE
     packet_effect = Effect.MAY_STOP
     title = N_("Node {node} is not ready")
     many = N_("{count} nodes are not ready")
@@ -34,6 +35,12 @@ class NotReady(ConditionProblem, frozen=True):
     impact = N_("No pods are scheduled there, and those that run there may not respond.")
     advice = N_("kubectl describe node {node} shows when it began. Then check the machine and its kubelet.")
     message: str
+    responds: bool = False
+
+    @property
+    def stops(self) -> Capability:
+        marked = Capability.KUBELET | Capability.READY
+        return marked if self.responds else marked | Capability.NODE | Capability.RUNNING
 
     def affects(self, path: PacketPath) -> bool:
         return self.subject.node == path.end_nodes[1]
@@ -62,7 +69,6 @@ class NoNetworkPlugin(NotReady, frozen=True):
 
 class UnderPressure(ConditionProblem, frozen=True):
     key = "node.pressure"
-    requires = Capability.NONE
     title = N_("{pressure} on {node}")
     many = N_("{count} nodes are under pressure")
     evidence = N_("its kubelet reports {pressure}")
@@ -100,7 +106,7 @@ class GatewayUnreachable(NetworkUnavailable, frozen=True):
 
 class NoJoinPort(ConditionProblem, frozen=True):
     key = "node.no_port"
-    requires = Capability.NODE | Capability.CONTROLLER
+    requires = Capability.CONTROLLER
     title = N_("Node {node} has no port in the join subnet")
     many = N_("{count} nodes have no port in the join subnet")
     impact = N_("Pods cannot reach it or leave the cluster through it.")
@@ -119,21 +125,21 @@ def check_conditions(model: Model, node: NodeSubject) -> Iterator[Problem]:
         return
     if not state.port:
         yield NoJoinPort(node)
-    yield from filter(None, (_problem_of(node, condition) for condition in state.conditions))
+    yield from filter(None, (_problem_of(model, node, condition) for condition in state.conditions))
 
 
-def not_ready(node: NodeSubject, ready: StatusCondition | None) -> NotReady:
+def not_ready(node: NodeSubject, ready: StatusCondition | None, *, responds: bool = False) -> NotReady:
     """Return the problem of a node whose condition Ready is not true."""
     message = (ready.message or ready.reason).rstrip(".") if ready else ""
     if ready and ready.status == "Unknown":
-        return NodeLost(node, message)
+        return NodeLost(node, message, responds)
     # The kubelet reports "container runtime network not ready" until the plugin is installed.
-    return NoNetworkPlugin(node, message) if "network" in message.lower() else NotReady(node, message)
+    return (NoNetworkPlugin if "network" in message.lower() else NotReady)(node, message, responds)
 
 
-def _problem_of(node: NodeSubject, condition: StatusCondition) -> Problem | None:
+def _problem_of(model: Model, node: NodeSubject, condition: StatusCondition) -> Problem | None:
     if condition.type == "Ready" and not condition.is_true:
-        return not_ready(node, condition)
+        return not_ready(node, condition, responds=read_or(None, flow_count, model, node.name) is not None)
     if not condition.is_true:
         return None
     if condition.type == "NetworkUnavailable":

@@ -25,6 +25,8 @@ MAX_UNMAPPED = 5  # nodes that stand for all that lack the bridge to a ProviderN
 
 class NoJoinAddress(Problem, frozen=True):
     key = "node.address"
+    requires = Capability.SWITCH  # ovn0 is a port of br-int
+    outlasts_cause = True
     packet_effect = Effect.STOPS
     delay = CONTROLLER_DELAY
     title = N_("Node {node} lacks its join address on ovn0")
@@ -52,7 +54,7 @@ class JoinDeviceDown(NoJoinAddress, frozen=True):
 class NoBridgeMapping(Problem, frozen=True):
     key = "chassis.mapping"
     stops = Capability.UPLINK
-    requires = Capability.NODE | Capability.UPLINK
+    requires = Capability.KUBELET | Capability.UPLINK
     packet_effect = Effect.STOPS
     title = N_("Node {node} is not connected to physical network {networks}")
     many = N_("{count} nodes are not connected to a physical network")

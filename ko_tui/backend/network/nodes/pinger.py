@@ -16,6 +16,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Capability, ObjectKey, ObservedLoss, Problem
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.network.nodes.conditions import NotReady
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import N_, tr
@@ -55,6 +56,8 @@ class PingerProblem(ObservedLoss, frozen=True):
     def follows_from(self, cause: Problem) -> bool:
         if isinstance(cause, PingerProblem):
             return isinstance(cause, Isolated) and not isinstance(self, Isolated)
+        if isinstance(cause, NotReady):
+            return Capability.NODE in cause.stops
         is_elsewhere = len(cause.nodes) > 1 and any(
             ("Node", node) not in self.waits_for for node in cause.nodes
         )

@@ -27,7 +27,6 @@ class Ignored(ObjectProblem, frozen=True):
     title = N_("{kind} {name} is ignored: kube-ovn-controller runs with --{flag}=false")
     many = N_("{count} objects of kind {kind} are ignored: kube-ovn-controller runs with --{flag}=false")
     advice = SET_FLAG
-    is_central = True
 
     flag: str
     annotation: str

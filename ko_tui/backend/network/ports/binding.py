@@ -63,7 +63,7 @@ class Unplugged(Unbound, frozen=True):
 
 
 class NeverPlugged(Unplugged, frozen=True):
-    requires = NEEDS_FLOWS | Capability.CNI
+    requires = NEEDS_FLOWS | Capability.KUBELET | Capability.CNI
     impact = N_("kube-ovn-cni has not connected the pod.")
     advice = N_("The kubelet retries every few seconds. Read the error in the log of kube-ovn-cni on {node}.")
 
@@ -71,7 +71,7 @@ class NeverPlugged(Unplugged, frozen=True):
 class Unlabelled(Unbound, frozen=True):
     """ovn-controller finds the interface of a port by its external_ids:iface-id (ovn-architecture(7))."""
 
-    requires = Capability.NODE | Capability.SWITCH
+    requires = Capability.NONE
     title = N_("{name} has no network: its Interface on {node} has no iface-id")
     many = N_("{count} pods have no network: their Interfaces have no iface-id")
     brief = N_("its Interface has no iface-id")
@@ -84,6 +84,7 @@ class Unlabelled(Unbound, frozen=True):
 
 
 class PluggedByOther(Unbound, frozen=True):
+    requires = Capability.NONE
     title = N_("{name} got its address from another CNI plugin")
     many = N_("{count} pods got their addresses from another CNI plugin")
     brief = N_("its address is from another CNI plugin")
@@ -109,7 +110,6 @@ class NodeUnbound(Unbound, frozen=True):
 class Reserved(Unbound, frozen=True):
     key = "port.reserved"
     requires = Capability.NONE
-    is_central = True
     title = N_("{name} runs on {node}, but its port is reserved for {requested}")
     many = N_("The ports of {count} pods are reserved for other nodes")
     brief = N_("its port is reserved for another node")
@@ -123,7 +123,7 @@ class Reserved(Unbound, frozen=True):
 
 class NotStarted(Unbound, frozen=True):
     key = "pod.not_started"
-    requires = Capability.NODE | Capability.CNI
+    requires = Capability.KUBELET | Capability.CNI
     severity = Severity.INFO
     delay = 0.0
     title = N_("{name} is not connected yet: the kubelet has not started it")
@@ -167,6 +167,8 @@ class Misplaced(PortProblem, frozen=True):
     """Its own node may take the port back at any time."""
 
     key = "port.misplaced"
+    requires = Capability.NODE | Capability.SWITCH
+    outlasts_cause = True
     packet_effect = Effect.MAY_STOP
     delay = CONTROLLER_DELAY
     title = N_("{name} runs on {node}, but {other} has claimed its port")

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from ko_tui.backend.model.facts.nodes import bridge
 from ko_tui.backend.model.facts.ports import binding
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import Capability, Problem
 from ko_tui.backend.network.nodes.daemons import NEEDS_FLOWS
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
 from ko_tui.backend.network.ports.binding import NodeUnbound, is_bound_to
@@ -36,6 +36,8 @@ class InterfaceLost(PortProblem, frozen=True):
     """ovn-controller releases such a port at once, unless it is stuck or disconnected."""
 
     key = "port.interface_lost"
+    requires = Capability.SWITCH
+    outlasts_cause = True
     delay = CONTROLLER_DELAY
     title = N_("{name} has no working interface on {node}")
     many = N_("{count} pods have no working interface on their nodes")

@@ -49,7 +49,6 @@ class TargetNotRequested(PortProblem, frozen=True):
     """kube-ovn-controller adds the target only in the phase Scheduling (pkg/controller/kubevirt.go)."""
 
     key = "port.target_not_requested"
-    is_central = True
     packet_effect = None
     delay = CONTROLLER_DELAY
     title = N_("VM {vm} cannot migrate to {node}: its port is pinned to {requested}")
@@ -78,7 +77,6 @@ class MigrationsIgnored(TargetNotRequested, frozen=True):
 class MigrationProblem(PortProblem, frozen=True):
     """Both pods of the VM have it, and count once."""
 
-    is_central = True
     packet_effect: ClassVar[Effect | None] = None
     delay = CONTROLLER_DELAY
     advice = N_(

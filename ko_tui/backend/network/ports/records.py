@@ -56,7 +56,6 @@ class RecordsDiffer(PortProblem, frozen=True):
 
     key = "pod.records"
     packet_effect = None
-    is_central = True
     delay = CONTROLLER_DELAY
     title = N_("The address records of {name} disagree")
     many = N_("The address records of {count} pods or nodes disagree")

@@ -30,7 +30,6 @@ from ko_tui.texts.i18n import N_
 class Missing(PortProblem, frozen=True):
     key = "port.missing"
     requires = Capability.NORTHD
-    is_central = True
     is_in_flows = True
     delay = CONTROLLER_DELAY
     title = N_("{name} has no logical port in OVN")
@@ -68,7 +67,6 @@ class NotHandled(NotInNorthbound, frozen=True):
 
 class WrongMac(PortProblem, frozen=True):
     key = "port.mac"
-    is_central = True
     is_in_flows = True
     delay = CONTROLLER_DELAY
     title = N_("{name} has the MAC address {own}, but its port {port} has {mac} in OVN")
@@ -87,7 +85,6 @@ class WrongMac(PortProblem, frozen=True):
 
 class Disabled(PortProblem, frozen=True):
     key = "port.disabled"
-    is_central = True
     is_in_flows = True
     title = N_("Port {port} is disabled")
     many = N_("{count} ports are disabled")
@@ -107,7 +104,6 @@ class NicDisabled(Disabled, frozen=True):
 
 class SharedAddress(PortProblem, frozen=True):
     key = "port.shared_address"
-    is_central = True
     packet_effect = Effect.MAY_STOP
     is_in_flows = True
     delay = CONTROLLER_DELAY  # the address of a deleted pod is free before its port is gone

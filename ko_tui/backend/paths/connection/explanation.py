@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 
 from msgspec.structs import replace
@@ -40,7 +40,8 @@ def diagnosis(connection: ConnectionData) -> Diagnosis:
     """Return the explanation of the hop that decides, with a summary if the endpoints of a Service differ."""
     hop = deciding_hop(connection)
     notes = _notes(connection, hop)
-    steps = _with_advice_on_causes(_next_steps(connection, hop), notes)
+    causes = (note for note in notes if CAUSE_OF in note.facts and note.next_step)
+    steps = [*(NextStep(cause.key, cause.next_step) for cause in causes), *_next_steps(connection, hop)]
     if hop is not worst_path(connection).end or not _needs_summary(connection):
         return Diagnosis(hop, notes, hop.causes, steps)
     if responding := {address: path for address, path in connection.endpoints.items() if path.responds}:
@@ -86,14 +87,6 @@ def _superseded_notes(connection: ConnectionData, deciding: Hop) -> set[str]:
     if any(note.key == SOURCE_HASH for note in connection.notes):
         hidden.add("random_endpoint")
     return hidden
-
-
-def _with_advice_on_causes(steps: Sequence[NextStep], notes: Sequence[Finding]) -> list[NextStep]:
-    """Return the next steps with that of each cause first, in place of those of its effects."""
-    causes = [note for note in notes if CAUSE_OF in note.facts and note.next_step]
-    effects = {key for cause in causes for key in cause.facts[CAUSE_OF]}
-    others = (step for step in steps if step.key not in effects)
-    return [*(NextStep(cause.key, cause.next_step) for cause in causes), *others]
 
 
 def _next_steps(connection: ConnectionData, hop: Hop) -> list[NextStep]:

@@ -9,8 +9,11 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.facts.nat import floating_ips
 from ko_tui.backend.model.facts.ports import nic_of_port
+from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import is_of_problem
+from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.model.names.lookup import (
     find_endpoint,
     find_source,
@@ -42,6 +45,7 @@ from ko_tui.texts.i18n import tr
 
 REPLY_STATE = ("est,rpl",) * 4  # for each pass through conntrack
 TCP_SYN_ACK = 0x12
+_REDIRECTS_BACKEND = 200  # the priority of a load balancer in lr_in_gw_redirect (ovn-northd(8))
 _SENT_OUT = ("rerouted_out", "routed_out")  # by a route, although the destination is inside the cluster
 
 
@@ -215,7 +219,8 @@ def _why_lost(reply: Leg, sender: Endpoint) -> str:
 def ignored_reply(reply: Leg, request: Leg) -> Hop | None:
     """Return the loss of a reply from another address than the client expects; None if NAT was not simulated."""
     address = request.plan.packet.ip_dst
-    source = reply.traced.last_address("src") or address
+    balancer = _redirecting_balancer(reply, address)
+    source = reply.traced.packet.ip_src if balancer else reply.traced.last_address("src") or address
     if request.connections is None or address in (source, request.traced.last_address()):
         return None
     for stage in reversed(reply.flows.stages):
@@ -232,7 +237,27 @@ def ignored_reply(reply: Leg, request: Leg) -> Hop | None:
     why = tr(
         "it comes from {source}, not {address}, so the client ignores it", source=source, address=address
     )
-    return _loss(Part.NAT, why, next_step("endpoint"))
+    return replace(_loss(Part.NAT, why, next_step("endpoint")), causes=(balancer,) if balancer else ())
+
+
+def _redirecting_balancer(reply: Leg, address: str) -> Finding | None:
+    """Return the load balancer that takes a reply from a floating ``address`` past the node that has its connection."""
+    redirects = (step for step in reply.flows.stages if step.stage.name == "lr_in_gw_redirect")
+    step = next((step for step in redirects if step.stage.priority == _REDIRECTS_BACKEND), None)
+    if step is None or len(reply.flows.nodes) < 2:
+        return None
+    if all(
+        rule.external != address for rule in read_or({}, floating_ips, reply.model, reply.plan.source.lsp)
+    ):
+        return None
+    row = read_or({}, flow_objects, reply.model.cluster, [step.stage.uuid]).get(step.stage.uuid)
+    title = tr(
+        "Load balancer {name} of router {router} has this backend, so lr_in_gw_redirect sends the reply to the "
+        "gateway node, which does not translate it.",
+        name=row.name if row else step.stage.uuid,
+        router=step.datapath,
+    )
+    return Finding(Severity.CRITICAL, "redirected_reply", title, cause=row and (row.owner or row))
 
 
 def reply_request(cluster: Cluster, result: Leg, known: Mapping[str, Endpoint] = {}) -> TraceRequest:

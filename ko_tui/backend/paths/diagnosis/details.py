@@ -9,14 +9,14 @@ from msgspec.structs import replace
 from ko_tui.backend.model.doubts import STALE, doubts
 from ko_tui.backend.model.facts.static_routes import UnusedRoute, ignored_routes
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.findings import is_of_problem, noting_unread
+from ko_tui.backend.model.findings import noting_unread
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import endpoint_of_port, known_names
 from ko_tui.backend.model.packet_findings import warning_note
 from ko_tui.backend.paths.diagnosis.acl_passages import policy_difference
 from ko_tui.backend.paths.diagnosis.cause import find_cause
 from ko_tui.backend.paths.diagnosis.field_to_change import field_to_change
-from ko_tui.backend.paths.diagnosis.model import Diagnosis, undefined_path
+from ko_tui.backend.paths.diagnosis.model import Diagnosis, outranks_tie, undefined_path
 from ko_tui.backend.paths.diagnosis.next_steps import next_step, steps_by_flows
 from ko_tui.backend.paths.diagnosis.routing_subjects import routing_difference
 from ko_tui.backend.paths.diagnosis.subject_rules import changed_sender
@@ -90,7 +90,7 @@ def unintended_way(trace: TracedPacket, diagnosis: Diagnosis, difference: Findin
         title = tr("{fault} Without it: {result}", fault=fault.title, result=diagnosis.headline)
         return Hop.of(Part.ROUTER, fault.object, replace(fault, title=title, verdict=Effect.MAY_STOP))
     tie = undefined_path(trace.observed.notes)
-    if tie and (hop.passes or not is_of_problem(diagnosis.deciding)):
+    if tie and (hop.passes or not outranks_tie(diagnosis.deciding)):
         fault = difference or tie
         return Hop.of(Part.ROUTER, fault.object, replace(fault, verdict=Effect.MAY_STOP))
     may_differ = any("difference" in note.facts or note.key == "unread" for note in diagnosis.findings)

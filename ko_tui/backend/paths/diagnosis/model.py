@@ -7,6 +7,7 @@ from collections.abc import Collection, Sequence
 from msgspec import Struct
 
 from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
 from ko_tui.backend.paths.hops import Hop, NextStep
 from ko_tui.ovn.effects import ARRIVING, PASSING, Effect, Part
@@ -24,6 +25,7 @@ OFFER_PROBE = "probe"  # the key of a next step
 SOURCE_HASH = "source_hash"  # the key of the note that a client always gets the same endpoint
 CHANGE_NOTE = "path.changed"
 CAUSE_OF = "cause_of"  # the fact of a note that has the keys of the findings that follow from it
+SWITCH_VIP = "switch_vip"  # the key for a packet that a router has translated to a VIP of a switch
 BETWEEN_NODES = "between_nodes"
 KERNEL_ROUTES = frozenset({"node_sends", "nic_sends", "nic_answers"})
 """The keys of findings where the routes of a kernel decide: those of ``facts["place"]`` to ``facts["address"]``."""
@@ -118,6 +120,11 @@ def _flow_note(text: str) -> Finding:
         return info_note("random_endpoint" if isinstance(text, EndpointRemark) else "flows", str(text))
     key = text.context.removeprefix("note.") if isinstance(text, Phrase) else ""
     return warning_note(key or "flows", text)
+
+
+def outranks_tie(finding: Finding) -> bool:
+    """Return whether a finding holds whichever of several flows of equal priority a node takes."""
+    return is_of_problem(finding) or finding.key == SWITCH_VIP
 
 
 def undefined_path(notes: Sequence[Finding]) -> Finding | None:

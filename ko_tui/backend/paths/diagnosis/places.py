@@ -47,7 +47,7 @@ from ko_tui.backend.paths.diagnosis import (
 from ko_tui.backend.paths.diagnosis.cause import CauseDetail, find_cause
 from ko_tui.backend.paths.diagnosis.lossy_hops import action_hops
 from ko_tui.backend.paths.diagnosis.mac_bindings import stale_mac_binding
-from ko_tui.backend.paths.diagnosis.model import unconfirmed_drop, undefined_path
+from ko_tui.backend.paths.diagnosis.model import outranks_tie, unconfirmed_drop, undefined_path
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, obstacle
 from ko_tui.backend.paths.trace.targets import API_SERVICE
@@ -123,6 +123,7 @@ BEFORE_TABLES = (
         Part.SERVICE,
         [
             service_rules.balanced_for_outside_only,
+            service_rules.translated_to_switch_vip,
             service_rules.without_endpoints,
             service_rules.no_load_balancer,
             endpoint_rules.no_dhcp,
@@ -324,7 +325,7 @@ class _Visit:
 
     def doubt_about(self, loss: Hop) -> Finding | None:
         """Return why the nodes may not lose a packet that the databases do."""
-        if not is_of_problem(loss.statement) and (tie := undefined_path(self._trace.observed.notes)):
+        if not outranks_tie(loss.statement) and (tie := undefined_path(self._trace.observed.notes)):
             return tie
         if not _follows_from_databases(self._trace, loss.statement):
             return None

@@ -13,8 +13,9 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT
 from ko_tui.backend.access.kinds.registry import KINDS, OVN_NAT_KINDS
 from ko_tui.backend.access.kinds.vpcs import Vpc
+from ko_tui.backend.model.facts.static_routes import ignored_routes
 from ko_tui.backend.model.finding import Finding, Severity
-from ko_tui.backend.model.findings import cluster_findings
+from ko_tui.backend.model.findings import cluster_findings, is_of_problem
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import Routing
 from ko_tui.backend.model.unread import read_if_available
@@ -44,6 +45,7 @@ def routing_difference(trace: TracedPacket, model: Model, decision: Diagnosis) -
         return None
     from ko_tui.backend.network.row_checks import check_rows_of  # loads all writers
 
+    routing = replace(routing, needs_other_network=_needs_other_network(trace, model))
     path = replace(packet_path(trace, model), routing=routing)
     result = check_rows_of(model, suspects, lambda problem: problem.affects(path))
     problems = [problem for problem in result.problems if problem.affects(path)]
@@ -56,6 +58,8 @@ def routing_difference(trace: TracedPacket, model: Model, decision: Diagnosis) -
 
 
 def _routing(trace: TracedPacket, decision: Diagnosis) -> Routing:
+    verdict = decision.of_packet
+    is_of_pod = is_of_problem(verdict) and verdict.cause is not None and verdict.cause.kind == "Pod"
     routers = defaultdict(list)
     for step in trace.flows.stages:
         if step.stage.name.startswith("lr_"):
@@ -67,6 +71,15 @@ def _routing(trace: TracedPacket, decision: Diagnosis) -> Routing:
         is_lost=not decision.arrives and trace.destination.lsp not in trace.outputs,  # else a node loses it
         leaves=trace.goes_to_nodes or trace.goes_to_physical_network,
         misses_balancer=trace.misses_load_balancer,
+        ends_at_port=is_of_pod or verdict.key == "port_security",
+        is_internal="address" not in (trace.source.kind, trace.destination.kind),
+    )
+
+
+def _needs_other_network(trace: TracedPacket, model: Model) -> bool:
+    packet = trace.packet
+    return trace.destination.vpc not in ("", trace.source.vpc) or any(
+        ignored_routes(model.cluster, trace.flows.stages, src=packet.ip_src, dst=packet.ip_dst)
     )
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.access.kinds.services import Service
+from ko_tui.backend.access.kinds.services import Service, SwitchLBRule
 from ko_tui.backend.model.facts.controller import service_ranges
 from ko_tui.backend.model.facts.nodes import device_to, in_userspace
 from ko_tui.backend.model.facts.ports import known_bindings
@@ -17,7 +17,7 @@ from ko_tui.backend.model.names.lookup import ServedPort, service_ports
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.rows import northbound_rows
-from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.unread import read_if_available, read_or
 from ko_tui.backend.network.services.endpoints import (
     NoEndpointForConnection,
     known_backends,
@@ -27,11 +27,13 @@ from ko_tui.backend.network.services.endpoints import (
     stale_endpoints,
 )
 from ko_tui.backend.network.services.health_checks import check_monitors
+from ko_tui.backend.paths.diagnosis.model import SWITCH_VIP
 from ko_tui.backend.paths.diagnosis.route_rules import router_with_own_next_hop
 from ko_tui.backend.paths.diagnosis.subject_rules import deciding_finding, packet_path
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket, translates_destination
-from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.addresses import canonical_text, in_networks, split_list
 from ko_tui.ovn.effects import Effect
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Protocol, host_of, split_port
 from ko_tui.texts.i18n import tr
 
@@ -99,6 +101,31 @@ def balanced_for_outside_only(trace: TracedPacket, model: Model) -> Finding | No
                 ),
                 tr("From pods, connect to its endpoints or to a Service."),
             )
+    return None
+
+
+def translated_to_switch_vip(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a packet to which a router gives the address of a SwitchLBRule.
+
+    A switch does not balance the packets that come from a router (ovn-northd(8), ls_in_pre_lb).
+    """
+    address = trace.last_address()
+    router = next((step.datapath for step in trace.flows.stages if translates_destination(step.stage)), "")
+    is_at_pod = trace.flows.arrives and not (trace.goes_to_nodes or trace.goes_to_physical_network)
+    if not router or is_at_pod or trace.is_reply or address == trace.packet.ip_dst:
+        return None
+    for rule in read_if_available((), model.objects, SwitchLBRule):
+        if address in map(canonical_text, split_list(rule.spec.vip)):
+            title = tr(
+                "Router {router} translates the packet to {address}, the address of SwitchLBRule {name}. A switch does "
+                "not balance packets that come from its router.",
+                router=router,
+                address=address,
+                name=rule.name,
+            )
+            advice = tr("Point the NAT rule at a pod instead.")
+            finding = verdict_finding(SWITCH_VIP, Effect.STOPS, title, advice)
+            return replace(finding, cause=ObjectRef(rule.kind, rule.name))
     return None
 
 

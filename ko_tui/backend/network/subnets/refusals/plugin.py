@@ -47,12 +47,12 @@ class SetupFailed(ObjectProblem, ObservedLoss, frozen=True):
     def requires(self) -> Capability:
         """A fault of its node counts only if the error is one that it leads to."""
         if _NO_DAEMON.search(self.error):
-            return Capability.NODE | Capability.CNI
+            return Capability.KUBELET | Capability.CNI
         if _NO_FLOWS.search(self.error):
             return NEEDS_FLOWS | Capability.UPLINK
         if _NO_SWITCH.search(self.error):
             return Capability.NODE | Capability.SWITCH
-        return Capability.UPLINK if "provider network" in self.error else Capability.NODE
+        return Capability.UPLINK if "provider network" in self.error else Capability.KUBELET
 
     @property
     def group(self) -> Hashable:

@@ -55,7 +55,6 @@ class Refusal(ObjectProblem, frozen=True):
     """A reason why a pod gets no network. The controller's error then contains one of ``errors``."""
 
     errors: ClassVar[tuple[str, ...]] = ("",)
-    is_central = True
     impact = N_("No network for {pods}.")
 
     @property

@@ -8,7 +8,7 @@ from typing import ClassVar
 from ko_tui.backend.model.facts.nat import Translation
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.path import PacketPath
+from ko_tui.backend.model.path import PacketPath, Routing
 from ko_tui.backend.model.problem import ROW, ObjectKey, Problem
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.gateways.routes import DeadRoute
@@ -49,6 +49,14 @@ class RoutingDifference(Difference, frozen=True, kw_only=True):
             return self.case in _LINK_CASES and in_networks(hop, self.networks)
         return self.case == "external" and not self.uuid
 
+    def _is_needed_by(self, routing: Routing) -> bool:
+        """Return whether a packet would pass the switch, the router or the port that differs."""
+        if routing.ends_at_port:
+            return self.case == "switch"
+        if self.case in ("peering", "external"):
+            return routing.needs_other_network or (self.case == "external" and not routing.is_internal)
+        return True
+
     def affects(self, path: PacketPath) -> bool:
         routing = path.routing
         if routing is None:
@@ -57,7 +65,7 @@ class RoutingDifference(Difference, frozen=True, kw_only=True):
             is_passed = self.table == BALANCER or (self.table, self.row) == (SWITCH, routing.source.switch)
             return is_passed and routing.misses_balancer and self.protocol == routing.packet.protocol
         if self.case in _PATH_CASES:
-            return routing.is_lost or routing.leaves
+            return (routing.is_lost or routing.leaves) and self._is_needed_by(routing)
         if self.router not in routing.routers:
             return False
         if not self.match:

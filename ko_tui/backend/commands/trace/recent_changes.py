@@ -1,0 +1,89 @@
+"""Add to a connection that does not work the recent changes of the objects that decide it."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from functools import partial
+from typing import TYPE_CHECKING
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.replicas.database_size import SMALL_MB
+from ko_tui.backend.commands.trace.path_objects import deciding_objects, is_filtered
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.dependencies import RECENT_SECONDS, recent_edit
+from ko_tui.backend.model.facts.clock import cluster_now
+from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.packet_findings import info_note
+from ko_tui.backend.model.problem import ObjectKey
+from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.network.policies.decoding import POLICY_KINDS
+from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.diagnosis.model import CHANGE_NOTE
+from ko_tui.texts.i18n import format_duration, join, tr
+
+if TYPE_CHECKING:
+    from ko_tui.ovn.explain.changes.northbound import ObjectChange
+
+MAX_CHANGES = 2
+CHANGES_UNREAD = "path.changes_unread"
+
+
+def with_changes(cluster: Cluster, result: Connection) -> Connection:
+    """Return a connection with the notes on changes that fit its present outcome. Raises only when cancelled."""
+    model = current_model(cluster)
+    keys = deciding_objects(model, result)
+    notes = change_notes(model, keys, with_policies=is_filtered(result)) if keys else []
+    return result.noting(*notes, replacing=(CHANGE_NOTE, CHANGES_UNREAD))
+
+
+def change_notes(model: Model, keys: Collection[ObjectKey], *, with_policies: bool = False) -> list[Finding]:
+    """Return the latest changes of the last hour to some objects, and perhaps to the policies of their pods."""
+    edits = ((key, recent_edit(model, key)) for key in sorted(keys))
+    changes = {key: edit for key, edit in edits if edit and (key[0], edit[1]) != ("Namespace", tr("created"))}
+    logged = read_or(None, _logged_changes, model.cluster, keys, with_policies)
+    for change in logged or ():
+        age = cluster_now(model.cluster) - change.time
+        text = join("; ", (*change.parts[:1], *change.commands[:1]))
+        changes[change.object.key] = (
+            max(age, 0),
+            text if change.existence else tr("in OVN, {text}", text=text),
+        )
+    recent = sorted(changes.items(), key=lambda entry: entry[1][0])
+    texts = [
+        tr(
+            "Changed {age} ago: {kind} {name}: {text}",
+            age=format_duration(age),
+            kind=kind,
+            name=name,
+            text=text,
+        )
+        for (kind, name), (age, text) in recent[:MAX_CHANGES]
+    ]
+    if more := len(recent[MAX_CHANGES:]):
+        texts[-1] = tr("{first} (and {count} more)", first=texts[-1], count=more)
+    notes = [info_note(CHANGE_NOTE, text) for text in texts]
+    if logged is None and model.cluster.live:
+        title = tr("Recent changes in OVN were not read. To read them: ko-tui changes")
+        notes.append(Finding(Severity.UNKNOWN, CHANGES_UNREAD, title))
+    return notes
+
+
+def _logged_changes(cluster: Cluster, keys: Collection[ObjectKey], with_policies: bool) -> list[ObjectChange]:
+    """Return the changes in OVN, oldest first. A policy of another namespace selects no pod here. Raises KoError."""
+    from ko_tui.backend.model.database_log.changes import changes_since  # few traces need the history
+
+    read = partial(changes_since, cluster, f"{RECENT_SECONDS}s", limit=SMALL_MB)
+    pods = sorted(name for kind, name in keys if kind == Pod.kind)
+    changes = [change for change in read()[0].listed if change.object.key in keys]
+    for pod in pods:
+        namespaces = ("", pod.partition("/")[0]) if with_policies else ()
+        changes += (
+            change
+            for change in read(pod)[0].listed
+            if change.object.key in keys
+            or (change.object.kind in POLICY_KINDS and change.object.namespace in namespaces)
+        )
+    edits = (change for change in changes if change.object.kind != Pod.kind or not change.existence)
+    return sorted(edits, key=lambda change: change.time)
