@@ -79,7 +79,8 @@ def test_an_error_counts_while_the_controller_retries(minutes: tuple[float, ...]
     cluster = saved(DEMO)
     for lease in controller_leases(Model(cluster.session)):
         repeat_error(cluster, lease.holder, 'error syncing add/update subnet "join": new', minutes)
-    assert why(cluster, "subnet/join").ok is not is_failing
+    result = why(cluster, "subnet/join")
+    assert result.ok is not is_failing and result.worst is not Severity.OK
     assert bool(with_key(Status().run(cluster.session), "log.object")) is is_failing
 
 
@@ -162,6 +163,7 @@ def test_a_trace_names_the_egress_gateway_that_it_misses(spec: dict[str, object]
     cluster = saved(DEMO)
     cluster.add_object("VpcEgressGateway", {"metadata": {"name": "gw", "namespace": "prod"}, "spec": spec})
     assert bool(with_key(trace(cluster, "default/server 8.8.8.8 tcp 443"), UNUSED_GATEWAY)) is is_named
+    assert bool(with_key(why(cluster, "default/server"), UNUSED_GATEWAY)) is is_named
     assert not with_key(trace(cluster, "default/server default/client tcp 8080"), UNUSED_GATEWAY)
 
 

@@ -34,21 +34,25 @@ MAX_NOTES = 2
 
 def with_unused_gateways(model: Model, result: Connection) -> Connection:
     """Return a connection with a note for each such object. The advice for one that is not ready comes first."""
-    trace = result.leg.traced
-    if is_of_problem(result.path.end.statement):
-        return result
-    notes: list[Finding] = []
-    with noting_unread(notes):
-        items = (
-            [*_egress_gateways(model, trace), *_nat_rules(model, trace)] if _leaves_vpc(model, trace) else []
-        )
-        stated = [finding.cause for finding in result.diagnosis.findings]
-        unstated = [item for item in items if ObjectSubject.of(item).owner not in stated]
-        notes += (_note(model, trace, item) for item in unstated[:MAX_NOTES])
+    notes = unused_gateway_notes(model, result)
     steps = [NextStep(note.key, note.next_step) for note in notes if note.severity is Severity.WARNING]
     if steps and not result.path.end.passes:
         result = result.showing(result.path.explaining_end(next_steps=(*steps, *result.path.end.next_steps)))
     return result.noting(*notes)
+
+
+def unused_gateway_notes(model: Model, result: Connection) -> list[Finding]:
+    """Return a note for each such object; a warning if it is not ready. A problem on the path explains more."""
+    trace = result.leg.traced
+    notes: list[Finding] = []
+    with noting_unread(notes):
+        if not is_of_problem(result.path.end.statement) and _leaves_vpc(model, trace):
+            stated = [finding.cause for finding in result.diagnosis.findings]
+            items = (*_egress_gateways(model, trace), *_nat_rules(model, trace))
+            notes += (
+                _note(model, trace, item) for item in items if ObjectSubject.of(item).owner not in stated
+            )
+    return notes[:MAX_NOTES]
 
 
 def _leaves_vpc(model: Model, trace: TracedPacket) -> bool:

@@ -20,8 +20,10 @@ from ko_tui.backend.commands.status.connections import (
     TargetCheck,
 )
 from ko_tui.backend.commands.status.consequences import POD_KEYS, pod_state
+from ko_tui.backend.commands.trace.unused_gateways import unused_gateway_notes
 from ko_tui.backend.commands.why.doubts import coverage_notes
 from ko_tui.backend.commands.why.needs import NeededConnection, PodNeeds, Purpose
+from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.finding import Finding, Severity, quiet
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.connection.model import Connection
@@ -85,8 +87,15 @@ def connection_steps(
     steps += _outside_steps([each for each in followed if each.needed.purpose == "outside"])
     notes = (result.diagnosis.find({BETWEEN_NODES}) for result in results if isinstance(result, Connection))
     steps += filter(None, notes)
+    steps += _unready_gateways(cluster, results)
     can_probe = cluster.live and not probe and any(each.may_probe for each in needed)
     return _without_consequences(list(map(_with_probe_advice, steps)) if can_probe else steps)
+
+
+def _unready_gateways(cluster: Cluster, results: Sequence[Connection | KoError]) -> Iterator[Finding]:
+    for result in results:
+        notes = unused_gateway_notes(current_model(cluster), result) if isinstance(result, Connection) else ()
+        yield from (note for note in notes if note.severity is Severity.WARNING)
 
 
 def _with_probe_advice(step: Finding) -> Finding:

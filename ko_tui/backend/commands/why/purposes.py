@@ -11,6 +11,8 @@ from ko_tui.backend.model.facts.ports import all_bindings
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.network.messages.collect import ObjectMessage
+from ko_tui.backend.network.messages.errors import MIN_REPEATS, continues
 from ko_tui.backend.network.object_view import ObjectView
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS
 from ko_tui.backend.network.policies.selected_pods import selected_pods
@@ -60,8 +62,17 @@ def purpose_finding(model: Model, item: TypedObject, view: ObjectView, *found: s
     if not sentences:
         severity = Severity.UNKNOWN
         sentences.append(tr("That was not checked."))
+    elif any(_is_repeating(model, message) for message in view.messages):
+        severity = Severity.INFO
+        sentences.append(tr("An error about it has just repeated; see below."))
     first = tr("{kind} {name} should {purpose}.", kind=item.kind, name=item.key, purpose=purpose)
     return Finding(severity, PURPOSE, join(" ", (first, *sentences)), facts={"fields_in_effect": in_effect})
+
+
+def _is_repeating(model: Model, message: ObjectMessage) -> bool:
+    """Return whether an error may still repeat. One that has lasted long enough is a problem."""
+    is_repeated = message.is_error and message.count >= MIN_REPEATS and not message.is_by_address
+    return is_repeated and continues(model.cluster, message.time, 0)
 
 
 def _results(model: Model, item: TypedObject, view: ObjectView) -> Iterator[str]:
