@@ -25,7 +25,7 @@ _KEYS = {
     "the node's end of a veth has a small MTU": "follow.port_mtu",
     "a forgotten loss annotation, over IPv6": "kernel.qdisc",
     "the bandwidth plugin's device is down": "follow.filter_or_switch",
-    "a pod has reached the limit of its conntrack zone": "follow.zone_full",
+    "a pod has reached the limit of its conntrack zone": "node.conntrack_zone_full",
     "a stale tunnel port has the address of a node": "chassis.tunnel",
     "a node has no memory for fragments": "follow.reassembly",
     "the tunnel device is down": "chassis.tunnel_device",

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.commands.follow.query import follow_result
+from ko_tui.backend.commands.trace.query import TraceQuery
 from tests.support.faults.kernel_table import FAULTS, HEALTHY
 from tests.support.faults.making import Fault, found, problem
 from tests.support.faults.recording import Recording
@@ -27,3 +28,10 @@ def test_recorded_run(fault: Fault) -> None:
     assert follow_result(paths).ok is (not fault.cause), text
     assert not problem(fault, paths, text), f"Requests that the recording lacks: {sorted(source.unrecorded)}"
     assert ALSO_SHOWN.get(fault.name, "") in text
+
+
+def test_a_trace_fails_on_the_full_table_of_a_real_kernel() -> None:
+    recording = Recording.load("the conntrack table of a node is full")
+    with replayed_session(ReplayedSource(recording), recording) as session:
+        report = TraceQuery(("default/client", "default/web-0", "tcp", "8080"), ovn_only=True).run(session)
+    assert (report.ok, report.reason) == (False, "node.conntrack_full")
