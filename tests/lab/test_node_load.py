@@ -58,6 +58,9 @@ def test_a_full_table_fails_a_trace_and_is_saved(
     with full_table(running_lab.cluster):
         assert running_lab.cluster.confirms("default/server", "10.96.0.100", 80, works=False)
         trace = run_json(running_lab, "trace", *TO_SERVICE).document
+        assert running_lab.cluster.confirms("default/server", "10.16.0.13", 8080, works=True)
+        direct = run_json(running_lab, "trace", "default/server", "default/web-1", "tcp", "8080").document
+        assert direct["ok"] is not False
         assert line(running_lab, "snapshot", "save", saved, "--nodes", WORKER).status == 0
     assert (trace["outcome"], trace["reason"]) == ("fails", "node.conntrack_full")
     assert "node.conntrack_full" in line(running_lab, "--snapshot", saved, "status", "--json").out

@@ -40,7 +40,7 @@ from ko_tui.ovn.output.trace_model import UNBOUND
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
-_COMMITS = regex(r"\bct_commit|\bct_(lb\w*|[sd]nat\w*)\(")  # the actions that create a conntrack entry
+_TRANSLATES = regex(r"\bct_(lb|[sd]nat)\w*\(")
 _WORST_FIRST = (Effect.STOPS, Effect.STOPS_SOME)
 
 
@@ -234,7 +234,7 @@ def packet_path(trace: TracedPacket, model: Model) -> PacketPath:
         last_source=trace.last_address("src"),
         end_nodes=(trace.source.node, _destination_node(trace, model)),
         tunnel_nodes=nodes if is_overlay and len(nodes) > 1 else (),
-        tracking_nodes=_tracking_nodes(trace, model),
+        nat_nodes=_nat_nodes(trace, model),
         addresses={address for _, address in _addresses(trace)},
         exit=(next(reversed(nodes), ""), network) if network else None,
         unbound_port=_unbound_port(trace),
@@ -242,9 +242,9 @@ def packet_path(trace: TracedPacket, model: Model) -> PacketPath:
     )
 
 
-def _tracking_nodes(trace: TracedPacket, model: Model) -> set[str]:
+def _nat_nodes(trace: TracedPacket, model: Model) -> set[str]:
     place_stages(trace, model)
-    return {stage.node for stage in trace.flows.stages if any(map(_COMMITS.search, stage.stage.actions))}
+    return {stage.node for stage in trace.flows.stages if any(map(_TRANSLATES.search, stage.stage.actions))}
 
 
 def _destination_node(trace: TracedPacket, model: Model) -> str:
