@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -80,7 +81,8 @@ def learned_from_ovn(lab: Lab) -> Iterator[None]:
         "--bare", "--columns=_uuid", "find", "Datapath_Binding", "external_ids:name=ovn-cluster"
     )
     columns = (f"datapath={datapath.strip()}", "logical_port=ovn-cluster-ovn-external", f'ip="{MOVED}"')
-    binding = lab.sbctl("create", "MAC_Binding", *columns, f'mac="{OLD_MAC}"').strip()
+    learned_at = f"timestamp={time.time() * 1000:.0f}"  # without it, ovn-northd removes the row as aged
+    binding = lab.sbctl("create", "MAC_Binding", *columns, learned_at, f'mac="{OLD_MAC}"').strip()
     lab.nbctl("--wait=hv", "sync")
     run = lab.node_place(WORKER2).run
     run("ovs-appctl", "fdb/add", "br-provider", "patch-localnet.ovn-external-to-br-int", "0", OLD_MAC)
