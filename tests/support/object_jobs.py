@@ -5,6 +5,7 @@ The objects, their pods and their addresses come from the JSON of saved clusters
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Callable, Iterator
 from ipaddress import ip_network
@@ -150,10 +151,8 @@ def recorded_errors(cluster: ChangedCluster) -> Iterator[tuple[str, bool]]:
         for fields in recording.manifests:
             name = fields["metadata"]["name"]
             key = "/".join(filter(None, (fields["metadata"].get("namespace"), name)))
-            lines = [
-                line for line in recording.log_errors if "error syncing" in line and f'"{key}\\"' in line
-            ]
-            lines = [line for line in lines if _ROUTINE not in line]
+            sync = re.compile(rf'error syncing [\w /]+ \\"{re.escape(key)}\\"')
+            lines = [line for line in recording.log_errors if sync.search(line) and _ROUTINE not in line]
             if lines and fields["kind"] in KINDS and fields["kind"] not in WITHOUT_PURPOSE:
                 cluster.add_object(fields["kind"], {**fields, "metadata": fields["metadata"] | ESTABLISHED})
                 log_in_controller(cluster, lines[-1].partition("] ")[2])

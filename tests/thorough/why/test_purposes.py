@@ -99,12 +99,20 @@ def test_a_rule_has_the_problems_of_its_service_and_needs_one() -> None:
     assert with_key(why(cluster, "slr/slr1"), "object.not_created")
 
 
+def test_a_security_group_without_rules_has_a_purpose(monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster = saved(DEMO)
+    cluster.add_object("SecurityGroup", {"metadata": {"name": "new"}})
+    monkeypatch.setattr("ko_tui.backend.commands.why.objects.cluster_findings", lambda *_: [])
+    assert why(cluster, "SecurityGroup/new").checks[0].key == "object.purpose"
+
+
 def test_an_invalid_vlan_id_is_the_cause_and_is_never_suggested() -> None:
     cluster = saved(REAL_FILE)
     cluster.patch_object("Vlan", "vlan100", spec={"id": 5000})
     (subnet,) = (each for each in why(cluster, "vlan/vlan100").view.neighbours if each.is_dependent)
     findings = why(cluster, f"subnet/{subnet.name}").findings
-    assert ("object.not_ready", "vlan100") in [(each.key, each.object) for each in findings]
+    assert (findings[0].key, findings[0].object) == ("object.not_ready", "vlan100")
+    assert findings[1].facts["caused_by_object"] == "vlan100"
     assert not any("tag=5000" in finding.next_step for finding in findings)
 
 

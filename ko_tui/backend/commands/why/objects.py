@@ -213,11 +213,10 @@ def _description(item: TypedObject) -> Iterator[Finding]:
     """Yield the addresses of a Subnet. Then yield the rules of a policy, or when any other object was created."""
     if isinstance(item, Subnet):
         yield subnet_summary(item)
-    if item.kind in POLICY_KINDS:
-        policy = decode_policy(item.kind, item.raw)
-        for text in filter(None, (describe_subject(policy), *summarize_rules(policy))):
-            yield Finding(Severity.OK, "object.rule", text)
-    else:
+    policy = decode_policy(item.kind, item.raw) if item.kind in POLICY_KINDS else None
+    texts = list(filter(None, (describe_subject(policy), *summarize_rules(policy)))) if policy else []
+    yield from (Finding(Severity.OK, "object.rule", text) for text in texts)
+    if not texts:
         yield Finding(Severity.OK, "object.created", tr("Created"), item.metadata.creation_timestamp)
 
 

@@ -16,13 +16,14 @@ from ko_tui.backend.access.kinds.services import RouterLBRule
 from ko_tui.backend.access.kinds.subnets import INVALID_VLAN, VLAN_IDS, ProviderNetwork, Subnet, Vlan
 from ko_tui.backend.model.ages import is_being_applied
 from ko_tui.backend.model.facts.controller_flags import disabling_flag
-from ko_tui.backend.model.links import ObjectLink, broken_link, links_of
+from ko_tui.backend.model.links import ObjectLink, broken_link, links_of, referrers
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Capability, ObjectKey, Problem
-from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.daemon_errors import controller_error
+from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS, ObjectProblem, ObjectStatus, kubectl_command
 from ko_tui.backend.network.subnets.claims import why_unassignable
 from ko_tui.backend.network.subnets.held_back import held_back_by
@@ -77,7 +78,7 @@ class Unready(ObjectProblem, frozen=True):
 
 
 class NetworkUnready(Unready, frozen=True):
-    """A ProviderNetwork or Vlan. With ``failed_nodes``, it is a problem of the pods on these alone."""
+    """A ProviderNetwork. It is a problem of the pods on its ``failed_nodes`` alone."""
 
     stops = Capability.UPLINK
     failed_nodes: tuple[str, ...] = ()
@@ -85,6 +86,20 @@ class NetworkUnready(Unready, frozen=True):
     @property
     def nodes(self) -> Sequence[str]:
         return self.failed_nodes
+
+
+class InvalidVlan(Unready, frozen=True):
+    """OVN refuses its ``tag``, so the localnet ports of its subnets lack that."""
+
+    stops = Capability.UPLINK
+    tag: str = ""
+
+    def objects(self, model: Model) -> Iterable[ObjectKey]:
+        subnets = read_or((), referrers, model, Subnet, *self.subject.object)
+        return self.subject.object, *((Subnet.kind, name) for name in sorted(subnets))
+
+    def explains(self, other: Problem) -> bool:
+        return isinstance(other, Difference) and (other.column, other.expected) == ("tag", self.tag)
 
 
 class NatUnready(Unready, frozen=True):
@@ -125,7 +140,7 @@ def check_ready(model: Model, subject: ObjectSubject, item: TypedObject) -> Iter
             subject, reason, fix, serves=item.internal_side if isinstance(item, NatRuleObject) else ""
         )
     elif isinstance(item, Vlan) and item.spec.id not in VLAN_IDS:
-        problem = NetworkUnready(subject, reason, tr(INVALID_VLAN))
+        problem = InvalidVlan(subject, reason, tr(INVALID_VLAN), tag=str(item.spec.id))
     else:
         command = kubectl_command("describe", item.kind, item.key)
         problem = Unready(subject, reason, tr("Its events may show more: {command}", command=command))
