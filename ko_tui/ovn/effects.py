@@ -36,6 +36,7 @@ class Part(StrEnum):
     SERVICE = "service"
     SOCKET = "socket"
     TABLE = "table"  # a logical table
+    TRAFFIC = "traffic"  # the application's own connections
     UPLINK = "uplink"
     WIRE = "wire"  # the physical network
 

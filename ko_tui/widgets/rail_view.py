@@ -158,7 +158,11 @@ class RailView(LineView, inherit_bindings=False):
             return fork_line(self._fork[row.stage], self.keys.get("fork", ""), width)
         if self.followed and row.kind == "stage" and (use := self.followed.uses.get(row.stage)):
             return self._line_with_use(row, use, width)
-        if row.step and row.step.part is Part.PROBE and row.step.text in self.rail.result.headline:
+        if (
+            row.step
+            and row.step.part in (Part.PROBE, Part.TRAFFIC)
+            and row.step.text in self.rail.result.headline
+        ):
             row = replace(row, step=replace(row.step, text=tr("see the verdict")))
         is_open = self.opens_rows and index == self.cursor  # its card has the registers
         return path_line(self.rail, row, width, self.keys, registers=not (is_open or self.followed))

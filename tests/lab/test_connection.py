@@ -30,7 +30,7 @@ from tests.support.lab_connections import (
     WEB,
     changed,
     connects,
-    outcome_apart_from_wire,
+    read_outcome,
 )
 from tests.support.round_trip import json_hops
 
@@ -196,7 +196,7 @@ def test_working_connection_is_delivered_within_30_execs(lab: RunningLab, target
     assert connects(lab, target, attempts=20)
     before = len(lab.audit)
     answer = run_json(lab, "trace", CLIENT, *target.split())
-    assert (answer.status, outcome_apart_from_wire(answer.document)) == (0, "delivered")
+    assert (answer.status, read_outcome(answer.document)) == (0, "passes")
     assert {step["part"] for step in json_hops(answer.document)} >= {"route", "socket"}
     assert sum(request.path.endswith("/exec") for request in lab.audit[before:]) <= 30
 

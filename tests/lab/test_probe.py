@@ -25,7 +25,7 @@ from tests.support.lab_connections import (
     WEB,
     changed,
     connects,
-    outcome_apart_from_wire,
+    read_outcome,
 )
 from tests.support.round_trip import json_hops
 
@@ -57,11 +57,11 @@ def udp_server(lab: RunningLab, port: int) -> socket.socket:
 @pytest.mark.parametrize(
     ("target", "read", "tried"),
     [
-        (POD, "delivered", "delivered"),
-        (WEB, "delivered", "delivered"),
-        ("fd00:10:16::d icmp", "delivered", "delivered"),
-        ("127.0.0.1 tcp 7070", "delivered", "delivered"),
-        ("10.16.0.1 icmp", "delivered", "delivered"),
+        (POD, "passes", "delivered"),
+        (WEB, "passes", "delivered"),
+        ("fd00:10:16::d icmp", "passes", "delivered"),
+        ("127.0.0.1 tcp 7070", "passes", "delivered"),
+        ("10.16.0.1 icmp", "passes", "delivered"),
         ("198.51.100.7 tcp 7070", "allowed", "delivered"),
         ("default/vm1 icmp", "allowed", "delivered"),
         ("prod/api-6b9f7 tcp 80", "blocked", "blocked"),
@@ -70,7 +70,7 @@ def udp_server(lab: RunningLab, port: int) -> socket.socket:
 )
 def test_outcome_without_and_with_the_probe(lab: RunningLab, target: str, read: str, tried: str) -> None:
     plain = trace(lab, target)
-    assert (outcome_apart_from_wire(plain), "attempt" in plain) == (read, False)
+    assert (read_outcome(plain), "attempt" in plain) == (read, False)
     probed = trace(lab, f"{target} --probe")
     assert probed["outcome"] == tried
     assert bool(probed["attempt"]["succeeded"]) is (tried == "delivered")
@@ -135,7 +135,7 @@ def test_refused_read_is_not_checked_until_the_probe_connects(lab: RunningLab) -
 def test_probe_that_cannot_run_leaves_the_outcome(lab: RunningLab) -> None:
     with lab.faults.active("http_status", command="threading", code=403):
         refused = trace(lab, f"{POD} --probe")
-    assert outcome_apart_from_wire(refused) == "delivered" and "rbac --probe" in refused["notes"][-1]
+    assert read_outcome(refused) == "passes" and "rbac --probe" in refused["notes"][-1]
     unprobed = trace(lab, f"{POD} --probe", "default/vm1")
     assert unprobed["outcome"] == trace(lab, POD, "default/vm1")["outcome"]
     assert "probe.not_run" in [finding["key"] for finding in unprobed["findings"]]
@@ -190,7 +190,7 @@ def test_openflow_is_read_on_both_nodes_of_an_underlay(lab: RunningLab) -> None:
         )
     until(lambda: lab.get("Pod", "peer", "default")["status"].get("phase") == "Running", "the pod")
     until(lambda: trace(lab, "default/underlay icmp --probe", "default/peer")["ok"], "a reply")
-    assert outcome_apart_from_wire(trace(lab, "default/underlay icmp", "default/peer")) == "delivered"
+    assert read_outcome(trace(lab, "default/underlay icmp", "default/peer")) == "passes"
     ofctl = "kube-ovn-worker2: ovs-ofctl"
     match = "table=0,icmp,icmp_type=8"
     with changed(lab, f"{ofctl} add-flow br-int {match},actions=drop", f"{ofctl} del-flows br-int {match}"):

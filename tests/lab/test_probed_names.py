@@ -19,7 +19,7 @@ from tests.support.lab.objects.services import endpoint, endpoint_slice, service
 from tests.support.lab.running import RunningLab
 from tests.support.lab.sockets import NETNS, inside
 from tests.support.lab.topology import pod
-from tests.support.lab_connections import CLIENT, SERVER, changed, outcome_apart_from_wire
+from tests.support.lab_connections import CLIENT, SERVER, changed, read_outcome
 
 pytestmark = pytest.mark.lab
 NAME_SERVER = pod(SERVER).ips[0]
@@ -103,10 +103,7 @@ def test_pod_on_the_host_network_queries_from_its_node(lab: RunningLab) -> None:
     spec = {"hostNetwork": True, "dnsPolicy": "ClusterFirstWithHostNet", "nodeName": PEERS[0].node}
     agent = new("v1", "Pod", "agent", "default", spec=spec, status={"phase": "Running"})
     lab.server.store.create(lab.server.catalogue.of("Pod"), agent)
-    assert (
-        outcome_apart_from_wire(run_json(lab, "trace", "default/agent", "web.default:80").document)
-        == "delivered"
-    )
+    assert read_outcome(run_json(lab, "trace", "default/agent", "web.default:80").document) == "passes"
 
 
 def test_snapshot_replays_an_outside_name(lab: RunningLab, tmp_path: Path) -> None:
@@ -120,6 +117,6 @@ def test_probe_that_breaks_off_after_a_failure_is_not_checked(
 ) -> None:
     words = ("trace", CLIENT, "web.default.svc.cluster.local:80", "--probe")
     with lab.faults.active("http_status", command="tcp 10.96.0.100 80", code=403):
-        assert outcome_apart_from_wire(run_json(lab, *words).document) == "delivered"
+        assert read_outcome(run_json(lab, *words).document) == "passes"
         monkeypatch.delitem(RECORDS, b"web")
         assert run_json(lab, *words).document["outcome"] == "not_checked"

@@ -17,7 +17,7 @@ from tests.support.lab_connections import (
     WEB,
     changed,
     connects,
-    outcome_apart_from_wire,
+    read_outcome,
 )
 
 pytestmark = pytest.mark.lab
@@ -39,7 +39,7 @@ def test_kube_proxy_serves_it(lab: RunningLab, options: tuple[str, ...]) -> None
     assert connects(lab, WEB, attempts=20)
     answer = run_json(lab, "trace", CLIENT, *WEB.split(), *options)
 
-    assert outcome_apart_from_wire(answer.document) == "delivered", answer.explanation
+    assert read_outcome(answer.document) == "passes", answer.explanation
     for path in answer.document["paths"]:
         assert {("openflow", "rewrites"), ("nat", "rewrites")} <= {
             (hop["part"], hop["effect"]) for hop in path["request"]

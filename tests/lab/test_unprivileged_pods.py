@@ -23,7 +23,7 @@ from tests.support.lab.image import NODE_AGENT
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import WORKER, WORKER2
 from tests.support.lab.upgrade import ALL_NODES, upgraded
-from tests.support.lab_connections import outcome_apart_from_wire
+from tests.support.lab_connections import read_outcome
 
 pytestmark = pytest.mark.lab
 ENDS = ("default/client", f"node/{WORKER2}", "icmp")
@@ -38,10 +38,7 @@ def test_traces_and_captures_work_at_each_step_of_an_upgrade(
 ) -> None:
     with upgraded(running_lab, cni=cni, agents=agents):
         assert line(running_lab, "preflight").status == 0
-        assert (
-            outcome_apart_from_wire(json.loads(line(running_lab, "trace", *ENDS, "--json").out))
-            == "delivered"
-        )
+        assert read_outcome(json.loads(line(running_lab, "trace", *ENDS, "--json").out)) == "passes"
         words = ("default/client", f"icmp and host {WEB0}", "--also", f"node/{WORKER}", "-c2", "--seconds=20")
         with capture(running_lab, line, *words, places=2) as process:
             assert running_lab.cluster.ping("default/client", WEB0, 3)
@@ -90,7 +87,7 @@ def test_a_snapshot_replays_what_either_container_has_read(
     assert sorted(containers) == ["agent", "cni-server", "cni-server"]
     line.capsys.readouterr()
     assert main(["--snapshot", file, "trace", *ENDS, "--json"]) == 0
-    assert outcome_apart_from_wire(json.loads(line.capsys.readouterr().out)) == "delivered"
+    assert read_outcome(json.loads(line.capsys.readouterr().out)) == "passes"
 
 
 @pytest.mark.sample(cases=1)

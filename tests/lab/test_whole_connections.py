@@ -67,7 +67,7 @@ def alarms(lab: RunningLab, *words: str) -> list[tuple[str, str]]:
 def test_a_healthy_cluster_delivers_them(lab: RunningLab) -> None:
     steps = [step["facts"] for step in run_json(lab, "why", CLIENT).document["checks"]]
     outcomes = {step["target"]: step["outcome"] for step in steps if "target" in step}
-    assert outcomes == {"gateway": "delivered", "dns": "delivered", "api": "allowed", "outside": "allowed"}
+    assert outcomes == dict.fromkeys(("gateway", "dns", "api", "outside"), "allowed")
     status = run_json(lab, "status").document
     assert [each["outcome"] for each in status["connections"]["followed"]] == [
         "allowed"

@@ -19,8 +19,8 @@ class Outcome(StrEnum):
     FAILS = "fails"  # always, or for some connections
     BLOCKED = "blocked"  # by a policy, on purpose
     NOT_CHECKED = "not_checked"  # a part inside the cluster was refused, not understood or left out
-    ALLOWED = "allowed"  # by OVN alone, or with an assumed part, such as the wire or a VM's guest
-    DELIVERED = "delivered"  # tried, or read to its end
+    ALLOWED = "allowed"  # by all that was read; no real connection was seen
+    DELIVERED = "delivered"  # a probe, or a recent connection of the application
 
     @classmethod
     def of(cls, works: bool | None, *, is_end_to_end: bool = False, is_by_policy: bool = False) -> Outcome:

@@ -23,7 +23,8 @@ class ConntrackTuple(Struct, frozen=True):
 class ConntrackEntry(Struct, frozen=True):
     """One entry. ``reply`` is what a reply looks like on the wire, before its NAT is undone.
 
-    ``state`` is the state of TCP or SCTP.
+    ``state`` is the state of TCP or SCTP. ``flags``, and ``timeout`` in seconds, need ``dump-conntrack -m -s``.
+    Only the kernel has ``flags``, such as SEEN_REPLY.
     """
 
     protocol: str
@@ -32,6 +33,9 @@ class ConntrackEntry(Struct, frozen=True):
     zone: int
     mark: int
     state: str
+    flags: tuple[str, ...] = ()
+    timeout: int = 0
+    lacks_reply_options: bool = False  # only the client has offered window scaling
 
 
 _FACT = regex(r"(\w+)=([^\s,()]+)")
@@ -72,6 +76,9 @@ def _parse_dpctl(line: str) -> ConntrackEntry | None:
         zone=_number(facts.get("zone")) or 0,
         mark=_number(facts.get("mark")) or 0,
         state="/".join(states),
+        flags=tuple(re.findall(r"(?<!-)\b[A-Z_]+", facts.get("status", ""))),
+        timeout=_number(facts.get("timeout")) or 0,
+        lacks_reply_options="wscale_reply=0," in line and "flags_orig=WINDOW_SCALE" in line,
     )
 
 

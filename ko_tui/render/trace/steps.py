@@ -28,6 +28,7 @@ _PARTS: Mapping[Part, str] = {
     Part.WIRE: N_("network"),
     Part.SOCKET: N_("socket"),
     Part.HOSTS: N_("hosts"),
+    Part.TRAFFIC: N_("traffic"),
     Part.PROBE: N_("probe"),
 }
 

@@ -1,15 +1,18 @@
-"""``trace`` with the kernel datapath, whose tunnels pass the nodes' routes and firewalls, and with IPVS."""
+"""``trace`` with the kernel datapath: its tunnels pass the nodes' firewalls, and its conntrack is that of Linux."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager
 
 import pytest
 
 from ko_tui.backend.access.cluster.runner import CommandRunner
 from tests.support.generated_faults.states import run_json
+from tests.support.lab.applications import running
 from tests.support.lab.kernel.host import KernelLab
-from tests.support.lab_connections import outcome_apart_from_wire
+from tests.support.lab.places import until
+from tests.support.lab_connections import read_outcome
 
 # QEMU has 2 GiB for the guest, and 512 MiB for translated code.
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800), pytest.mark.memory(gigabytes=4)]
@@ -42,10 +45,8 @@ def check(lab: KernelLab, client: str, target: str, reason: str) -> None:
     assert bool(real.returncode) == bool(reason)
     for options in ((), ("--probe",)):
         document = run_json(lab, "trace", client, target, *options).document
-        outcome = "fails" if reason else "delivered"
-        assert (document["reason"], outcome_apart_from_wire(document)) == (reason, outcome), document[
-            "headline"
-        ]
+        outcome = "fails" if reason else "passes"
+        assert (document["reason"], read_outcome(document)) == (reason, outcome), document["headline"]
     assert bool(document["attempt"]["error"]) == bool(reason)
 
 
@@ -68,3 +69,95 @@ def test_ipvs_decides_for_a_node(lab: KernelLab) -> None:
     check(lab, f"node/{NEAR}", "10.96.0.100:80", "kernel.no_real_server")
     lab.shell(NEAR, "ipvsadm -a -t 10.96.0.100:80 -r 10.16.0.13:8080 -m").check_returncode()
     check(lab, f"node/{NEAR}", "10.96.0.100:80", "")
+
+
+CLIENT, SERVER, ADDRESS = "default/server", "default/web-1", "10.16.0.13"
+_LOSSY = "add table bridge lossy; add chain bridge lossy on { type filter hook forward priority 0; }"
+
+
+@contextmanager
+def changed(lab: KernelLab, place: str, command: str, undo: str) -> Iterator[None]:
+    lab.shell(place, command).check_returncode()
+    try:
+        yield
+    finally:
+        lab.shell(place, undo)
+
+
+def wire_drops(lab: KernelLab, match: str = "") -> AbstractContextManager[None]:
+    rule = f"add rule bridge lossy on udp dport 6081 {match} drop"
+    return changed(lab, "wire", f"nft '{_LOSSY}; {rule}'", "nft delete table bridge lossy")
+
+
+def observed(lab: KernelLab, target: str) -> tuple[str, str]:
+    """Return the outcome of a trace, and the key of its failed connections; "" without any."""
+    document = run_json(lab, "trace", CLIENT, *target.split()).document
+    keys = (hop.get("reason", "") for hop in document["shared"] if hop["part"] == "traffic")
+    return document["outcome"], "".join(keys)
+
+
+def test_attempts_stay_visible_after_the_client_has_given_up(lab: KernelLab) -> None:
+    with running(lab, SERVER, "serve", ADDRESS, 7301, 1, 1, 10), wire_drops(lab):
+        with running(lab, CLIENT, "retry", ADDRESS, 7301, 2, 2) as client:
+            client.wait_for(2, "failed")
+        assert observed(lab, f"{ADDRESS} tcp 7301") == ("fails", "traffic.unanswered")
+
+
+def test_dns_queries_without_a_reply(lab: KernelLab) -> None:
+    with wire_drops(lab), running(lab, CLIENT, "datagrams", "10.96.0.10", 53, 1) as client:
+        client.wait_for(6)
+        assert observed(lab, "10.96.0.10 udp 53") == ("fails", "traffic.unanswered")
+
+
+def test_large_replies_are_lost(lab: KernelLab) -> None:
+    with (
+        running(lab, SERVER, "serve", ADDRESS, 7302, 1, 1, 50_000),
+        wire_drops(lab, "meta length > 1000"),
+        running(lab, CLIENT, "poll", ADDRESS, 7302),
+    ):
+        until(lambda: "backoff:3" in lab.shell(SERVER, "ss -ti sport = 7302").stdout, "retransmissions")
+        assert observed(lab, f"{ADDRESS} tcp 7302") == ("fails", "traffic.unacknowledged")
+
+
+def test_a_server_accepts_no_connection(lab: KernelLab) -> None:
+    with (
+        running(lab, SERVER, "serve", ADDRESS, 7303, 0),
+        running(lab, CLIENT, "poll", ADDRESS, 7303) as client,
+    ):
+        client.wait_for(5)
+        assert observed(lab, f"{ADDRESS} tcp 7303") == ("fails", "traffic.unaccepted")
+
+
+def test_the_conntrack_table_is_full(lab: KernelLab) -> None:
+    """Only established entries fill it for good: Linux evicts the others."""
+    limit = "nsenter -t 1 -n sysctl -qw net.netfilter.nf_conntrack_max"
+    with (
+        running(lab, SERVER, "serve", ADDRESS, 7304, 1, 1, 10),
+        running(lab, SERVER, "serve", ADDRESS, 7305, 1, 0),
+        running(lab, CLIENT, "hold", ADDRESS, 7305, 300),
+        changed(lab, NEAR, f"{limit}=250", f"{limit}=65536"),
+        running(lab, CLIENT, "retry", ADDRESS, 7304, 1, 3) as client,
+    ):
+        client.wait_for(3, "failed")
+        assert observed(lab, f"{ADDRESS} tcp 7304") == ("fails", "traffic.unanswered")
+        assert run_json(lab, "why", CLIENT).status == 1
+
+
+def test_short_requests_are_delivered(lab: KernelLab) -> None:
+    with (
+        running(lab, SERVER, "serve", ADDRESS, 7306, 1, 1, 10),
+        running(lab, CLIENT, "retry", ADDRESS, 7306, 1, 9) as client,
+    ):
+        client.wait_for(3, "ok")
+        assert observed(lab, f"{ADDRESS} tcp 7306") == ("delivered", "")
+
+
+def test_one_way_udp_and_a_long_poll_are_no_failure(lab: KernelLab) -> None:
+    with (
+        running(lab, SERVER, "serve", ADDRESS, 7307),
+        running(lab, CLIENT, "poll", ADDRESS, 7307) as client,
+        running(lab, CLIENT, "datagrams", "10.96.0.10", 514),
+    ):
+        client.wait_for(6)
+        assert observed(lab, f"{ADDRESS} tcp 7307") == ("allowed", "")
+        assert observed(lab, "10.96.0.10 udp 514")[1] == ""

@@ -19,6 +19,7 @@ from tests.support.generated_faults.large_services import LargeServicesLab, Ping
 from tests.support.generated_faults.pod_health import HealthResult
 from tests.support.generated_faults.scenarios import SCENARIOS, State, generate
 from tests.support.generated_faults.states import Result, judge, judge_why_and_status
+from tests.support.generated_faults.traffic import run_traffic
 from tests.support.lab.places import LabFailed
 
 MAX_UNCHECKED, MIN_NAMED, MIN_LOCATED = 0.05, 0.9, 0.95
@@ -30,6 +31,8 @@ def main(words: list[str]) -> int:
     numbers = options.only or range(options.count)
     labs = max(1, min(options.labs, len(numbers) // _MIN_STATES_PER_LAB))
     print(f"Seed {options.seed}", flush=True)
+    if options.traffic:
+        return int(not run_traffic(options.count, options.seed))
     started = time.monotonic()
     with ProcessPoolExecutor(labs) as pool:
         shares = pool.map(partial(_run, options), [numbers[first::labs] for first in range(labs)])
@@ -52,6 +55,7 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument("--seed", type=int, default=secrets.randbelow(10**6), help="default: a random one")
     parser.add_argument("--only", nargs="+", type=int, metavar="NUMBER", help="replay these states")
     parser.add_argument("--scenario", choices=SCENARIOS, help="draw only states of this kind")
+    parser.add_argument("--traffic", action="store_true", help="judge the answers while an application runs")
     parser.add_argument("--no-probe", action="store_true", help="skip the trace with --probe")
     parser.add_argument(
         "--ask", choices=("trace", "why"), help="only trace, or only why, status, pods and the screens"

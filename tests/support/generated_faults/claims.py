@@ -99,6 +99,4 @@ def differences(
 def _is_opposite(statement: Statement, traced: str | None) -> bool:
     if statement.outcome in _LOST:
         return traced in ("delivered", "allowed")
-    if statement.outcome == "delivered":
-        return traced != "delivered"
-    return statement.outcome == "allowed" and statement.is_deep and traced in _LOST
+    return statement.outcome in ("allowed", "delivered") and statement.is_deep and traced in _LOST

@@ -63,9 +63,16 @@ def read_claim(document: dict[str, Any]) -> Claim:
         headline=document["headline"],
         explanation="\n".join(str(part) for part in parts if part),
         loss_places="\n".join(places),
-        is_ovn_only=document.get("outcome") == "allowed",
+        is_ovn_only=document.get("outcome") == "allowed" and not _is_whole(steps),
         has_wire_row=any((step["part"], step["basis"]) == ("wire", "assumed") for step in steps),
         has_attempt=bool(document.get("attempt")),
+    )
+
+
+def _is_whole(steps: list[dict[str, Any]]) -> bool:
+    """Return whether a path was read to its sockets, without an assumption."""
+    return any(step["part"] == "socket" for step in steps) and all(
+        step["basis"] != "assumed" for step in steps
     )
 
 

@@ -65,8 +65,8 @@ def judge(lab: RunningLab, state: State, *, probe: bool = True) -> list[Result]:
     """
     connection = state.connection
     with contextlib.ExitStack() as undo:
-        _set_up(lab, state, undo)
-        with _applied(lab, connection, state.changes) as changes:
+        set_up(lab, state, undo)
+        with applied(lab, connection, state.changes) as changes:
             is_working, answers = _observe(
                 lab, connection, probe=probe and connection.client.node is not None
             )
@@ -80,8 +80,8 @@ def judge_why_and_status(lab: PingedLab, state: State) -> list[HealthResult]:
     """Return the results of ``why POD`` and ``status``. Raises LabFailed as :func:`judge` does."""
     connection = state.connection
     with contextlib.ExitStack() as undo:
-        _set_up(lab, state, undo)
-        with _applied(lab, connection, state.changes) as changes, lab.pingers.logging(state.ping_rounds):
+        set_up(lab, state, undo)
+        with applied(lab, connection, state.changes) as changes, lab.pingers.logging(state.ping_rounds):
             results = list(judge_health(lab, replace(state, changes=changes), partial(run_json, lab)))
         require_health(lab, connection)
     texts = [
@@ -91,7 +91,8 @@ def judge_why_and_status(lab: PingedLab, state: State) -> list[HealthResult]:
     return [replace(each, number=state.number, text="\n    ".join((*texts, each.text))) for each in results]
 
 
-def _set_up(lab: RunningLab, state: State, undo: contextlib.ExitStack) -> None:
+def set_up(lab: RunningLab, state: State, undo: contextlib.ExitStack) -> None:
+    """Apply the healthy setup of a state. Raises LabFailed unless its connection then works."""
     for change in state.setup:
         change.apply(lab, undo)
         _flush_caches(lab, state.connection)
@@ -136,7 +137,7 @@ def require_health(lab: RunningLab, connection: Connection) -> None:
 
 
 @contextlib.contextmanager
-def _applied(
+def applied(
     lab: RunningLab, connection: Connection, changes: Sequence[Change]
 ) -> Iterator[tuple[Change, ...]]:
     """Yield the changes that could be made. One may remove what the other needs."""
@@ -180,7 +181,7 @@ def _observe(lab: RunningLab, connection: Connection, *, probe: bool) -> tuple[b
 def _works_with(lab: RunningLab, connection: Connection, changes: Changes) -> bool:
     if not changes:
         return connection.is_allowed
-    with _applied(lab, connection, changes):
+    with applied(lab, connection, changes):
         return works(lab.cluster, connection, *_SHORT)
 
 

@@ -116,13 +116,17 @@ def stop_router_solicitations(lab: ControllerLab) -> None:
 
 
 @contextmanager
-def blocked_traffic(lab: ControllerLab) -> Iterator[None]:
-    """Let default/server retry its connection to prod/api, so that the drops of the policy have a rate."""
+def traffic(lab: ControllerLab) -> Iterator[None]:
+    """Let default/server retry its connection to prod/api, so that the drops of the policy have a rate.
+
+    default/client keeps calling svc/web, which works.
+    """
     done = threading.Event()
 
     def retry() -> None:
         while not done.wait(0.1):
             lab.cluster.ask("default/server", "10.16.0.20", 80, seconds=0.2)
+            lab.cluster.ask("default/client", "10.96.0.100", 80)
 
     thread = threading.Thread(target=retry)
     thread.start()
@@ -194,7 +198,7 @@ def save(lab: ControllerLab, clock: Clock, file: Path) -> None:
     with tempfile.TemporaryDirectory() as folder, closing(open_session(options)) as cluster:
         saved = Path(folder, file.name)
         named = list(connections(cluster))
-        with blocked_traffic(lab):
+        with traffic(lab):
             manifest = save_snapshot(cluster, saved, connections=named)
         if manifest.failed:
             raise LabFailed(str(manifest.failed))

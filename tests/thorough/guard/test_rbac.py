@@ -21,7 +21,7 @@ from ko_tui.backend.access.guard.check import check_argv
 from ko_tui.backend.access.guard.expressions import SEPARATOR, capture_pattern, read_only_patterns
 from ko_tui.backend.access.guard.probe import PROGRAM
 from ko_tui.backend.access.guard.rbac import PROFILES, Profile, cel_string, rbac_objects, rbac_yaml
-from ko_tui.backend.access.guard.tables import LIST_NAT_CHAINS, LIST_NFT_TABLES, SMALL_READS
+from ko_tui.backend.access.guard.tables import LIST_NAT_CHAINS, LIST_NFT_TABLES, LIST_SOCKETS, SMALL_READS
 from ko_tui.backend.access.replicas.row_query import RowQuery, query_argv
 from ko_tui.backend.model.packets.capture import CaptureRequest, script_argv
 from ko_tui.cli.entry import main
@@ -132,7 +132,9 @@ def test_only_the_chain_of_a_service_can_be_named(start: str) -> None:
     assert not matched(argv) and not check_argv(argv).allowed
 
 
-@pytest.mark.parametrize("read", [(*LIST_NFT_TABLES, "nat"), (*LIST_NAT_CHAINS, "iptables-nft", "common")])
+@pytest.mark.parametrize(
+    "read", [(*LIST_NFT_TABLES, "nat"), (*LIST_NAT_CHAINS, "iptables-nft", "common"), LIST_SOCKETS]
+)
 def test_the_longest_batch_is_within_the_cost_limit(read: tuple[str, ...]) -> None:
     commands: list[tuple[str, ...]] = []
     for argv in (read, ("nsenter", f"--net=/var/run/netns/cni-{'0' * 36}", *LINKS)):

@@ -13,7 +13,14 @@ from ko_tui.backend.access.guard import tables
 from ko_tui.backend.access.guard.check import check, check_argv, guard_for
 from ko_tui.backend.access.guard.checkers import CHECKERS
 from ko_tui.backend.access.guard.modes import ALLOW_WRITE, READ_ONLY, STRICT
-from ko_tui.backend.access.guard.tables import DROPPING, FAULT_COUNTERS, FIXED, find_fixed
+from ko_tui.backend.access.guard.tables import (
+    DROPPING,
+    FAULT_COUNTERS,
+    FIXED,
+    LIST_CONNTRACK,
+    LIST_SOCKETS,
+    find_fixed,
+)
 from ko_tui.backend.commands.follow.kernel_counters import READ_COUNTERS
 from ko_tui.backend.model.packets.capture import CaptureRequest
 from ko_tui.errors import PolicyRefusal
@@ -296,14 +303,28 @@ def test_no_probes_in_strict_mode() -> None:
         guard_for(STRICT)(("free", "-m"))
 
 
-def test_no_fixed_command_is_a_shell_or_a_wrapper_but_two() -> None:
-    """The reads of drop counters are pipes. Their scripts are literal, and no argument can hold another command."""
+def test_no_fixed_command_is_a_shell_or_a_wrapper_but_four() -> None:
+    """The reads of counters and traffic are pipes. Their scripts are literal, and take no command."""
     programs = [name for entry in FIXED for name in entry.words[0].split("|")]
     assert not {"bash", "env", "sudo", "timeout", "nsenter", "xargs", "kill"}.intersection(programs)
-    assert programs.count("sh") == 2
+    assert programs.count("sh") == 4
     assert check_argv(FAULT_COUNTERS).allowed and not check_argv(FAULT_COUNTERS, mode=STRICT).allowed
     assert find_fixed((*FAULT_COUNTERS, "id")) is find_fixed(("sh", "-c", f"{FAULT_COUNTERS[2]}; id")) is None
     assert find_fixed(("sh", "-c", "id")) is None
+
+
+def test_the_filters_of_traffic_take_only_a_port_and_addresses() -> None:
+    assert check_argv(LIST_SOCKETS).allowed
+    assert check_argv((*LIST_CONNTRACK, "web-0.default", "10.16.0.12 fd00::c")).allowed
+    assert not check_argv(LIST_SOCKETS, mode=STRICT).allowed
+    for words in (
+        (*LIST_SOCKETS, "id"),
+        (*LIST_CONNTRACK, "web-0.default"),
+        (*LIST_CONNTRACK, "--help", "10.16.0.12"),
+        (*LIST_CONNTRACK, "web 0", "10.16.0.12"),
+        (*LIST_CONNTRACK, "web-0.default", "*"),
+    ):
+        assert not check_argv(words).allowed
 
 
 @pytest.mark.parametrize(

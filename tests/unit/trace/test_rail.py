@@ -227,7 +227,7 @@ def test_a_packet_that_waits_for_arp_is_followed_to_its_end(model: Cluster) -> N
     last = rail.stages[rail.path[-1]]
     assert (rail.outcome.port, last.packet["ip4.src"]) == ("localnet.ovn-external", "203.0.113.254")
     assert (last.assumed, last.packet["eth.dst"]) == (True, "?")
-    assert result.works is None
+    assert result.works and result.diagnosis.find({"unresolved_next_hop"})
 
 
 def test_no_reply_is_assumed_of_an_address_that_no_pod_has(model: Cluster) -> None:

@@ -11,6 +11,9 @@ from ko_tui.backend.access.guard.tables import NETNS_OPTION, SMALL_READS
 
 MAX_COMMANDS = 32
 _MAX_QUERY_BYTES = 7500  # keeps the URL below the 8 kB that proxies commonly accept
+_MAX_CHARACTERS = (
+    4650  # of the joined words; the admission policy refuses a batch that would cost more to match
+)
 NEXT = ";"  # the argument before each command; no word of a small read matches it
 
 # All commands start at once, from "$@", so the shell never parses an argument. Each line of output is printed as
@@ -47,8 +50,12 @@ def batch_argv(commands: Iterable[Sequence[str]]) -> tuple[str, ...]:
 
 
 def fits_in_url(commands: Iterable[Sequence[str]]) -> bool:
-    """Return whether the request for a batch is short enough."""
-    return sum(map(_query_bytes, batch_argv(commands))) <= _MAX_QUERY_BYTES
+    """Return whether the request for a batch is short enough, for proxies and for the admission policy."""
+    argv = batch_argv(commands)
+    return (
+        sum(map(_query_bytes, argv)) <= _MAX_QUERY_BYTES
+        and len(argv) + sum(map(len, argv)) <= _MAX_CHARACTERS
+    )
 
 
 @lru_cache(maxsize=256)  # a batch is measured again for each command that is added, and its scripts are long

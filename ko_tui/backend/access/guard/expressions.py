@@ -191,7 +191,7 @@ def _other_tools() -> dict[str, list[str]]:
 
 def _batch() -> str:
     """Return the expression for the fixed script, followed by small reads. The policy limits their number."""
-    script = _SEP.join(map(tables.literal, batch.SCRIPT)).replace("'", r"\x27")  # for a raw string of CEL
+    script = _SEP.join(map(tables.literal, batch.SCRIPT))
     reads = "|".join(_words(read) for read in tables.SMALL_READS if not read.in_pods)
     in_pods = "|".join(_words(read) for read in tables.SMALL_READS if read.in_pods)
     return f"{script}({_SEP}{batch.NEXT}{_SEP}({reads}|{_NETNS}({in_pods})))+"

@@ -175,6 +175,33 @@ LIST_NAT_CHAINS = (
     f"print(*{{load.hex() for c in todo for load in re.findall({_LOADS}, dump(7, c))}}); "
     "print(*{c[:-16].decode() for c in {*names} - {*todo} if todo[0]})",
 )
+# This lists the sockets of a network namespace, and looks at 30,000 at most. Sockets are alike if they have one state,
+# and all or none retransmit or have unread data. Of these it prints 100, and 20 for each peer and service port.
+LIST_SOCKETS = (
+    "sh",
+    "-c",
+    'ss -HOatuoni | awk \'NR > 30000 { exit } { p = $5; h = $6; sub(/.*:/, "", p); if (p + 0 < 32768) '
+    "sub(/[0-9*]+$/, p, h); k = $2 (/timer:.on/ && !/s,0/) ($3 > 0) } n[k h]++ < 20 && n[k]++ < 100 "
+    "{ $1 = $1; print }'",
+)
+# This lists the connections that a logical port (the first argument) has opened from some addresses (the second). First
+# come the kernel's timeouts and the size of the table. ovs-vswitchd reads the whole table in its main thread, whatever
+# the zone, so a large one is not dumped. The newest entries are printed: 20 for each destination and second, and 500
+# for each group of states.
+MAX_CONNTRACK_ENTRIES = 50_000
+LIST_CONNTRACK = (
+    "sh",
+    "-c",
+    "export LC_ALL=C; d=/proc/sys/net/netfilter/nf_conntrack; "
+    'z=$(ovs-vsctl --timeout=5 --if-exists get Bridge br-int "external_ids:ct-zone-$1" | tr -dc 0-9); '
+    "grep -s . ${d}_tcp_timeout_syn_* ${d}_tcp_timeout_time_wait ${d}_udp_timeout; "
+    "n=$(ovs-appctl --timeout=5 dpctl/ct-get-nconns 2>/dev/null || cat ${d}_count); echo count:$n; "
+    f'[ "$z" ] && [ "$n" -le {MAX_CONNTRACK_ENTRIES} ] || exit 0; '
+    'ovs-appctl --timeout=5 dpctl/dump-conntrack -m -s zone=$z | grep -F "$(printf "orig=(src=%s,\\n" $2)" '
+    '| sed -E "s/.*,timeout=([0-9]+).*/\\1 &/" | sort -rn '
+    "| awk -F, 'n[$1 $3 $5]++ < 20 && n[/SYN_/, /ESTABL/]++ < 500' | cut -d ' ' -f 2",
+    "conntrack",
+)
 NFT_LISTING = ("nft", "-j", "list", "table", "ip6?|inet|arp|bridge|netdev", "[A-Za-z_][A-Za-z0-9_.-]*")
 NETNS_OPTION = r"--net=/(var/)?run/netns/[A-Za-z0-9_-][A-Za-z0-9._-]*"  # of nsenter
 TIME_LIMIT = r"[1-9][0-9]{0,3}(\.[0-9]{1,6})?"  # seconds of timeout(1), where 0 would mean no limit
@@ -202,7 +229,8 @@ class FixedCommand(Struct, frozen=True):
 
 def literal(word: str) -> str:
     """Return a pattern for exactly this word, shorter than that of re.escape: its length counts in a policy's cost."""
-    return re.sub(r"[][\\.*+?(){}|^$]", r"\\\g<0>", word)
+    escaped = re.sub(r"[][\\.*+?(){}|^$]", r"\\\g<0>", word)
+    return escaped.replace("'", r"\x27")  # for a raw string of CEL
 
 
 def _read_fixed(words: str | list[str], **flags: bool) -> FixedCommand:
@@ -215,6 +243,7 @@ _LIST_NAT_CHAINS = FixedCommand(
 )
 _DROPPING = FixedCommand((*map(literal, DROPPING), f"{_SELECTOR}( {_SELECTOR}){{0,99}}"))
 _FAULT_COUNTERS = FixedCommand(tuple(map(literal, FAULT_COUNTERS)))
+_LIST_SOCKETS = FixedCommand(tuple(map(literal, LIST_SOCKETS)), in_pods=True)
 FIXED = (
     FixedCommand(NFT_LISTING, in_pods=True),
     _LIST_NFT_TABLES,
@@ -222,6 +251,10 @@ FIXED = (
     *(_read_fixed(**row) for row in _ALLOWED["fixed"]),
     _DROPPING,
     _FAULT_COUNTERS,
+    _LIST_SOCKETS,
+    FixedCommand(
+        (*map(literal, LIST_CONNTRACK), "[A-Za-z0-9_][A-Za-z0-9_.-]*", "[0-9a-f.:]+( [0-9a-f.:]+){0,7}")
+    ),
 )
 SMALL_READS = (
     *map(_read_fixed, _ALLOWED["small_reads"]),
@@ -230,6 +263,7 @@ SMALL_READS = (
     _FAULT_COUNTERS,
     _LIST_NFT_TABLES,
     _LIST_NAT_CHAINS,
+    _LIST_SOCKETS,
 )
 # Every profile admits FIXED. The following commands need a certain profile or pod.
 PROBE = FixedCommand((*map(re.escape, probe.PROGRAM), *probe.ARGUMENTS), probe=True, in_pods=True)

@@ -168,11 +168,15 @@ class _CellMaker:
         coverage = checks.failure or checks.unread_nodes.get(end.node) or port_coverage(end, checks)
         if coverage.severity is Severity.UNKNOWN:
             return _not_checked(coverage)
-        if coverage.key == RowState.WELL.key or gateway.outcome is Outcome.DELIVERED:
+        if coverage.key == RowState.WELL.key or self._was_followed(end):
             return Cell(
                 Outcome.DELIVERED, tr("The port is bound, and its interface is up. Its MTU was not checked.")
             )
         return Cell(Outcome.ALLOWED, coverage.title)
+
+    def _was_followed(self, end: Endpoint) -> bool:
+        summary = self._traced["gateway"].get(end.key)
+        return summary is not None and summary.is_whole
 
     def _failed(self, problem: Problem) -> Cell:
         return Cell(Outcome.FAILS, in_brief(pod_finding(problem, self._checks.namespace)).title)

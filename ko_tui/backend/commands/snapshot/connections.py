@@ -15,6 +15,7 @@ from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.trace.command import with_round_trip
 from ko_tui.backend.commands.trace.name_lookup import lookup_request
 from ko_tui.backend.commands.trace.probe import with_counted_probe
+from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.paths.connection.host_reads import MAX_ENDPOINTS, can_read_path
@@ -22,6 +23,7 @@ from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.round_trip import read_whole_path
 from ko_tui.backend.paths.connection.service import show_endpoint
 from ko_tui.backend.paths.connection.tracing import trace_request, trace_whole_path
+from ko_tui.backend.paths.connection.traffic import reads_for_traffic
 from ko_tui.backend.paths.hops import PATH_UNREAD
 from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.backend.paths.trace.ofproto import trace_datapath
@@ -83,6 +85,7 @@ def _record(cluster: Cluster, request: TraceRequest, cancel: Cancel) -> tuple[Re
     at = utc_time(cluster_now(cluster))
     traced = trace_request(cluster, replace(request, engine="local"), cancel=cancel)
     result = _read_path(cluster, traced, cancel)
+    current_model(cluster).read_ahead(reads_for_traffic(cluster, traced.plan))
     if traced.works is False:  # otherwise each endpoint has been read
         for endpoint in list(traced.endpoints)[:MAX_ENDPOINTS]:
             _read_path(cluster, show_endpoint(cluster, traced, endpoint, cancel=cancel), cancel)

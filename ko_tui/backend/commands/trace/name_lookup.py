@@ -9,7 +9,6 @@ from ko_tui.backend.access.kinds.pods import CLUSTER_DNS
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.workloads import DNS_NOT_CHECKED
 from ko_tui.backend.model.names.lookup import named_sender
-from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.connection.crashed_checks import trace_check
@@ -23,18 +22,25 @@ from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.targets import DNS_SERVICE
 from ko_tui.ovn.effects import Basis, Effect, Part
 from ko_tui.ovn.packet import Protocol, is_address
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_, tr
 
 DNS_LOOKUP = "dns_lookup"
 
 
 def complete_with_lookup(
-    cluster: Cluster, result: Connection, complete: Callable[[Connection], Connection], frontend: Frontend
+    cluster: Cluster,
+    result: Connection,
+    complete: Callable[[Connection], Connection],
+    observe: Callable[[Connection], Connection],
+    frontend: Frontend,
 ) -> Connection:
-    """Return ``complete(result)`` with its DNS lookup. On a live cluster, their execs run at the same time."""
+    """Return ``complete(result)`` with its DNS lookup, to which ``observe`` adds the client's own queries.
+
+    On a live cluster, the execs of both run at the same time.
+    """
 
     def trace_lookup() -> Connection | None:
-        return read_or(None, _trace_lookup, cluster, result.plan, complete)
+        return read_or(None, _trace_lookup, cluster, result.plan, lambda lookup: observe(complete(lookup)))
 
     is_expected = result.plan.request.hostname and result.works and cluster.runner.reads_selectively
     lookup = cluster.pool.submit(trace_lookup).result if is_expected else trace_lookup
@@ -45,15 +51,17 @@ def complete_with_lookup(
 def add_name_lookup(
     cluster: Cluster, result: Connection, trace_lookup: Callable[[], Connection | None], frontend: Frontend
 ) -> Connection:
-    """Return a working connection to a host name with the hop of its DNS lookup."""
-    if not result.plan.request.hostname or not result.works:
+    """Return a connection to a host name with the hop of its DNS lookup, unless it fails without that."""
+    if not result.plan.request.hostname or result.works is False:
         return result
     client = result.plan.client.display_key
     lookup = trace_lookup()
     if lookup and lookup.works is False:
-        return result.depending_on(_failed_lookup(client, lookup))
+        return result.depending_on(_failed_lookup(client, lookup, is_reachable=bool(result.works)))
+    if not result.works:
+        return result
     if lookup and worst_path(lookup).responds and lookup.works:
-        basis = Basis.READ if lookup.outcome is Outcome.DELIVERED else Basis.ASSUMED
+        basis = Basis.READ if lookup.is_whole else Basis.ASSUMED
         return result.depending_on(
             Hop(Part.DNS, client, f"{lookup.plan.dialled}: {tr('reachable')}", basis=basis)
         )
@@ -70,11 +78,14 @@ def add_name_lookup(
     )
 
 
-def _failed_lookup(client: str, lookup: Connection) -> Hop:
-    title = tr("The address is reachable, but {pod} cannot reach DNS.", pod=client)
+def _failed_lookup(client: str, lookup: Connection, *, is_reachable: bool) -> Hop:
     is_partial = lookup.diagnosis.verdict is Effect.STOPS_SOME
-    if is_partial:
-        title = tr("The address is reachable, but {pod} reaches only some DNS servers.", pod=client)
+    title = tr(
+        N_("{pod} reaches only some DNS servers.") if is_partial else N_("{pod} cannot reach DNS."),
+        pod=client,
+    )
+    if is_reachable:
+        title = tr("The address is reachable, but {text}", text=title)
     command = lookup.leg.model.cluster.options.command_line(
         "trace", client, lookup.plan.request.destination, "udp", "53"
     )

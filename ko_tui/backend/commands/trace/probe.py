@@ -49,8 +49,12 @@ OnFailure = Callable[[Connection], None]
 
 def with_probe(cluster: Cluster, result: Connection, cancel: Cancel, on_failure: OnFailure) -> Connection:
     """Return the trace of a whole connection with the verdict of real attempts. Raises UsageError."""
+    probed = _with_probe(cluster, replace(result, offers_probe=False, traffic=None), cancel, on_failure)
+    return replace(probed, traffic=result.traffic)
+
+
+def _with_probe(cluster: Cluster, result: Connection, cancel: Cancel, on_failure: OnFailure) -> Connection:
     plan = result.plan
-    result = replace(result, offers_probe=False)
     if not plan.can_be_probed:
         raise UsageError(
             tr("A probe cannot send this packet: {line}", line=plan.request.line()),
@@ -201,9 +205,7 @@ class _Probe:
             return None
         failing = {address for address, path in result.endpoints.items() if path.end.is_loss}
         misses_loss = failing.intersection(self._missed_endpoints()) and len(failing) < len(result.paths)
-        hop = result.diagnosis.hop
-        is_metered = hop.part is Part.METER and hop.is_loss  # a few small packets do not refute its counter
-        if misses_loss or is_metered or _misses_some_servers(result):
+        if misses_loss or _misses_some_servers(result):
             return None
         return verdict_finding("delivered", Effect.PASSES, tr("{text}.", text=self._summary()))
 

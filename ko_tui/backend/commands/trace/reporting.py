@@ -42,7 +42,7 @@ def trace_report(result: Connection, info: SourceInfo | None, taken_at: float) -
         attempt=result.attempt or UNSET,
         counts=result.counts or UNSET,
         paths=[_path(path, is_shown=path is result.path) for path in result.paths],
-        shared=list(map(_hop, (*result.shared, *result.attempts))),
+        shared=list(map(_hop, (*result.shared, *result.observed))),
         traced=_origin(result, info, taken_at),
         openflow=result.datapath or UNSET,
         trace=result,

@@ -154,7 +154,7 @@ def _target_steps(check: TargetCheck, followed: Sequence[_Followed]) -> Iterator
 
 def _failure(summary: ConnectionSummary, known: ConnectionSummary | None) -> ConnectionSummary | None:
     """Return the loss of a followed connection. A ``known`` loss with a fix names the VpcDns, and so explains more."""
-    if known and known.fix and summary.outcome is not Outcome.DELIVERED:
+    if known and known.fix and not (summary.is_whole or summary.outcome is Outcome.DELIVERED):
         return known
     return replace(summary, problem=known.problem if known else None) if summary.is_lost else None
 
@@ -169,13 +169,13 @@ def _loss_step(target: Target, failure: ConnectionSummary) -> Finding:
         return _reached(target, Outcome.BLOCKED, Outcome.BLOCKED.headline(failure.why))
     return replace(
         state,
-        next_step=_advice_for_loss(failure),
+        next_step=advice_for_loss(failure),
         facts={**state.facts, "reason": failure.reason, "why": english(failure.why)},
         cause=failure.cause,
     )
 
 
-def _advice_for_loss(failure: ConnectionSummary) -> str:
+def advice_for_loss(failure: ConnectionSummary) -> str:
     """Return how to fix a loss, and a command that Enter can open: the fix's own, or the trace."""
     fix = failure.fix
     if not failure.request.destination or "ko-tui " in english(fix):

@@ -13,7 +13,7 @@ from ko_tui.texts.i18n import join, tr
 
 
 def is_only_allowed(steps: Iterable[Finding]) -> bool:
-    """Return whether a connection to the gateway or to DNS passes, but was not read to its end."""
+    """Return whether a connection to the gateway or to DNS passes, but no real packet was seen."""
     return any(
         step.facts.get("target") in ("gateway", "dns") and step.facts.get("outcome") == Outcome.ALLOWED
         for step in steps

@@ -13,6 +13,7 @@ from ko_tui.backend.commands.pod_states.prefetch import prefetch_for_pods
 from ko_tui.backend.commands.status.tracing import MAX_SERVERS, cluster_dns, dns_servers, target_backends
 from ko_tui.backend.commands.why.needs import given_name_servers
 from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.facts.traffic import traffic_reads
 from ko_tui.backend.model.names.lookup import inventory_on
 from ko_tui.backend.model.slow_reads import start_reading
 from ko_tui.backend.network.nodes.foreign_flows import NodeDrops
@@ -29,7 +30,7 @@ def prefetch_for_why(cluster: Cluster, nic: Endpoint, cancel: Cancel | None) -> 
     if cluster.options.mode != STRICT:
         for family, protocol in product(filter(nic.ip, (4, 6)), ("icmp", "udp")):
             reads += stack_reads(model, [nic], family, protocol)
-    start_reading(cluster, reads)
+    start_reading(cluster, [*reads, *traffic_reads(model, nic)])
     cluster.pool.submit(given_name_servers, model, nic)
     cluster.pool.submit(_prefetch_servers, cluster, nic, cancel)
 

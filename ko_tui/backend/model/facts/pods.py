@@ -21,6 +21,8 @@ from ko_tui.backend.access.source import PODS, NotFoundError
 from ko_tui.backend.model.budget import has_own_netns
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.nodes import TIMEOUT, bridge, node_fact
+from ko_tui.backend.model.facts.port_bindings import PortBinding
+from ko_tui.backend.model.facts.ports import known_bindings, nic_of_port
 from ko_tui.backend.model.facts.routes import Link, in_netns, parse_links, route_to
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import SkippedError, UnreadError
@@ -33,6 +35,7 @@ T = TypeVar("T")
 
 INSIDE_PODS = N_("addresses inside pods")
 _OUTSIDE = {4: "192.0.2.1", 6: "2001:db8::1"}  # only looked up: no packet is sent
+_MAX_PARENTS = 5  # of a virtual port, whose pods are read
 _DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container"
 _ROUTE_ANNOTATIONS = (".kubernetes.io/default_route", ".kubernetes.io/routes")
 
@@ -40,6 +43,16 @@ _ROUTE_ANNOTATIONS = (".kubernetes.io/default_route", ".kubernetes.io/routes")
 def pod_links(model: Model, nic: Endpoint) -> Sequence[Link]:
     """Return the devices in the pod of a NIC."""
     return _inside(model, nic, lambda netns: model.read(_links, nic.node, netns))
+
+
+def virtual_holder(model: Model, virtual: PortBinding, address: str) -> PortBinding | None:
+    """Return the parent of a virtual port whose pod was read to have the address, and so replies to ARP or ND."""
+    for name in virtual.parents[:_MAX_PARENTS]:
+        with suppress(UnreadError):
+            nic = nic_of_port(model, name)
+            if nic and any(address in link.addresses for link in pod_links(model, nic)):
+                return known_bindings(model).ports.get(name)
+    return None
 
 
 def has_route(model: Model, nic: Endpoint, address: str) -> bool:

@@ -45,6 +45,10 @@ class NotReady(ConditionProblem, frozen=True):
     def affects(self, path: PacketPath) -> bool:
         return self.subject.node == path.end_nodes[1]
 
+    def effect_on(self, path: PacketPath) -> Effect | None:
+        """A node that runs commands is not down, and its own checks show whether it passes packets."""
+        return None if isinstance(flow_count(path.model, self.subject.node), int) else Effect.MAY_STOP
+
     def resolves(self, other: Problem) -> bool:
         """The node may never return."""
         return other.subject.node == self.subject.node

@@ -92,6 +92,11 @@ class Path(Struct, frozen=True, dict=True):
         return any(hop.part is Part.WIRE and hop.basis is Basis.ASSUMED for hop in self.hops)
 
     @property
+    def is_whole(self) -> bool:
+        """Whether it passes, and no part of it is only assumed."""
+        return self.end.passes and self.is_read and not self.has_untested_wire
+
+    @property
     def responds(self) -> bool | None:
         """Whether the endpoint responds; None if that is unknown, as for one outside of the cluster."""
         if self.end.passes and (self.is_read or self.end.effect is not Effect.LEAVES):
@@ -122,7 +127,8 @@ class ConnectionData(Struct, frozen=True, dict=True):
     shown: int = 0  # the index of the path whose stages are explained
     is_pinned: bool = False  # the user has chosen that path
     shared: tuple[Hop, ...] = ()  # what all paths depend on, such as the DNS lookup
-    attempts: tuple[Hop, ...] = ()  # what real packets did
+    traffic: Hop | None = None  # what the application's own connections show
+    attempts: tuple[Hop, ...] = ()  # what probes and captures show
     notes: tuple[Finding, ...] = ()
     settings: tuple[Finding, ...] = ()  # behind the steps of the shown request
     offers_probe: bool = False
@@ -136,6 +142,17 @@ class ConnectionData(Struct, frozen=True, dict=True):
     def path(self) -> Path:
         """The path that is shown."""
         return self.paths[self.shown]
+
+    @property
+    def is_whole(self) -> bool:
+        """Whether each path passes, and was read from socket to socket without an assumption."""
+        is_assumed = any(hop.basis is Basis.ASSUMED or not hop.passes for hop in self.shared)
+        return not is_assumed and all(path.is_whole for path in self.paths)
+
+    @property
+    def observed(self) -> tuple[Hop, ...]:
+        """The hops of real packets."""
+        return (self.traffic, *self.attempts) if self.traffic else self.attempts
 
     @property
     def leg(self) -> Leg:

@@ -42,7 +42,9 @@ def path_of_walk(walk: Walk, logical: Path, predicted: Leg) -> Path:
         ),
     )
     if path.is_read and not obstacle(path.hops):
-        return _delivered(walk, replace(path, reply_leg=logical.reply_leg if logical.end.passes else None))
+        return _without_fault(
+            walk, replace(path, reply_leg=logical.reply_leg if logical.end.passes else None)
+        )
     if not (path.is_read or _sends_other_packet(walk, logical.legs[0])):
         path = _completed(path, logical, has_entered=sent is not None)
     if walk.exit and walk.exit.is_node:
@@ -50,10 +52,10 @@ def path_of_walk(walk: Walk, logical: Path, predicted: Leg) -> Path:
     return path
 
 
-def _delivered(walk: Walk, path: Path) -> Path:
-    title = tr("{name} gets the request, and the reply returns.", name=walk.server)
+def _without_fault(walk: Walk, path: Path) -> Path:
+    title = tr("The path to {name} and back has no fault.", name=walk.server)
     if path.has_untested_wire:
-        title = tr("No fault up to {name} and back. Wire not tested.", name=walk.server)
+        title = tr("The path to {name} and back has no fault. The wire was not tested.", name=walk.server)
     difference = path.legs[0].difference
     steps = (NextStep(difference.key, difference.next_step),) if difference else ()
     request = with_texts(

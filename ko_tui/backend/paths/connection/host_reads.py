@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 
 from msgspec.structs import replace
@@ -55,10 +55,12 @@ def can_read_path(cluster: Cluster, plan: TracePlan) -> bool:
     return cluster.options.mode != STRICT and plan.is_from_socket
 
 
-def prefetch_connections(cluster: Cluster, plans: Sequence[TracePlan]) -> None:
-    """Begin to read all that the checks and the walks need from inside the ends of some connections."""
+def prefetch_connections(
+    cluster: Cluster, plans: Sequence[TracePlan], others: Iterable[SlowRead] = ()
+) -> None:
+    """Begin to read all that the checks and the walks need from inside the ends of some connections, and ``others``."""
     model = current_model(cluster)
-    reads: list[SlowRead] = []
+    reads = list(others)
     for plan in (plan for plan in plans if can_read_path(cluster, plan)):
         target = plan.service if plan.service.kind == "service" else plan.destination
         reads += connection_reads(
@@ -75,7 +77,7 @@ def connection_reads(
     model: Model, source: Endpoint, target: Endpoint | None, family: int, protocol: str
 ) -> Iterator[SlowRead]:
     """Yield the reads on the hosts whose arguments follow from the Kubernetes objects, without a database."""
-    receivers = read_or((), _receivers, model, target) if target else ()
+    receivers = read_or((), receivers_of, model, target) if target else ()
     if len(receivers) > 1 and source.lsp and model.flags.enable_lb is not False and not is_background_work():
         yield SlowRead(partial(node_groups, model.cluster, source.node, None))
     for end in (source, *receivers):
@@ -86,7 +88,7 @@ def connection_reads(
             )
 
 
-def _receivers(model: Model, target: Endpoint) -> Sequence[Endpoint]:
+def receivers_of(model: Model, target: Endpoint) -> Sequence[Endpoint]:
     """Return the target, or the endpoints of a Service if all of them will be followed. Raises KoError."""
     if target.kind != "service":
         return [target]

@@ -29,7 +29,7 @@ def as_recorded(result: Connection, at: str) -> Connection:
 def checked_replay(result: Connection, recording: RecordedConnection) -> Connection:
     """Return a replayed connection. It is in doubt if the live one or the real packets had another result."""
     result = as_recorded(result, recording.at)
-    if result.works and recording.works is None and not recording.has_gap:
+    if recording.works is None and (result.works is False or (result.works and not recording.has_gap)):
         result = result.noting(
             warning_note("recorded.unchecked", tr("An older ko-tui recorded this connection as not checked."))
         )

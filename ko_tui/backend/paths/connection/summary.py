@@ -44,6 +44,7 @@ class ConnectionSummary(Struct, frozen=True):
     request: TraceRequest = NO_REQUEST
     is_partial: bool = False  # some connections may work
     is_unread: bool = False  # it is not checked because of a fault or a failed read inside the cluster
+    is_whole: bool = False  # it was read from socket to socket, and passes
     is_separate: bool = False  # its ends are in networks that are meant to be separate
     place: str = ""  # the pod or node whose kernel decides
     tried: int = 1  # endpoints of a Service
@@ -171,6 +172,7 @@ def summarize_connection(request: TraceRequest, result: Connection | KoError) ->
         request,
         is_partial=diagnosis.verdict is Effect.STOPS_SOME,
         is_unread=_is_unread(diagnosis.hop),
+        is_whole=result.is_whole,
         place=verdict.facts.get("place", ""),
     )
 

@@ -306,6 +306,8 @@ def _other_end(leg: Leg, trace: DatapathTrace) -> str:
     changes = _changed_fields(leg, trace) if arrives else ""
     if (arrives and not changes) or (is_on_provider_bridge and leg.traced.goes_to_physical_network):
         return ""
+    if leg.plan.next_hop_replies and last.end == "controller":  # ovn-controller sends the ARP or ND request
+        return ""
     if is_on_provider_bridge:
         raise PathEnds.unread(Part.OPENFLOW, place, tr("continues on the physical network"))
     if may_take_equal_flow(leg, trace):

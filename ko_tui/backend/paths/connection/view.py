@@ -35,7 +35,7 @@ def shown_trace(connection: ConnectionData, diagnosis: Diagnosis) -> ExplainedTr
         if hop.part is Part.WIRE and hop.basis is Basis.ASSUMED
     )
     before = _rows(connection, (*connection.shared, *path.request[: path.entry]))
-    after = _rows(connection, (*path.request[path.entry :], *unusual, *wires, *connection.attempts))
+    after = _rows(connection, (*path.request[path.entry :], *unusual, *wires, *connection.observed))
     client = connection.plan.client
     return replace(
         flows,
@@ -52,7 +52,7 @@ def _with_settings(cause: str, connection: ConnectionData) -> str:
 
 def _rows(connection: ConnectionData, hops: Iterable[Hop]) -> list[PathStep]:
     """Return each row once. Real packets replace the assumptions, and cast doubt on a loss that they refute."""
-    is_tried = any(hop.basis is Basis.OBSERVED for hop in connection.attempts)
+    is_tried = any(hop.basis is Basis.OBSERVED for hop in connection.observed)
     deciding = deciding_hop(connection)
     is_decided = deciding.basis is Basis.OBSERVED and (deciding.passes or deciding.is_loss)
     rows = []

@@ -20,6 +20,7 @@ SERVICE_SUMMARY = "endpoints"  # the key of the verdict on all endpoints of a Se
 UNCONFIRMED = "drop_unconfirmed"  # the key for a loss by flows that a node may not have
 TO_ITSELF = "to_itself"  # the key for a packet that stays in the kernel of its sender
 ENDPOINT_NOTES = frozenset({"random_endpoint", "shown_endpoint", "responding_endpoints"})
+UNRESOLVED = "unresolved_next_hop"  # the key of the note that a next hop is assumed to reply
 TIE = "equal_priority"  # the key of the note that several flows match
 OFFER_PROBE = "probe"  # the key of a next step
 SOURCE_HASH = "source_hash"  # the key of the note that a client always gets the same endpoint

@@ -145,7 +145,7 @@ AFTER_TABLES = (
         [
             subject_rules.problems_beyond_flows,
             node_rules.too_many_recirculations,
-            service_rules.first_connection_lost,
+            service_rules.session_affinity,
         ],
         causes=[exit_rules.overlong_detour],
     ),

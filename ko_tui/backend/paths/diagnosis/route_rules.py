@@ -7,6 +7,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.model.facts.pods import virtual_holder
 from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.facts.static_routes import ignored_routes
 from ko_tui.backend.model.finding import Finding
@@ -97,8 +98,10 @@ def next_hop_without_port(trace: TracedPacket, model: Model) -> Finding | None:
         is_from_nat = any(
             action.startswith("ct_dnat") and f"({hop})" in action for action in trace.flows.trace.actions
         )
-        may_exist = not is_from_proxy and (
-            is_from_nat or may_be_second_address(model.cluster, trace.destination, hop)
+        may_exist = (
+            not is_from_proxy
+            and _has_pods(model, port)
+            and (is_from_nat or may_be_second_address(model.cluster, trace.destination, hop))
         )
     if may_exist:
         secured = read_or(
@@ -408,6 +411,11 @@ def unclaimed_virtual_address(trace: TracedPacket, model: Model) -> Finding | No
     virtual = known_bindings(model).virtual(trace.packet.inport, hop) if hop else None
     if virtual is None or virtual.parent:
         return None
+    if holder := virtual_holder(model, virtual, hop):
+        title = tr(
+            "{port} has the virtual address {address}, but has not claimed it.", port=holder.name, address=hop
+        )
+        return verdict_finding("unclaimed", Effect.MAY_STOP, title)
     return verdict_finding(
         "unclaimed",
         Effect.STOPS,

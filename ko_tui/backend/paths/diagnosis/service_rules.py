@@ -307,13 +307,13 @@ def requested_backend(trace: TracedPacket, model: Model) -> Finding | None:
     )
 
 
-def first_connection_lost(trace: TracedPacket, model: Model) -> Finding | None:
-    """Report that only later connections of a client reach a Service with session affinity.
+def session_affinity(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report the endpoint that session affinity keeps a client on, or that its first connection is lost.
 
     The first packet selects an endpoint and is dropped. A userspace datapath drops its retransmissions too.
     """
-    if not trace.flows.arrives:
-        return None
+    if trace.observed.affinity or not trace.flows.arrives:
+        return trace.observed.affinity if trace.flows.arrives else None
     actions = trace.flows.trace.actions
     has_affinity = trace.observed.is_affinity_repeat or any("commit_lb_aff(" in action for action in actions)
     if not has_affinity or not in_userspace(model, trace.source.node):

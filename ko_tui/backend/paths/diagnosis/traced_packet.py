@@ -34,6 +34,7 @@ class Observations(Struct, frozen=True):
     ecmp: Finding | None = None  # the verdict if it arrives by only some next hops
     gateway: GatewayPass | None = None
     unread: tuple[UnreadError, ...] = ()
+    affinity: Finding | None = None  # on the endpoint that the sender's node has learned
     is_affinity_repeat: bool = False  # the first packet only selected an endpoint; this is its retransmission
 
 

@@ -8,12 +8,15 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.model.facts.affinity import learned_endpoint
+from ko_tui.backend.model.names.lookup import owner_of_address
 from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.trace.model import Leg, TraceLeg, TracePlan
 from ko_tui.ovn.effects import STOPPING, Effect
 from ko_tui.ovn.explain.trace.verdict import packet_at
 from ko_tui.ovn.output.trace_model import Trace, states_for_answer
-from ko_tui.ovn.packet import Protocol, with_port
+from ko_tui.ovn.packet import Protocol, host_of, split_port, with_port
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
@@ -64,6 +67,8 @@ def _badness(result: Leg) -> tuple[bool, bool]:
 def trace_deciding_packet(result: Leg, trace: TraceLeg) -> Leg:
     """Return the trace of the packet that decides whether the connection works: the same one, or a later one."""
     result = _later_echo_request(result, trace)
+    if learned := _learned_endpoint(result):
+        return _to_learned_endpoint(result, learned, trace)
     if result.traced.reason == "affinity":
         return _retransmission(result, trace)
     return _second_packet_if_lost(result, trace)
@@ -83,6 +88,41 @@ def _later_echo_request(result: Leg, trace: TraceLeg) -> Leg:
     return later.noting(first=[info_note("later_request", text)])
 
 
+def _learned_endpoint(result: Leg) -> str:
+    """Return the endpoint that session affinity has already selected for the sender, or ""."""
+    plan = result.plan
+    actions = result.flows.trace.actions
+    is_sticky = result.traced.reason == "affinity" or any("commit_lb_aff(" in each for each in actions)
+    if not is_sticky or plan.request.backend or plan.lb_dst or plan.request.ct:
+        return ""
+    return read_or("", learned_endpoint, result.model, plan.source.node, plan.packet, result.flows.version)
+
+
+def _to_learned_endpoint(result: Leg, endpoint: str, trace: TraceLeg) -> Leg:
+    """Return the trace of a client that session affinity keeps on one endpoint."""
+    owner = read_or(None, owner_of_address, result.model.cluster, host_of(endpoint))
+    names = f"{endpoint} ({owner.key})" if owner else endpoint
+    text = tr("Session affinity keeps this client on {endpoint}.", endpoint=names)
+    note = info_note("affinity", text)
+    if endpoint not in result.service_endpoints:
+        text = tr(
+            "Session affinity keeps this client on {endpoint}, which OVN no longer selects.", endpoint=names
+        )
+        advice = tr(
+            "Repair or delete that endpoint. The node keeps the choice until the client has been idle."
+        )
+        note = verdict_finding("affinity_stale", Effect.STOPS, text, advice)
+    repeat = trace(_addressed_to(result, *split_port(endpoint)))
+    repeat = repeat.observing(affinity=note, is_affinity_repeat=True)
+    return replace(repeat, balanced=(endpoint,))
+
+
+def _addressed_to(result: Leg, address: str, port: str) -> TracePlan:
+    packet = replace(result.plan.packet, ip_dst=address, dst_port=int(port))
+    endpoint = Endpoint("address", address, ips=(address,))
+    return replace(result.plan, packet=packet, destination=endpoint, lb_dst="", commands=result.commands)
+
+
 def _retransmission(result: Leg, trace: TraceLeg) -> Leg:
     """Return the retransmission of a packet that, with session affinity, only selected an endpoint.
 
@@ -95,9 +135,7 @@ def _retransmission(result: Leg, trace: TraceLeg) -> Leg:
     port = fields.get(f"{plan.packet.protocol}.dst", "")
     if not address or not port.isdecimal():
         return result
-    packet = replace(plan.packet, ip_dst=address, dst_port=int(port))
-    endpoint = Endpoint("address", address, ips=(address,))
-    repeat = trace(replace(plan, packet=packet, destination=endpoint, lb_dst="", commands=result.commands))
+    repeat = trace(_addressed_to(result, address, port))
     note = info_note(
         "affinity",
         tr(

@@ -130,7 +130,11 @@ def simulate_verdict(
     # For an existing connection, conntrack has only the states of the plan.
     tracker = connections or (Tracker() if set(packet.ct) <= {"new"} else None)
     options = SimulationOptions(
-        packet.ct if tracker is None else (), plan.lb_dst, plan.request.select_id, tracker=tracker
+        packet.ct if tracker is None else (),
+        plan.lb_dst,
+        plan.request.select_id,
+        tracker=tracker,
+        next_hop_replies=plan.next_hop_replies,
     )
     with SIMULATOR_LOCK:
         simulation = simulator.send(port.datapath, state_of(packet) | {"inport": port.tunnel_key}, options)

@@ -6,50 +6,85 @@ simulator traces it once more with an assumed MAC binding.
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.model.packet_findings import info_note
 from ko_tui.backend.model.simulator import southbound_is_cached
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.bindings import place_on_nodes
+from ko_tui.backend.paths.diagnosis.model import UNRESOLVED
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.paths.diagnosis.wording import worded
 from ko_tui.backend.paths.hops import with_texts
 from ko_tui.backend.paths.trace.local import run_local
-from ko_tui.backend.paths.trace.model import Leg
+from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.ovn.effects import Part
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN
 from ko_tui.ovn.explain.trace.verdict import main_outcome
-from ko_tui.ovn.output.trace_model import Outcome
 from ko_tui.ovn.simulate.options import ASSUMED_MAC
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import tr
 
 
-def resumed_after_reply(cluster: Cluster, result: Leg, cancel: Cancel | None) -> Leg:
-    """Return a trace that waits for a next hop outside of OVN with the rest of its path, in ``resumed``.
+def past_physical_next_hop(leg: Leg, simulate: Callable[[TracePlan], Leg]) -> Leg:
+    """Return a leg that only waits for a next hop on a physical network as it is after the reply; any other as it is.
 
-    The verdict stays unknown, since the next hop may not reply. Other traces are returned as they are.
+    A router forgets that MAC address when it is idle, which is no reason for doubt.
+    """
+    if not _waits(leg) or leg.end.part is not Part.TABLE:
+        return leg
+    resumed = read_or(None, simulate, replace(leg.plan, next_hop_replies=True))
+    if resumed is None or not resumed.traced.goes_to_physical_network:
+        return leg
+    _stages_after_wait(leg.traced, resumed.flows)
+    resumed.flows.trace.text = leg.flows.trace.text
+    hop = leg.traced.unresolved_hop
+    text = tr(
+        "The router has not resolved next hop {hop}, which is assumed to reply to {protocol}.",
+        hop=hop,
+        protocol=_protocol(hop),
+    )
+    resumed = replace(resumed, commands=leg.commands, engine=leg.engine)
+    return resumed.noting(first=[info_note(UNRESOLVED, text)])
+
+
+def _waits(leg: Leg) -> bool:
+    is_open = leg.traced.reason == "resolve" and not (leg.end.passes or leg.end.stops)
+    return is_open and southbound_is_cached(leg.model.cluster)
+
+
+def _protocol(hop: str) -> str:
+    return "ND" if ":" in hop else "ARP"
+
+
+def resumed_after_reply(cluster: Cluster, result: Leg, cancel: Cancel | None) -> Leg:
+    """Return a trace that waits for a next hop, and that an ACL would then drop, with that rest in ``resumed``.
+
+    Other traces are returned as they are.
     """
     waiting = result.traced
-    if (
-        waiting.reason != "resolve"
-        or result.end.passes
-        or result.end.stops
-        or not southbound_is_cached(cluster)
-    ):
+    if not _waits(result):
         return result
     resumed = _trace_with_reply(cluster, result, cancel)
     outcome = main_outcome(resumed.trace) if resumed is not None else None
-    if resumed is None or outcome is None or not _is_independent_of_mac(outcome):
+    if resumed is None or outcome is None or outcome.reason not in ("acl", "reject"):
         return result
     rest = _stages_after_wait(waiting, resumed)
     if not rest:
         return result
     wait = next((hop for hop in reversed(result.hops) if hop.part is Part.TABLE), result.end)
-    assuming = replace(wait.statement, title=_headline(waiting.unresolved_hop, resumed, outcome))
+    title = tr(
+        "Waits for the {protocol} reply of next hop {hop}. Assuming that it replies, the packet "
+        "is dropped: {reason}.",
+        hop=waiting.unresolved_hop,
+        protocol=_protocol(waiting.unresolved_hop),
+        reason=resumed.reason,
+    )
+    assuming = replace(wait.statement, title=title)
     return replace(
         result,
         flows=replace(result.flows, resumed=replace(resumed, stages=rest)),
@@ -67,13 +102,6 @@ def _trace_with_reply(cluster: Cluster, result: Leg, cancel: Cancel | None) -> E
     )
 
 
-def _is_independent_of_mac(outcome: Outcome) -> bool:
-    """Return whether an outcome does not depend on the assumed MAC address, which no logical port has."""
-    if outcome.verdict is Verdict.DELIVERED:
-        return outcome.port_type == "localnet"
-    return outcome.reason in ("acl", "reject")
-
-
 def _stages_after_wait(waiting: TracedPacket, resumed: ExplainedTrace) -> list[ExplainedStage]:
     """Return the stages after the wait, marked as assumed; none if the second trace took other flows before it."""
     stages = waiting.flows.stages
@@ -87,24 +115,3 @@ def _stages_after_wait(waiting: TracedPacket, resumed: ExplainedTrace) -> list[E
             if packet.get("eth.dst") == ASSUMED_MAC:
                 packet["eth.dst"] = UNKNOWN
     return rest
-
-
-def _headline(hop: str, resumed: ExplainedTrace, outcome: Outcome) -> str:
-    protocol = "ND" if ":" in hop else "ARP"
-    if outcome.verdict is not Verdict.DELIVERED:
-        return tr(
-            "Waits for the {protocol} reply of next hop {hop}. Assuming that it replies, the packet "
-            "is dropped: {reason}.",
-            hop=hop,
-            protocol=protocol,
-            reason=resumed.reason,
-        )
-    packet = resumed.last_packet
-    return tr(
-        "Leaves to {subnet} with source {source}, assuming that next hop {hop} replies to "
-        "{protocol}. Its MAC address is not known yet.",
-        hop=hop,
-        protocol=protocol,
-        subnet=outcome.datapath,
-        source=packet.get("ip4.src") or packet.get("ip6.src"),
-    )

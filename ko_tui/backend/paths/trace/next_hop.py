@@ -19,7 +19,7 @@ from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.source import NotInSnapshotError
 from ko_tui.backend.model.current import current_model
-from ko_tui.backend.model.facts.pods import pod_netns
+from ko_tui.backend.model.facts.pods import pod_netns, virtual_holder
 from ko_tui.backend.model.facts.port_bindings import (
     PortBinding,
     PortBindings,
@@ -181,7 +181,7 @@ def _neighbour_mac(cluster: Cluster, source: Endpoint, destination: Endpoint, ad
             ),
         )
     if virtual := bindings.virtual(source.lsp, address):
-        return _virtual_mac(bindings, virtual, address)
+        return _virtual_mac(cluster, bindings, virtual, address)
     if mac := _learned_mac(cluster, address):
         return _chosen(mac, tr("OVN has learned it for {address} (MAC_Binding).", address=address))
     if _has_vlan_tag(source):
@@ -266,8 +266,8 @@ def _port_with(bindings: PortBindings, source: Endpoint, address: str) -> PortBi
     return bindings.ports[owners[0]] if owners and bindings.ports[owners[0]].mac else None
 
 
-def _virtual_mac(bindings: PortBindings, virtual: PortBinding, address: str) -> ChosenMac:
-    parent = bindings.ports.get(virtual.parent)
+def _virtual_mac(cluster: Cluster, bindings: PortBindings, virtual: PortBinding, address: str) -> ChosenMac:
+    parent = bindings.ports.get(virtual.parent) or virtual_holder(current_model(cluster), virtual, address)
     if parent is None:
         raise NoDestinationMacError(
             tr(

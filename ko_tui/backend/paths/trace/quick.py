@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 
 from msgspec.structs import replace
 
@@ -18,6 +19,7 @@ from ko_tui.backend.paths.trace.deciding_packet import trace_deciding_packet, tr
 from ko_tui.backend.paths.trace.gateway import pass_gateway
 from ko_tui.backend.paths.trace.local import simulate_verdict
 from ko_tui.backend.paths.trace.model import Leg, TracePlan
+from ko_tui.backend.paths.trace.neighbour import past_physical_next_hop
 from ko_tui.backend.paths.trace.run import check_rows
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.simulate.conntrack import Tracker
@@ -47,6 +49,7 @@ class QuickTracer:
     def trace(self, plan: TracePlan, connections: Tracker | None = None) -> Leg:
         """Return the leg of the packet that decides a connection. The finding of a loss includes its cause."""
         leg = self._simulate(plan, connections)
+        leg = past_physical_next_hop(leg, partial(self._simulate, connections=connections))
         if not leg.traced.is_reply:
             leg = trace_deciding_packet(leg, self._simulate)
         if not leg.traced.is_reply or plan.destination.lsp in leg.traced.outputs:  # any other reply is lost

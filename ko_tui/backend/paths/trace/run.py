@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 
 from msgspec.structs import replace
 
@@ -20,9 +21,9 @@ from ko_tui.backend.paths.diagnosis.model import Diagnosis
 from ko_tui.backend.paths.hops import with_texts
 from ko_tui.backend.paths.trace.deciding_packet import trace_deciding_packet, trace_worst_next_hop
 from ko_tui.backend.paths.trace.gateway import pass_gateway
-from ko_tui.backend.paths.trace.local import simulate_verdict
+from ko_tui.backend.paths.trace.local import run_local, simulate_verdict
 from ko_tui.backend.paths.trace.model import Leg, TracePlan
-from ko_tui.backend.paths.trace.neighbour import resumed_after_reply
+from ko_tui.backend.paths.trace.neighbour import past_physical_next_hop, resumed_after_reply
 from ko_tui.backend.paths.trace.plan import prefetch_path
 from ko_tui.backend.paths.trace.single_packet import trace_packet
 from ko_tui.ovn.effects import STOPPING
@@ -50,6 +51,9 @@ def trace_leg(
     result = trace_packet(cluster, plan, cancel, connections)
     if connections is None:
         result = trace_worst_next_hop(result, lambda by_hop: trace_packet(cluster, by_hop, cancel))
+    result = past_physical_next_hop(
+        result, partial(run_local, cluster, cancel=cancel, connections=connections)
+    )
     result = trace_deciding_packet(result, trace_later_packet)
     with cancellable(cancel):
         result = pass_gateway(cluster, result)

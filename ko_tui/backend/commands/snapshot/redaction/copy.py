@@ -14,7 +14,7 @@ from typing import IO, BinaryIO, NamedTuple, cast
 import msgspec
 from msgspec.structs import replace
 
-from ko_tui.backend.access.guard.tables import FAULT_COUNTERS, LIST_NFT_TABLES
+from ko_tui.backend.access.guard.tables import FAULT_COUNTERS, LIST_CONNTRACK, LIST_NFT_TABLES, LIST_SOCKETS
 from ko_tui.backend.access.kinds.vpcs import VpcEgressGateway
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.access.progress import check_cancelled, counted
@@ -55,6 +55,7 @@ from ko_tui.util.decoders import convert, json_decoder
 
 NOT_RECORDED = "the reason is not recorded in a redacted snapshot"
 _DATABASES: tuple[DatabaseName, ...] = ("nb", "sb")
+_SCRIPT_WORDS = frozenset({*FAULT_COUNTERS, *LIST_NFT_TABLES, *LIST_SOCKETS, *LIST_CONNTRACK})
 _raw_objects = json_decoder(list[msgspec.Raw])
 _objects = json_decoder(list[KubeObject])
 
@@ -213,7 +214,7 @@ class _Copier:
 
     def _redact_run(self, run: SavedRun) -> SavedRun:
         text = self._redactor.text
-        argv = tuple(word if word in (*LIST_NFT_TABLES, *FAULT_COUNTERS) else text(word) for word in run.argv)
+        argv = tuple(word if word in _SCRIPT_WORDS else text(word) for word in run.argv)
         return replace(
             run, namespace=text(run.namespace), pod=text(run.pod), container=text(run.container), argv=argv
         )

@@ -1,0 +1,273 @@
+"""Add to a connection what the application's own attempts show, as an observed hop."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.facts.traffic import (
+    SeenConnection,
+    State,
+    Traffic,
+    incoming_traffic,
+    outgoing_traffic,
+    traffic_reads,
+)
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.packet_findings import info_note, verdict_finding
+from ko_tui.backend.model.slow_reads import SlowRead
+from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.paths.connection.crashed_checks import trace_check
+from ko_tui.backend.paths.connection.explanation import endpoint_names
+from ko_tui.backend.paths.connection.failures import Failure, find_failure, recent_successes
+from ko_tui.backend.paths.connection.host_reads import receivers_of
+from ko_tui.backend.paths.connection.judge import predicted_hop
+from ko_tui.backend.paths.connection.legs import delivered_packet
+from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.diagnosis.model import UNRESOLVED
+from ko_tui.backend.paths.hops import Hop, NextStep
+from ko_tui.backend.paths.trace.model import TracePlan
+from ko_tui.ovn.effects import Basis, Effect, Part
+from ko_tui.ovn.packet import Protocol, host_of, with_port
+from ko_tui.texts.i18n import N_, tr
+
+MAX_SERVERS = 3  # endpoints of a Service whose sockets are read; of a larger one, only the client's are
+MAX_WAIT_SECONDS = 5  # for the next connection of a client that contradicts the trace
+_FOLLOW = N_(
+    "Find where its packets are lost, while it tries: ko-tui follow {source} {address} {protocol} {port}"
+)
+_ADVICE = {
+    State.REFUSED: N_(
+        "Check that the server listens on port {port}, and that no firewall before it rejects."
+    ),
+    State.UNACKNOWLEDGED: N_(
+        "Suspect an MTU or a rate limit. Find where its packets are lost: ko-tui follow {source} {address} "
+        "{protocol} {port}"
+    ),
+    State.UNACCEPTED: N_(
+        "The network delivers these connections. Check why the server's process is blocked."
+    ),
+    State.STREAMING: N_("Make the application open a new socket, or pause it until the entry expires."),
+}
+
+
+def reads_for_traffic(cluster: Cluster, plan: TracePlan) -> Iterator[SlowRead]:
+    """Yield the reads of :func:`with_traffic`, so that they can share the execs of the walk."""
+    if _has_traffic(plan):
+        model = current_model(cluster)
+        yield from traffic_reads(model, plan.client, _servers(model, plan))
+
+
+@trace_check
+def with_traffic(
+    cluster: Cluster, result: Connection, cancel: Cancel | None, own: Traffic | None = None
+) -> Connection:
+    """Return a connection with a hop for the attempts that its two ends remember, if they have any.
+
+    ``own`` is the traffic of its client, if that has been read.
+    """
+    plan = result.plan
+    if not _has_traffic(plan):
+        return result
+    model = current_model(cluster)
+    model.read_ahead(reads_for_traffic(cluster, plan))
+    seen, unread = _seen(model, result, own or outgoing_traffic(model, plan.client, plan.dialled))
+    result = result.noting(*(_unread_note(plan, error.what) for error in unread[:1]))
+    is_balanced = not (plan.proxied or result.leg.observed.gateway)
+    if failure := find_failure(seen, result.leg.service_endpoints if is_balanced else ()):
+        return replace(result, traffic=_failure_hop(result, failure))
+    successes = recent_successes(seen)
+    if not successes or _may_be_other_server(result):
+        return result
+    predicted = predicted_hop(result)
+    if predicted.passes or (predicted.part is Part.WIRE and not predicted.is_loss):
+        return replace(result, traffic=_success_hop(result, successes))
+    if newer := _next_successes(model, result, seen, cancel):
+        return replace(result, traffic=_success_hop(result, newer))
+    text = tr("A connection worked {age} s ago, perhaps before the cause arose.", age=successes[0].age)
+    return result.noting(info_note("traffic.earlier", text))
+
+
+def _has_traffic(plan: TracePlan) -> bool:
+    return (
+        plan.is_from_socket
+        and plan.packet.protocol in (Protocol.TCP, Protocol.UDP)
+        and bool(plan.client.node)
+    )
+
+
+def _servers(model: Model, plan: TracePlan) -> Sequence[Endpoint]:
+    target = plan.service if plan.service.kind == "service" else plan.destination
+    servers = read_or((), receivers_of, model, target) if plan.packet.protocol is Protocol.TCP else ()
+    return [nic for nic in servers if nic.node] if len(servers) <= MAX_SERVERS else ()
+
+
+def _seen(model: Model, result: Connection, own: Traffic) -> Traffic:
+    """Return the connections of a trace's client to its target, with what only the servers show of them."""
+    seen = {each.port: each for each in _to_target(result, own.connections)}
+    elsewhere = {each.port for each in own.connections}.difference(seen)
+    unread = list(own.unread)
+    for server in _servers(model, result.plan):
+        incoming = incoming_traffic(model, server)
+        unread += incoming.unread
+        for each in _from_client(result, incoming.connections):
+            if each.port not in elsewhere and _adds_to(result.plan, each, seen.get(each.port)):
+                seen[each.port] = each._replace(backend=each.target)
+    return Traffic(list(seen.values()), unread)
+
+
+def _to_target(result: Connection, connections: Sequence[SeenConnection]) -> Iterator[SeenConnection]:
+    plan = result.plan
+    targets = (
+        {plan.dialled} if plan.service.ips or not plan.proxied else {*plan.proxied.addresses}
+    )  # headless
+    is_tracked = _tracks_replies(result)
+    for each in connections:
+        is_wanted = (each.protocol, each.target in targets) == (plan.packet.protocol, True)
+        is_selected = plan.request.src_port in (0, each.port) and (
+            not plan.request.backend or host_of(each.backend) == host_of(plan.lb_dst)
+        )
+        if is_wanted and is_selected and (is_tracked or each.has_socket):
+            yield each
+
+
+def _tracks_replies(result: Connection) -> bool:
+    """Return False if the reply skips the client's conntrack zone, where each connection then looks unanswered."""
+    stages = [hop.stage.stage for hop in result.path.reply if hop.stage]
+    lookups = [stage for stage in stages if stage.name == "ls_out_pre_stateful"]
+    arrives = bool(lookups) and not result.path.ends_in_reply
+    return not arrives or any(action.startswith("ct_") for action in lookups[-1].actions)
+
+
+def _from_client(result: Connection, connections: Sequence[SeenConnection]) -> Iterator[SeenConnection]:
+    plan = result.plan
+    packet = delivered_packet(result.path.legs[-1])
+    targets = set(result.endpoints) or {with_port(packet.destination, packet.port)}
+    for each in connections:
+        is_from_client = each.source in (*plan.client.ips, packet.source) and plan.request.src_port in (
+            0,
+            each.port,
+        )
+        if is_from_client and each.target in targets:
+            yield each
+
+
+def _adds_to(plan: TracePlan, at_server: SeenConnection, at_client: SeenConnection | None) -> bool:
+    """Return whether a server's socket shows more than the client. A success must be known to have taken this path."""
+    if at_server.state in (State.UNACCEPTED, State.UNACKNOWLEDGED):
+        return True
+    is_direct = at_server.target == plan.dialled and at_server.source in plan.client.ips
+    is_new = at_client.state is not State.COMPLETED if at_client else is_direct
+    return at_server.state is State.COMPLETED and is_new
+
+
+def _may_be_other_server(result: Connection) -> bool:
+    """Return whether a sidecar, or another host with the same address, may have accepted the connections."""
+    has_proxy = any((hop.part, hop.effect) == (Part.PROXY, Effect.NOT_READ) for hop in result.path.hops)
+    return has_proxy or result.diagnosis.reaches_other_host
+
+
+def _next_successes(
+    model: Model, result: Connection, seen: Sequence[SeenConnection], cancel: Cancel | None
+) -> list[SeenConnection]:
+    """Wait for a client that keeps connecting, and return its new successes on the paths that are not known to pass.
+
+    Only these have certainly begun after the trace has read its cause.
+    """
+    newest, *others = dict.fromkeys(each.age for each in recent_successes(seen))
+    interval = others[0] - newest if others else 0
+    if not model.cluster.live or not 0 < interval < MAX_WAIT_SECONDS or newest > interval:
+        return []
+    (cancel or Cancel()).wait(interval + 1)
+    known = {each.port for each in seen}
+    again = _to_target(result, outgoing_traffic(model, result.plan.client, is_again=True).connections)
+    new = recent_successes([each for each in again if each.port not in known])
+    doubtful = {address for address, path in result.endpoints.items() if not path.end.passes}
+    is_enough = len(doubtful) == len(result.paths) or doubtful <= {each.backend for each in new}
+    return new if is_enough else []
+
+
+def _success_hop(result: Connection, successes: Sequence[SeenConnection]) -> Hop:
+    client = result.plan.client.display_key
+    age = successes[0].age
+    title = tr(
+        "A connection from {source} to {target} worked {age} s ago.",
+        source=client,
+        target=result.plan.dialled,
+        age=age,
+    )
+    text = tr("a connection worked {age} s ago", age=age)
+    return Hop.of(
+        Part.TRAFFIC, client, verdict_finding("delivered", Effect.PASSES, title), text, Basis.OBSERVED
+    )
+
+
+def _failure_hop(result: Connection, failure: Failure) -> Hop:
+    """Return the hop of failed connections. A doubt about their path is their likely cause, and keeps its advice."""
+    plan = result.plan
+    client = plan.client.display_key
+    title = tr("From {source} to {target}, {text}.", source=client, target=plan.dialled, text=failure.text)
+    advice = tr(
+        _ADVICE.get(failure.state, _FOLLOW),
+        source=plan.client.key,
+        address=host_of(plan.dialled),
+        protocol=str(plan.packet.protocol),
+        port=plan.dialled.rpartition(":")[2],
+    )
+    finding = verdict_finding(
+        f"traffic.{failure.state.name.lower()}",
+        failure.effect,
+        title,
+        advice,
+        count=len(failure.connections),
+        age=failure.connections[0].age,
+        is_after_syn=failure.state not in (State.UNANSWERED, State.REFUSED),
+    )
+    hop = Hop.of(Part.TRAFFIC, client, finding, failure.text, Basis.OBSERVED)
+    predicted = predicted_hop(result)
+    causes = tuple(_backend_causes(result, failure))
+    if not predicted.passes:
+        likely = (replace(predicted.statement, verdict=None), *predicted.causes)
+        return replace(hop, causes=(*likely, *causes), next_steps=(*predicted.next_steps, *hop.next_steps))
+    if failure.state in (State.UNACCEPTED, State.STREAMING):
+        return replace(hop, causes=causes)
+    text = tr("The cause was not found: all that was read passes the packets.")
+    unknown = result.diagnosis.find({UNRESOLVED}) or info_note("traffic.no_cause", text)
+    again = NextStep(
+        "traffic.again", tr("A repair shows only after the next attempt. To make one, use --probe.")
+    )
+    steps = (*hop.next_steps, again) if result.offers_probe else hop.next_steps
+    return replace(hop, causes=(*causes, unknown), next_steps=steps)
+
+
+def _backend_causes(result: Connection, failure: Failure) -> Iterator[Finding]:
+    """Yield where the failed connections to a Service have gone, unless that is to all of its endpoints."""
+    endpoints = set(result.leg.service_endpoints)
+    backends = {each.backend for each in failure.connections} - {""}
+    if not endpoints or result.plan.proxied or backends in (set(), endpoints):
+        return
+    if result.plan.dialled in backends:
+        text = N_("They began before the Service had a load balancer, and are not translated.")
+    elif backends <= endpoints:
+        text = N_("They went to {endpoints}.")
+    else:
+        text = N_("They go to {endpoints}, which OVN no longer selects.")
+        backends -= endpoints
+    paths = result.endpoints
+    pods = {
+        each: path.endpoint.pod if (path := paths.get(each)) and path.endpoint else "" for each in backends
+    }
+    yield info_note("traffic.backends", tr(text, endpoints=endpoint_names(pods)), endpoints=sorted(backends))
+
+
+def _unread_note(plan: TracePlan, why: str) -> Finding:
+    text = tr(
+        "The recent connections of {source} were not all read. {why}", source=plan.client.display_key, why=why
+    )
+    return info_note("traffic.unread", text)

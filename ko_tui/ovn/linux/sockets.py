@@ -1,0 +1,68 @@
+"""Parse the TCP and UDP sockets that ``ss -HOatuoni`` prints (ss(8), iproute2 5.1 or later)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from ko_tui.util.regex import regex
+
+_NUMBER = regex(r" (\w+):(\d+)")
+_TIMER = regex(r"timer:\((\w+),(?:(\d+)min)?(?:(\d+)(?:sec|\.))?(?:(\d+)ms)?,(\d+)\)")  # 3.500ms is 3.5 s
+_TIME_WAIT_SECONDS = 60  # fixed in Linux
+
+
+class Socket(NamedTuple):
+    """A socket in a ``state`` such as ESTAB. Times are seconds before the reading.
+
+    ``unread`` and ``unacknowledged`` are bytes; for a listener, ``unread`` is the connections that wait.
+    ``retransmissions`` counts the timeouts since the last acknowledgement.
+    """
+
+    protocol: str
+    state: str
+    address: str
+    port: int
+    peer: str
+    peer_port: int
+    unread: int
+    unacknowledged: int
+    retransmissions: int
+    sent_age: float  # of its last data, or of its last SYN
+    received_age: float  # of the last packet from the peer
+    has_sent: bool
+    has_received: bool
+
+
+def parse_sockets(text: str) -> Iterator[Socket]:
+    """Yield the socket in each line. Raises ValueError for another format."""
+    for line in text.splitlines():
+        protocol, state, unread, unacknowledged, local, peer, *_ = line.split()
+        numbers = {name: int(value) for name, value in _NUMBER.findall(line)}
+        timer, *parts = match.groups("0") if (match := _TIMER.search(line)) else ("", 0, 0, 0, 0)
+        minutes, seconds, milliseconds, retries = map(int, parts)
+        remaining = 60 * minutes + seconds + milliseconds / 1000
+        sent, received = (numbers.get(name, 0) / 1000 for name in ("lastsnd", "lastack"))
+        if state == "SYN-SENT":  # its lastsnd is the uptime of the kernel
+            sent = numbers.get("rto", 0) / 1000 - remaining
+        elif timer == "timewait":  # above 9 s, ss omits the fraction
+            received = _TIME_WAIT_SECONDS - 1 - remaining
+        yield Socket(
+            protocol,
+            state,
+            *_split_address(local),
+            *_split_address(peer),
+            int(unread),
+            int(unacknowledged),
+            retries if timer == "on" else 0,  # the others count probes of a window or of an idle peer
+            max(sent, 0),
+            max(received, 0),
+            "data_segs_out" in numbers,
+            "data_segs_in" in numbers,
+        )
+
+
+def _split_address(text: str) -> tuple[str, int]:
+    host, _, port = text.rpartition(":")
+    address = host.partition("%")[0].strip("[]")
+    return address.removeprefix("::ffff:"), int(port) if port.isdecimal() else 0

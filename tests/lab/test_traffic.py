@@ -1,0 +1,155 @@
+"""``trace`` and ``why POD`` take the application's own connections as evidence."""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from itertools import islice
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import pytest
+
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.guard.tables import LIST_SOCKETS
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.commands.trace.query import TraceQuery
+from ko_tui.backend.paths.connection import traffic
+from tests.lab.command_line import CommandLine
+from tests.support.faults.making import at
+from tests.support.generated_faults.databases import northbound
+from tests.support.generated_faults.large_services import PingedLab
+from tests.support.generated_faults.states import run_json
+from tests.support.generated_faults.traffic import HEALTHY, failing_states, judge_failing, judge_healthy
+from tests.support.lab.applications import running
+from tests.support.lab.places import NETNS, until
+from tests.support.lab.sockets import inside
+from tests.support.lab.topology import NODES
+
+pytestmark = pytest.mark.lab
+CLIENT, SERVER, ADDRESS = "default/server", "default/web-1", "10.16.0.13"
+
+
+@pytest.fixture(scope="module")
+def started_lab() -> Iterator[PingedLab]:
+    with PingedLab() as lab:
+        yield lab
+
+
+@pytest.fixture
+def lab(started_lab: PingedLab) -> PingedLab:
+    """The lab without the failed attempts of earlier tests."""
+    for node in NODES:
+        at(started_lab, f"{node.name}: ovs-appctl dpctl/flush-conntrack")
+    for pod in (CLIENT, SERVER):
+        at(started_lab, f"{pod}: ss -Kt state connected")
+    return started_lab
+
+
+@contextmanager
+def wire_drops(lab: PingedLab, match: str = "") -> Iterator[None]:
+    """Let the network between the nodes drop tunnel packets, which no read can show."""
+    chain = "add table bridge lossy; add chain bridge lossy on { type filter hook forward priority 0; }"
+    at(lab, f"wire: nft '{chain}; add rule bridge lossy on udp dport 6081 {match} drop'")
+    try:
+        yield
+    finally:
+        at(lab, "wire: nft delete table bridge lossy")
+
+
+def trace(lab: PingedLab, *words: object) -> dict[str, Any]:
+    return run_json(lab, "trace", CLIENT, *map(str, words)).document
+
+
+def verdict(document: dict[str, Any]) -> tuple[str, str]:
+    return document["outcome"], document["reason"]
+
+
+def failing_destinations(lab: PingedLab) -> list[tuple[str, int, str]]:
+    steps = run_json(lab, "why", CLIENT).document["checks"]
+    facts = (step["facts"] for step in steps if step["key"] == "connection.destination")
+    return [(each["destination"], each["port"], each["reason"]) for each in facts]
+
+
+def test_the_verdict_follows_the_attempts_through_a_fault_and_its_repair(
+    lab: PingedLab, line: CommandLine, tmp_path: Path
+) -> None:
+    words = (ADDRESS, "tcp", 7070)
+    saved = str(tmp_path / "fault.kosnap")
+    assert verdict(trace(lab, *words)) == ("allowed", "")
+    with running(lab, CLIENT, "retry", ADDRESS, 7070, 0.3, 1.5) as client:
+        assert verdict(trace(lab, *words)) == ("delivered", "")
+        with wire_drops(lab):
+            client.wait_for(2, "failed")
+            assert verdict(trace(lab, *words)) == ("fails", "traffic.unanswered")
+            assert failing_destinations(lab) == [(ADDRESS, 7070, "traffic.unanswered")]
+            line(lab, "snapshot", "save", saved, "--connection", f"{CLIENT} {ADDRESS} tcp 7070")
+        client.wait_for(10, "ok")
+        assert verdict(trace(lab, *words)) == ("delivered", "")
+    replayed = TraceQuery((CLIENT, *map(str, words))).run(open_session(SessionOptions(snapshot=saved)))
+    assert (replayed.outcome, replayed.reason) == ("fails", "traffic.unanswered")
+
+
+def test_large_replies_that_are_lost_outrank_a_probe(lab: PingedLab) -> None:
+    with (
+        running(lab, SERVER, "serve", ADDRESS, 7201, 1, 1, 50_000),
+        wire_drops(lab, "meta length > 1000"),
+        running(lab, CLIENT, "poll", ADDRESS, 7201),
+    ):
+        until(lambda: "backoff:3" in at(lab, f"{SERVER}: ss -ti sport = 7201"), "retransmissions")
+        assert verdict(trace(lab, ADDRESS, "tcp", 7201, "--probe")) == ("fails", "traffic.unacknowledged")
+        assert failing_destinations(lab) == [(ADDRESS, 7201, "traffic.unacknowledged")]
+
+
+def test_a_server_that_accepts_no_connection(lab: PingedLab) -> None:
+    with (
+        running(lab, SERVER, "serve", ADDRESS, 7202, 0),
+        running(lab, CLIENT, "poll", ADDRESS, 7202) as client,
+    ):
+        client.wait_for(5)
+        assert verdict(trace(lab, ADDRESS, "tcp", 7202)) == ("fails", "traffic.unaccepted")
+
+
+def test_a_stream_that_is_older_than_its_load_balancer(lab: PingedLab) -> None:
+    with running(lab, CLIENT, "datagrams", "10.96.0.77", 80) as client, ExitStack() as undo:
+        client.wait_for(2)
+        northbound(f"lb-add cluster-udp-loadbalancer 10.96.0.77:80 {ADDRESS}:7070 udp").apply(lab, undo)
+        assert verdict(trace(lab, "10.96.0.77", "udp", 80)) == ("fails", "traffic.streaming")
+        assert verdict(trace(lab, "10.96.0.77", "udp", 80, "src-port=1000")) == ("allowed", "")
+
+
+def test_new_connections_that_work_put_a_predicted_loss_in_doubt(
+    lab: PingedLab, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The trace finds no listener, as if it had misread the server."""
+    monkeypatch.setattr("ko_tui.backend.model.facts.stack.Stack.listeners", lambda _: [])
+    with running(lab, CLIENT, "retry", ADDRESS, 7070, 0.5, 2) as client:
+        client.wait_for(5, "ok")
+        assert verdict(trace(lab, ADDRESS, "tcp", 7070)) == ("not_checked", "traffic.contradicts")
+    monkeypatch.setattr(traffic, "MAX_WAIT_SECONDS", 2)
+    assert verdict(trace(lab, ADDRESS, "tcp", 7070)) == ("fails", "kernel.no_listener")
+
+
+def test_the_listing_of_many_sockets_is_bounded(lab: PingedLab) -> None:
+    namespace = NETNS / lab.cluster.netns(SERVER)
+    with ExitStack() as sockets:
+        sockets.enter_context(inside(namespace, lambda: socket.create_server((ADDRESS, 7203), backlog=500)))
+        for _ in range(300):
+            sockets.enter_context(inside(namespace, lambda: socket.create_connection((ADDRESS, 7203))))
+        lines = at(lab, f"{SERVER}: {LIST_SOCKETS[-1]}").splitlines()
+    assert sum(":7203 " in line for line in lines) <= 2 * 20 + 1
+
+
+@pytest.mark.sample(cases=2)
+@pytest.mark.parametrize("kind", HEALTHY)
+def test_healthy_traffic_gives_no_alarm(lab: PingedLab, kind: str) -> None:
+    result = judge_healthy(lab, kind, Random(kind))
+    assert not result.alarms, str(result)
+
+
+def test_a_generated_fault_is_found_without_the_checks(lab: PingedLab) -> None:
+    results = (judge_failing(lab, state, Random(0)) for state in islice(failing_states(122), 20))
+    result = next(filter(None, results))
+    assert result.trace.status and result.why.status, str(result)
