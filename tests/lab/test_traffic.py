@@ -23,9 +23,10 @@ from tests.support.generated_faults.databases import northbound
 from tests.support.generated_faults.large_services import PingedLab
 from tests.support.generated_faults.states import run_json
 from tests.support.generated_faults.traffic import HEALTHY, failing_states, judge_failing, judge_healthy
+from tests.support.lab import topology
 from tests.support.lab.applications import running
 from tests.support.lab.places import NETNS, until
-from tests.support.lab.sockets import inside
+from tests.support.lab.sockets import ask, inside
 from tests.support.lab.topology import NODES
 
 pytestmark = pytest.mark.lab
@@ -130,6 +131,27 @@ def test_new_connections_that_work_put_a_predicted_loss_in_doubt(
         assert verdict(trace(lab, ADDRESS, "tcp", 7070)) == ("not_checked", "traffic.contradicts")
     monkeypatch.setattr(traffic, "MAX_WAIT_SECONDS", 2)
     assert verdict(trace(lab, ADDRESS, "tcp", 7070)) == ("fails", "kernel.no_listener")
+
+
+def test_session_affinity_keeps_a_client_on_the_endpoint_that_its_node_has_learned(lab: PingedLab) -> None:
+    assert verdict(trace(lab, "svc/default/sticky", "tcp", 80)) == ("fails", "first_connection")
+    with running(lab, CLIENT, "retry", "10.96.0.103", 80, 0.3, 1) as client:
+        client.wait_for(8, "ok")
+        document = trace(lab, "svc/default/sticky", "tcp", 80)
+    pod = ask(lab.cluster, CLIENT, "10.96.0.103", 80).split()[-3]
+    assert (document["outcome"], document["outputs"]) == ("delivered", [topology.pod(pod).lsp])
+
+
+def test_a_pod_replies_for_a_virtual_address_that_it_has_not_claimed(lab: PingedLab) -> None:
+    port = "lsp-add ovn-default vip -- lsp-set-type vip virtual"
+    options = "lsp-set-options vip virtual-ip=10.16.0.251 virtual-parents=web-1.default"
+    with ExitStack() as undo:
+        northbound(f"{port} -- {options} -- lsp-set-port-security web-1.default").apply(lab, undo)
+        assert trace(lab, "10.16.0.251", "tcp", 7070)["outcome"] == "fails"
+        at(lab, f"{SERVER}: ip addr add 10.16.0.251/32 dev eth0")
+        undo.callback(at, lab, f"{SERVER}: ip addr del 10.16.0.251/32 dev eth0")
+        assert trace(lab, "10.16.0.251", "tcp", 7070)["outcome"] != "fails"
+        assert ask(lab.cluster, CLIENT, "10.16.0.251", 7070, seconds=5)
 
 
 def test_the_listing_of_many_sockets_is_bounded(lab: PingedLab) -> None:
