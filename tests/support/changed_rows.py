@@ -15,6 +15,7 @@ import pytest
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.trends import Trends
+from ko_tui.backend.access.guard.tables import LIST_CONNTRACK, LIST_SOCKETS
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.kube.decoding import read_object
@@ -42,6 +43,7 @@ from tests.support.replay.transactions import commit
 from tests.support.saved import uncached
 
 REAL_FILE = str(FOLDER / "real-v1.16.2.kosnap")
+_TRAFFIC = frozenset({LIST_SOCKETS[2], LIST_CONNTRACK[2]})
 ROWS_MODEL = "model of the rows"  # in the cache
 
 
@@ -56,6 +58,8 @@ class ChangedCluster:
         self._source = uncached(self.session)
         if not keeps_connections:  # what the nodes did with these does not follow the changes
             self._source.recorded = {}
+            runs = self._source._runs.items()
+            self._source._runs = {key: run for key, run in runs if _TRAFFIC.isdisjoint(run.argv)}
         self._objects: dict[tuple[Resource, str], KubeObject | None] = {}
         self._original = self.database
         self.patches = pytest.MonkeyPatch()  # for limits that are too high to reach

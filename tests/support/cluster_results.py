@@ -12,7 +12,10 @@ from ko_tui.errors import KoError
 
 
 class Result(msgspec.Struct, frozen=True):
-    """A connection. ``line`` has the arguments of ``trace``; ``real`` is "ok", or the error of the socket."""
+    """A connection. ``line`` has the arguments of ``trace``; ``real`` is "ok", or the error of the socket.
+
+    The ``outcome`` "read" is Allowed for a path that was read to its end.
+    """
 
     name: str
     line: str
@@ -25,7 +28,7 @@ class Result(msgspec.Struct, frozen=True):
         """Either "right", "wrong" or "unknown". A path inside the cluster must be read to its end."""
         if self.outcome in {"not_checked", "refused"}:
             return "unknown"
-        if (self.outcome in {"delivered", "allowed"}) != (self.real == "ok"):
+        if (self.outcome in {"delivered", "read", "allowed"}) != (self.real == "ok"):
             return "wrong"
         return "unknown" if self.is_inside and self.outcome == "allowed" else "right"
 
@@ -36,7 +39,8 @@ def trace(cluster: Cluster, line: str) -> tuple[str, str]:
         result = TraceQuery(tuple(line.split())).run(cluster)
     except KoError as error:
         return "refused", str(error)
-    return result.outcome.value, result.headline
+    is_read = result.outcome == "allowed" and result.trace.is_whole
+    return "read" if is_read else result.outcome.value, result.headline
 
 
 def write_results(snapshot: Path, results: list[Result]) -> None:

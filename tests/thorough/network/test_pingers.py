@@ -64,14 +64,15 @@ def test_only_a_later_reply_refutes_one_lost_ping(
 
 @pytest.mark.parametrize(
     ("lost", "age", "outcome"),
-    [(0, 5, "delivered"), (0, PASSED_SECONDS + 5, "allowed"), (3, 5, "not_checked")],
+    [(0, 5, "allowed"), (0, PASSED_SECONDS + 5, "allowed"), (3, 5, "not_checked")],
 )
 def test_the_last_ping_decides_about_the_wire(lost: int, age: int, outcome: str) -> None:
     cluster = ChangedCluster(str(demo_path()), keeps_connections=True)
     log(cluster, ping_to(cluster, "kube-ovn-worker", lost), rounds=1, age=age)
     result = TraceQuery(("default/client", "prod/api-6b9f7", "tcp", "80")).run(cluster.session)
     (wire,) = (hop for hop in result.paths[0].request if hop.part is Part.WIRE)
-    assert (result.outcome, f"{age} s" in wire.text) == (outcome, outcome != "allowed")
+    assert (result.outcome, f"{age} s" in wire.text) == (outcome, age < PASSED_SECONDS)
+    assert result.trace.is_whole is (age < PASSED_SECONDS and not lost)
 
 
 def test_failure_concerns_only_its_two_nodes(cluster: ChangedCluster) -> None:

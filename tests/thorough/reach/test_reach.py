@@ -166,7 +166,7 @@ def test_the_name_in_a_reason_is_the_source_s_own() -> None:
 def test_what_is_outside_is_not_judged_by_what_answers_there(model: Cluster) -> None:
     found = reached(model, "8.8.8.8 icmp")
     assert found["default/client"].outcome is Outcome.ALLOWED and found["default/client"].reason == "leaves"
-    assert found["default/web-0"].works is None and "203.0.113.1" in found["default/web-0"].why
+    assert found["default/web-0"].outcome is Outcome.ALLOWED, "its next hop need not be resolved yet"
     assert found["vpc2/tenant-a"].works is False
 
 
@@ -215,10 +215,8 @@ def test_one_reason_is_one_sentence_for_all(model: Cluster, capsys: pytest.Captu
     without = {one.why for key, one in found.items() if not find_endpoint(model, key, "").ip(6)}
     assert without == {"The sender has no address in the same IP family as svc/default/web (fd00:10:96::64)."}
     assert found["prod/db-0"].why == "SecurityGroup sg1 allows egress only for IPv4 to 0.0.0.0/0."
-    assert (
-        "the MAC address of next hop 203.0.113.1 is unknown"
-        in reached(model, "8.8.8.8 tcp 443")["default/web-0"].why
-    )
+    outside = reached(model, "8.8.8.8 tcp 443")
+    assert outside["default/web-0"].why == outside["default/client"].why != ""
     main([ON_MODEL, "why", "8.8.8.8", "tcp", "443"])
     assert "  No route.\n" in capsys.readouterr().out
 

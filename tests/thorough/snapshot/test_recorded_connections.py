@@ -48,10 +48,11 @@ def test_a_recorded_connection_is_found_by_any_name(demo: Cluster) -> None:
         "client web.default:80",
     ):
         report = trace(demo, line, ovs=True)
-        assert report.outcome is Outcome.ALLOWED and report.traced.recorded_at and report.openflow.agrees
+        assert report.ok and report.traced.recorded_at and report.openflow.agrees
         assert {"route", "openflow", "socket"} <= {step.part for step in report.explained.steps}
         assert not report.attempt
-    # The paths cross nodes, and only a probe tests the wire.
+    # The client has made no such query itself.
+    assert trace(demo, "client 10.96.0.10:53 udp").outcome is Outcome.ALLOWED
     assert trace(demo, "client 10.96.0.10:53 udp", probe=True).outcome is Outcome.DELIVERED
 
 
@@ -76,7 +77,7 @@ def test_similar_connections_get_only_the_answer_of_ovn(demo: Cluster) -> None:
         "client host-agent tcp 9100 src-port=999",
         "client server icmp family=6",
         "client server icmp ttl=9",
-        "client svc/web tcp 80 backend=web-1",
+        "server svc/web tcp 80 backend=web-1",
     ):
         report = trace(demo, line)
         assert (

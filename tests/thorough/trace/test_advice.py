@@ -60,7 +60,7 @@ def traced(session: Cluster, line: str) -> Connection:
         ("default/client 172.18.0.3 tcp 22", ["The node receives it on ovn0"]),
         ("default/client default/host-agent tcp 80", ["The node receives it on ovn0"]),
         ("default/client svc/default/sticky tcp 80", ["Connect again", "sessionAffinity: None"]),
-        ("default/web-0 8.8.8.8 icmp", ["find MAC_Binding 'ip=\"203.0.113.1\"' "]),
+        ("default/web-0 8.8.8.8 icmp", ["depends on the physical network"]),
         ("node//kube-ovn-worker 9.9.9.9 icmp", ["In node/kube-ovn-worker: ip route get 9.9.9.9"]),
         ("default/client 10.17.0.99 tcp 80", ["OVN has no MAC address for 10.17.0.99"]),
         ("default/client 10.16.0.200 arp", ["goes to every port", "grep -w 10.16.0.200"]),
@@ -193,10 +193,10 @@ def test_a_given_endpoint_is_the_destination_from_then_on(model: Cluster) -> Non
     assert hops[2].note == "next hop 10.16.0.13"
 
 
-def test_the_headline_names_the_next_hop_that_is_asked_for(model: Cluster) -> None:
-    explained = traced(model, "default/web-0 8.8.8.8 icmp").explained
-    assert "assuming that next hop 203.0.113.1 replies to ARP" in explained.headline
-    assert "203.0.113.1 is unknown" in explained.hops[-1].note
+def test_a_next_hop_that_is_not_resolved_yet_is_only_a_note(model: Cluster) -> None:
+    result = traced(model, "default/web-0 8.8.8.8 icmp")
+    note = result.diagnosis.find({"unresolved_next_hop"})
+    assert result.works and note and "203.0.113.1" in note.title
 
 
 def test_a_headline_without_a_packet_has_the_plain_reason() -> None:

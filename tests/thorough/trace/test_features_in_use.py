@@ -17,8 +17,8 @@ FOLDER = Path(__file__).parents[2] / "fixtures" / "features"
 @pytest.mark.parametrize(
     ("name", "line", "outcome", "key"),
     [
-        ("lb-off", "shop/client web.shop tcp 80", Outcome.DELIVERED, "endpoints"),
-        ("features", "tenant/tcli 10.50.100.100 tcp 80", Outcome.DELIVERED, "local_endpoints"),
+        ("lb-off", "shop/client web.shop tcp 80", Outcome.ALLOWED, "endpoints"),
+        ("features", "tenant/tcli 10.50.100.100 tcp 80", Outcome.ALLOWED, "local_endpoints"),
         (
             "features",
             "shop/hostcli web.shop tcp 80",

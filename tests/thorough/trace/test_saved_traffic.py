@@ -84,9 +84,9 @@ def test_failed_attempts_overrule_a_path_without_a_fault(demo: ChangedCluster) -
 
 
 def test_redaction_keeps_the_states_and_the_ages(tmp_path: Path) -> None:
-    original = ChangedCluster(str(DEMO))
+    original = ChangedCluster(str(DEMO), keeps_connections=True)
     redacted = redact_snapshot(Archive(Path(DEMO)), tmp_path / "copy.kosnap", Random(1))
-    copy = ChangedCluster(str(tmp_path / "copy.kosnap"))
+    copy = ChangedCluster(str(tmp_path / "copy.kosnap"), keeps_connections=True)
     for pod in ("default/server", "default/client"):
         assert states(copy, redacted.replacements[pod]) == states(original, pod) != []
 

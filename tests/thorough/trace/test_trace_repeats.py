@@ -121,7 +121,7 @@ def test_the_reply_of_a_ping_is_an_echo_reply(
 def test_a_reply_that_waits_for_a_next_hop_is_not_lost(model: Cluster) -> None:
     """The router asks for the MAC address of the sender outside first."""
     result = traced(model, "203.0.113.1 203.0.113.10 tcp 8080")
-    assert result.explained.effect is Effect.PASSES and not trace_reply(model, result).path.reply
+    assert result.explained.effect is Effect.PASSES and trace_reply(model, result).works
 
 
 def test_the_sender_as_its_own_endpoint_is_named(model: Cluster) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from ko_tui.backend.access.source import ExecResult
 from ko_tui.backend.commands.pods.query import Pods
 from ko_tui.backend.commands.status.overview import read_overview, trace_overview, with_last_connections
 from ko_tui.backend.commands.why.query import Why
@@ -102,6 +103,8 @@ def test_a_fault_on_the_node_of_a_dns_server_leaves_its_clients_unchecked() -> N
     cluster = ChangedCluster(DEMO)
     status = {"conditions": [{"type": "Ready", "status": "Unknown"}]}
     cluster.patch_object("Node", "kube-ovn-control-plane", status=status)
+    assert Pods("default/client").run(cluster.session).ok, "the node still runs commands"
+    cluster.edit_output("kube-ovn-control-plane", "dump-aggregate", lambda _: ExecResult(b"", b"", 142, 0.0))
     result = Pods("default/client").run(cluster.session)
     assert (result.ok, result.pods[0].network) == (None, Severity.UNKNOWN)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterator
+from collections.abc import Container, Iterator, Sequence
 
 from msgspec.structs import replace
 
@@ -34,12 +34,13 @@ _Target = tuple[str, str]  # the protocol, and ADDRESS:PORT
 
 
 def destination_steps(
-    cluster: Cluster, nic: Endpoint, services: Container[str], cancel: Cancel | None
+    cluster: Cluster, nic: Endpoint, endpoints: Sequence[Endpoint], cancel: Cancel | None
 ) -> list[Finding]:
     """Return a step for each of the worst destinations whose connections fail, and one that names the others.
 
-    ``services`` has the cluster IPs.
+    ``endpoints`` has all Services.
     """
+    services = {ip for end in endpoints if end.kind == "service" for ip in end.ips}
     traffic = outgoing_traffic(current_model(cluster), nic)
     seen: dict[_Target, list[SeenConnection]] = {}
     for each in traffic.connections:

@@ -127,7 +127,7 @@ def _summary(connection: ConnectionData) -> Finding:
     values = {"end": name, "count": len(paths), "respond": states[True]}
     title = tr("{respond} of {count} endpoints of {end} are reachable.", **values)
     if states[True] == len(paths) and any(path.has_untested_wire for path in paths):
-        title = tr("{count} of {count} endpoints of {end}. Wire not tested.", **values)
+        title = tr("{count} of {count} endpoints of {end} are reachable. The wire was not tested.", **values)
     elif states[None]:
         title = tr(
             "{respond} of {count} endpoints of {end} are reachable, and {unknown} not checked.",

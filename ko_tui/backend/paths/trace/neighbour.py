@@ -33,9 +33,9 @@ from ko_tui.texts.i18n import tr
 def past_physical_next_hop(leg: Leg, simulate: Callable[[TracePlan], Leg]) -> Leg:
     """Return a leg that only waits for a next hop on a physical network as it is after the reply; any other as it is.
 
-    A router forgets that MAC address when it is idle, which is no reason for doubt.
+    A router forgets that MAC address when it is idle, which is no reason for doubt. A cluster IP on that way is one.
     """
-    if not _waits(leg) or leg.end.part is not Part.TABLE:
+    if not _waits(leg) or leg.end.part is not Part.TABLE or leg.traced.stays_untranslated:
         return leg
     resumed = read_or(None, simulate, replace(leg.plan, next_hop_replies=True))
     if resumed is None or not resumed.traced.goes_to_physical_network:
