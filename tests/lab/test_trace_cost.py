@@ -13,7 +13,7 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kube.client import open_live
 from ko_tui.backend.access.source import PODS, SERVICES, PodRef
-from ko_tui.backend.commands.trace import surroundings
+from ko_tui.backend.commands.trace import recent_changes
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.trace.reports import TraceReport
 from ko_tui.backend.commands.why.query import Why
@@ -57,7 +57,7 @@ def command(lab: RunningLab) -> Iterator[Command]:
 @pytest.fixture
 def large(monkeypatch: pytest.MonkeyPatch) -> None:
     """Make ovn-trace and the database's log as costly in the lab as in a large cluster."""
-    monkeypatch.setattr(surroundings, "SMALL_MB", 0.001)
+    monkeypatch.setattr(recent_changes, "SMALL_MB", 0.001)
     monkeypatch.setattr(engine, "SECONDS_PER_CELL", 1.0)
 
 
