@@ -24,9 +24,8 @@ class RelatedProblems(Struct, frozen=True):
 
     problems: Sequence[Problem]
     result: CheckResult
-    own_errors: Sequence[
-        UnreadError
-    ]  # the failed reads for the objects themselves, not for their dependencies
+    # The failed reads for the objects themselves, not for their dependencies.
+    own_errors: Sequence[UnreadError]
 
     @property
     def roots(self) -> list[Problem]:

@@ -407,9 +407,8 @@ def _group_by_rule(counters: NodeCounters, rules: RuleResolver) -> dict[Hashable
         if rules.only_enforces(flow):
             continue
         rule = flow.match if flow.cookie == NO_COOKIE or rules.is_per_port(flow) else rules.origins(flow)
-        table = (
-            None if flow.actions == PORT_SECURITY_ACTIONS else flow.table
-        )  # port security uses several tables
+        # Port security uses several tables.
+        table = None if flow.actions == PORT_SECURITY_ACTIONS else flow.table
         groups[rule, logical_keys(flow.match).get("metadata"), table].append(flow)
     return groups
 

@@ -136,9 +136,8 @@ def _problem_on_path(
 def _can_cause(problem: Problem, failure: PodConnection) -> bool:
     """Return whether a fault is in a part of the logical flows that a lost connection uses."""
     reason = failure.summary.reason
-    if (
-        isinstance(problem, ObservedLoss) or failure.summary.place == failure.pod
-    ):  # a symptom, or too far away
+    # The problem is only a symptom, or the connection ends in the pod.
+    if isinstance(problem, ObservedLoss) or failure.summary.place == failure.pod:
         return False
     if isinstance(problem.subject, NodeSubject) and not problem.is_in_flows:
         return reason in _MAY_BE_ON_NODE and bool(
@@ -321,9 +320,8 @@ def unverified_states(connections: PodConnections) -> dict[str, Finding]:
     unread = connections.unread()
     for check in connections.checks:
         for pod in check.unchecked:
-            if (
-                check.target != "api" or pod in names or pod in unread
-            ):  # an outside server would mark every pod
+            # An outside server would mark every pod.
+            if check.target != "api" or pod in names or pod in unread:
                 names.setdefault(pod, []).append(tr(TARGET_NAMES[check.target]))
     title = N_("not checked: {names}")
     return {

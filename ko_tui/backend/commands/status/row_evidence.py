@@ -105,9 +105,8 @@ def _read_evidence(cluster: Cluster, difference: Difference) -> _Evidence:
     event = _event(cluster, difference)
     line = "" if event else _log_line(cluster, difference)
     complaint = tr("Log of kube-ovn-controller: {line}", line=_shortened(line)) if line else event
-    history = (
-        None if difference.type == "unowned" else northbound_history(cluster)
-    )  # the log lacks the owner's deletion
+    # The log lacks the owner's deletion.
+    history = None if difference.type == "unowned" else northbound_history(cluster)
     write = history and next(_writes(history, difference), None)
     evidence = _Evidence(complaint=complaint, is_retried=is_failed_attempt(line), has_history=bool(history))
     if not write:

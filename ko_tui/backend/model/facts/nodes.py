@@ -181,9 +181,8 @@ def flow_count(cluster: Cluster, node: str) -> int | NoResponse:
     silence = NoResponse.of(run)
     if silence.is_stopped or silence.is_stuck:
         return silence
-    with suppress(
-        NotInSnapshotError
-    ):  # ovs-ofctl has the same error for a missing bridge and a missing daemon
+    # ovs-ofctl has the same error for a missing bridge and a missing daemon.
+    with suppress(NotInSnapshotError):
         if (version := cluster.run(ovs, _VSWITCHD_VERSION, timeout=TIMEOUT)).exit_code:
             return NoResponse.of(version)
     return silence

@@ -254,9 +254,8 @@ def _merged(socket: SeenConnection | None, entry: SeenConnection, *, is_bound: b
         is_stream = is_bound and entry.protocol == "udp" and entry.state is State.OTHER
         return entry._replace(state=State.STREAMING) if is_stream else entry
     is_request = entry.protocol == "udp" and entry.state is not State.OTHER
-    is_same = (
-        entry.state is socket.state is State.COMPLETED
-    )  # entries share one clock, which gives their order
+    # Entries share one clock, which gives their order.
+    is_same = entry.state is socket.state is State.COMPLETED
     return entry if is_request or is_same else socket._replace(backend=entry.backend)
 
 

@@ -35,9 +35,8 @@ class NoGatewayNode(ObjectProblem, frozen=True):
     gateways: str
 
     def effect_on(self, path: PacketPath) -> Effect:
-        return (
-            Effect.MAY_STOP if path.receivers else Effect.STOPS
-        )  # a node that is not ready may still forward
+        # A node that is not ready may still forward.
+        return Effect.MAY_STOP if path.receivers else Effect.STOPS
 
 
 class UnknownGatewayNode(NoGatewayNode, frozen=True):

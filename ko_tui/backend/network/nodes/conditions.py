@@ -47,7 +47,7 @@ class NotReady(ConditionProblem, frozen=True):
 
     def effect_on(self, path: PacketPath) -> Effect | None:
         """A node that runs commands is not down, and its own checks show whether it passes packets."""
-        return None if isinstance(flow_count(path.model, self.subject.node), int) else Effect.MAY_STOP
+        return None if self.responds else Effect.MAY_STOP
 
     def resolves(self, other: Problem) -> bool:
         """The node may never return."""

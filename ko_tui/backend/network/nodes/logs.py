@@ -118,9 +118,8 @@ def _recent_lines(cluster: Cluster, node: str) -> list[LogLine]:
     # This comes first because its time limit ends the wait for a node that does not respond.
     with suppress(NotInSnapshotError, PolicyRefusal):
         lines += read_log_file(cluster, cluster.ovs(node), "ovs-vswitchd")
-    with suppress(
-        ForbiddenError
-    ):  # otherwise an open screen would repeat the command above with every status
+    # Otherwise an open screen would repeat the command above with every status.
+    with suppress(ForbiddenError):
         for daemon_lines in read_daemon_logs(cluster, node).values():
             lines += daemon_lines
     starts = {

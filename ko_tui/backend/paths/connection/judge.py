@@ -37,7 +37,7 @@ def deciding_hop(connection: ConnectionData) -> Hop:
         return unprobed
     seen = obstacle(hop for hop in (*attempts, *connection.shared) if hop.basis is Basis.OBSERVED)
     if seen is None:
-        is_unrefuted = attempts[-1].part is Part.PROBE and _outlasts_handshake(unprobed)
+        is_unrefuted = attempts[-1].part is Part.PROBE and outlasts_handshake(unprobed)
         return unprobed if is_unrefuted else attempts[-1]
     # A loss that was read explains failed attempts. One of only some packets or endpoints does not explain all.
     is_worse = (
@@ -52,7 +52,7 @@ def _with_traffic(connection: ConnectionData, read: Hop, seen: Hop) -> Hop:
         return read if read.is_loss or not (read.passes or seen.is_loss) else seen
     if read.passes:
         return seen
-    if _outlasts_handshake(read) or not _is_of_path(connection, read):
+    if outlasts_handshake(read) or not _is_of_path(connection, read):
         return read
     if not read.is_loss:
         return seen
@@ -66,7 +66,7 @@ def _is_of_path(connection: ConnectionData, hop: Hop) -> bool:
     return all(hop is not shared for shared in connection.shared)
 
 
-def _outlasts_handshake(hop: Hop) -> bool:
+def outlasts_handshake(hop: Hop) -> bool:
     """Return whether a hop loses only some packets, or may, so that one short connection does not refute it."""
     is_of_open_connections = hop.part is Part.TRAFFIC and bool(hop.statement.facts.get("is_after_syn"))
     return not hop.passes and (

@@ -29,9 +29,8 @@ def as_recorded(result: Connection, at: str) -> Connection:
 def checked_replay(result: Connection, recording: RecordedConnection) -> Connection:
     """Return a replayed connection. It is in doubt if the live one or the real packets had another result."""
     result = as_recorded(result, recording.at)
-    is_lost_in_ovn = (
-        result.works is False and not result.path.end.text
-    )  # no output of a node is needed for that
+    # A loss in OVN needs no output of a node.
+    is_lost_in_ovn = result.works is False and not result.path.end.text
     if recording.works is None and (is_lost_in_ovn or (result.works and not recording.has_gap)):
         result = result.noting(
             warning_note("recorded.unchecked", tr("An older ko-tui recorded this connection as not checked."))

@@ -149,9 +149,8 @@ def _plan_traceable_reply(cluster: Cluster, result: Leg, known: Mapping[str, End
     plan = plan_reply(cluster, request, sender, known or {destination.key: destination})
     if request.src_ip and request.src_ip not in plan.source.ips:  # the request left the cluster
         return None
-    if (
-        plan.source.kind == "attachment" and plan.source.switch != sender.switch
-    ):  # the pod's routes select the NIC
+    # The pod's routes select the NIC.
+    if plan.source.kind == "attachment" and plan.source.switch != sender.switch:
         return None
     return plan
 

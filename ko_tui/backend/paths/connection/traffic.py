@@ -27,7 +27,7 @@ from ko_tui.backend.paths.connection.crashed_checks import trace_check
 from ko_tui.backend.paths.connection.explanation import endpoint_names
 from ko_tui.backend.paths.connection.failures import Failure, find_failure, recent_successes
 from ko_tui.backend.paths.connection.host_reads import receivers_of
-from ko_tui.backend.paths.connection.judge import predicted_hop
+from ko_tui.backend.paths.connection.judge import outlasts_handshake, predicted_hop
 from ko_tui.backend.paths.connection.legs import delivered_packet
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.diagnosis.model import UNRESOLVED
@@ -86,7 +86,8 @@ def with_traffic(
     if not successes or _may_be_other_server(result):
         return result
     predicted = predicted_hop(result)
-    if predicted.passes or (predicted.part is Part.WIRE and not predicted.is_loss):
+    is_wire_doubt = predicted.part is Part.WIRE and not predicted.is_loss
+    if predicted.passes or is_wire_doubt or outlasts_handshake(predicted):
         return replace(result, traffic=_success_hop(result, successes))
     if newer := _next_successes(model, result, seen, cancel):
         return replace(result, traffic=_success_hop(result, newer))
@@ -124,9 +125,8 @@ def _seen(model: Model, result: Connection, own: Traffic) -> Traffic:
 
 def _to_target(result: Connection, connections: Sequence[SeenConnection]) -> Iterator[SeenConnection]:
     plan = result.plan
-    targets = (
-        {plan.dialled} if plan.service.ips or not plan.proxied else {*plan.proxied.addresses}
-    )  # headless
+    # A client of a headless Service connects to the address of an endpoint.
+    targets = {plan.dialled} if plan.service.ips or not plan.proxied else {*plan.proxied.addresses}
     is_tracked = _tracks_replies(result)
     for each in connections:
         is_wanted = (each.protocol, each.target in targets) == (plan.packet.protocol, True)
@@ -150,11 +150,8 @@ def _from_client(result: Connection, connections: Sequence[SeenConnection]) -> I
     packet = delivered_packet(result.path.legs[-1])
     targets = set(result.endpoints) or {with_port(packet.destination, packet.port)}
     for each in connections:
-        is_from_client = each.source in (*plan.client.ips, packet.source) and plan.request.src_port in (
-            0,
-            each.port,
-        )
-        if is_from_client and each.target in targets:
+        is_from_client = each.source in (*plan.client.ips, packet.source)
+        if is_from_client and plan.request.src_port in (0, each.port) and each.target in targets:
             yield each
 
 

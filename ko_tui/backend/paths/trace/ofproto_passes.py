@@ -155,9 +155,8 @@ def _block_lookups(index: int, block: OfBlock) -> Iterator[TableLookup]:
     for rule in block.rules:
         while entered and rule.depth <= entered[-1][0]:
             entered.pop()
-        if (
-            not rule.depth and rule.bridge != last_named
-        ):  # after an output of the outermost flow, it is not indented
+        # After an output of the outermost flow, the next rule is not indented.
+        if not rule.depth and rule.bridge != last_named:
             outer = rule.bridge
         last_named = rule.bridge
         bridge = entered[-1][1] if entered else outer

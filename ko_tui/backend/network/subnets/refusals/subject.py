@@ -108,9 +108,8 @@ def subnet_names(model: Model, pod: Pod, provider: str) -> Sequence[str]:
     names = split_list(requested(model, pod, provider, "logical_switch"))
     if names or provider == DEFAULT_PROVIDER:
         return names
-    network = (
-        provider.rpartition(".")[0] if ".ovn." in provider else provider
-    )  # without the name of an interface
+    # The provider without the name of an interface.
+    network = provider.rpartition(".")[0] if ".ovn." in provider else provider
     names = [subnet.name for subnet in model.objects(Subnet) if subnet.provider in (provider, network)]
     return subnet_names(model, pod, DEFAULT_PROVIDER) if has_port(provider) and not names else names
 
