@@ -11,6 +11,7 @@ from ko_tui.backend.commands.report_result import ReportResult
 from ko_tui.backend.commands.status.consequences import POD_KEYS
 from ko_tui.backend.commands.whois.query import WhoisResult
 from ko_tui.backend.commands.why.connections import PATH_NOT_CHECKED
+from ko_tui.backend.commands.why.destinations import UNACCEPTED
 from ko_tui.backend.commands.why.doubts import is_only_allowed
 from ko_tui.backend.commands.why.objects import VIEW_KEYS, ObjectReport, ServiceReport
 from ko_tui.backend.commands.why.purposes import PURPOSE
@@ -99,7 +100,11 @@ def _sources(result: SourcesResult, query: Why, page: Page, others: Sequence[Lin
     """Return the endpoints, the problems and the sources. If only some endpoints fail, the sources are folded."""
     is_empty = any(each.key == NoEndpoints.key and is_of_problem(each) for each in result.findings[:1])
     endpoints = None if is_empty else result.endpoints  # that problem states more
-    causes = [each for each in result.findings if is_of_problem(each) or each.key in ("unread", *VIEW_KEYS)]
+    causes = [
+        each
+        for each in result.findings
+        if is_of_problem(each) or each.key in ("unread", UNACCEPTED, *VIEW_KEYS)
+    ]
     sources = [
         *source_lines(result.sources, result.port, causes, lists_all=query.all),
         *port_lines(result.other_ports),

@@ -13,8 +13,10 @@ from ko_tui.backend.access.guard.tables import (
     DROPPING,
     FAULT_COUNTERS,
     FIXED,
+    LIST_CONNTRACK,
     LIST_NAT_CHAINS,
     LIST_NFT_TABLES,
+    LIST_SOCKETS,
     find_fixed,
 )
 from ko_tui.backend.access.session import open_session
@@ -84,6 +86,8 @@ NODE = (
     "ipset save",
     "ipvsadm -Sn",
     "ss -Hlntu",
+    shlex.join(LIST_SOCKETS),
+    shlex.join((*LIST_CONNTRACK, "server.default", "10.16.0.11 fd00:10:16::b")),
     shlex.join((*LIST_NFT_TABLES, "filter,nat")),
     shlex.join((*LIST_NAT_CHAINS, "iptables-nft", "common")),
     "iptables-nft -v -S -t filter",
@@ -116,7 +120,7 @@ def words(line: str) -> tuple[str, ...]:
     if line.startswith("pkill"):  # its pattern has blanks
         head, _, tail = line.partition("^")
         return (*head.split(), "^" + tail)
-    return tuple(shlex.split(line) if line.startswith(("grep", "python3")) else line.split())
+    return tuple(shlex.split(line) if line.startswith(("grep", "python3", "sh ")) else line.split())
 
 
 def state(lab: RunningLab) -> list[str]:

@@ -52,7 +52,7 @@ def full_zone(lab: Lab) -> Iterator[None]:
         run("ovs-appctl", "dpctl/ct-del-limits", zone)
 
 
-def test_a_full_table_fails_a_trace_and_is_saved(
+def test_a_full_table_reaches_a_trace_and_is_saved(
     running_lab: RunningLab, line: CommandLine, tmp_path: Path
 ) -> None:
     saved = str(tmp_path / "full.kosnap")
@@ -63,7 +63,7 @@ def test_a_full_table_fails_a_trace_and_is_saved(
         direct = run_json(running_lab, "trace", "default/server", "default/web-1", "tcp", "8080").document
         assert direct["ok"] is not False
         assert line(running_lab, "snapshot", "save", saved, "--nodes", WORKER).status == 0
-    assert (trace["outcome"], trace["reason"]) == ("fails", "node.conntrack_full")
+    assert (trace["outcome"], trace["reason"]) == ("not_checked", "node.conntrack_full")
     assert "node.conntrack_full" in line(running_lab, "--snapshot", saved, "status", "--json").out
     assert "conntrack_full" in line(running_lab, "--snapshot", saved, "drops", "--json").out
 

@@ -82,7 +82,7 @@ def test_the_configuration_names_the_other_cluster(
     assert main([*cluster, "nbctl", "--bare", "--columns=name", "list", "Logical_Router"]) == 0
     assert "ovn-cluster" in capsys.readouterr().out
     assert main([*cluster, "trace", "default/client", "default/web-1", "tcp", "8080"]) == 0
-    assert "No fault up to default/web-1" in capsys.readouterr().out
+    assert "Allowed: The path to default/web-1" in capsys.readouterr().out
     assert main([*cluster, "changes"]) == 1
     assert "from the log of ovn-central" in capsys.readouterr().out
     assert main([*cluster, "--allow-write", "--yes", "kube-ovn", "reload"]) != 0

@@ -163,11 +163,12 @@ def test_the_path_after_an_assumed_arp_reply_is_that_of_ovn_trace_after_a_real_o
     cluster.sbctl("set", "MAC_Binding", row, "ip=203.0.113.99")
     try:
         session.cache.forget()
-        assumed = trace_request(session, replace(request, engine="local")).explained.resumed
+        assumed = trace_request(session, replace(request, engine="local")).explained
     finally:
         cluster.sbctl("set", "MAC_Binding", row, "ip=203.0.113.1")
         session.cache.forget()
-    assert assumed is not None
-    flows = [stage.stage.uuid for stage in assumed.stages]
+    assumed = assumed.resumed or assumed
+    flows = [stage.stage.uuid for stage in assumed.stages if stage.assumed]
+    assert flows
     assert flows == [stage.stage.uuid for stage in real.stages[-len(flows) :]]
     assert assumed.last_packet["ip4.src"] == real.last_packet["ip4.src"]

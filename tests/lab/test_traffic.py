@@ -111,6 +111,39 @@ def test_a_server_that_accepts_no_connection(lab: PingedLab) -> None:
     ):
         client.wait_for(5)
         assert verdict(trace(lab, ADDRESS, "tcp", 7202)) == ("fails", "traffic.unaccepted")
+        assert "pod.unaccepted" in {step["key"] for step in run_json(lab, "why", SERVER).document["checks"]}
+
+
+def test_a_health_check_that_resets_its_connections_ends_a_failure(lab: PingedLab) -> None:
+    for _ in range(2):
+        assert not ask(lab.cluster, CLIENT, ADDRESS, 7204)
+    with running(lab, SERVER, "serve", ADDRESS, 7204), running(lab, CLIENT, "reset", ADDRESS, 7204) as client:
+        client.wait_for(5, "ok")
+        assert trace(lab, ADDRESS, "tcp", 7204)["ok"]
+
+
+def test_one_endpoint_that_replies_does_not_stand_for_the_others(lab: PingedLab) -> None:
+    assert ask(lab.cluster, CLIENT, "10.96.0.100", 80)
+    assert trace(lab, "svc/default/web", "tcp", 80)["outcome"] == "allowed"
+
+
+def test_failed_attempts_in_the_other_ip_family_are_noted(lab: PingedLab) -> None:
+    with wire_drops(lab), running(lab, CLIENT, "retry", "fd00:10:16::d", 7070, 0.3, 1.5) as client:
+        client.wait_for(3, "failed")
+        findings = trace(lab, SERVER, "tcp", 7070)["findings"]
+    assert "traffic.other_family" in {finding["key"] for finding in findings}
+
+
+def test_attempts_that_end_early_and_pass_no_conntrack(lab: PingedLab) -> None:
+    with wire_drops(lab), running(lab, "vpc2/tenant-a", "retry", "10.16.0.11", 7070, 0.3, 0.9) as client:
+        client.wait_for(2, "failed")
+        assert run_json(lab, "trace", "vpc2/tenant-a", "vpc2/tenant-b", "tcp", "7070").status == 1
+
+
+def test_a_probe_that_failed_is_not_taken_for_the_application(lab: PingedLab) -> None:
+    with wire_drops(lab):
+        assert trace(lab, ADDRESS, "tcp", 7070, "--probe")["outcome"] == "fails"
+    assert verdict(trace(lab, ADDRESS, "tcp", 7070)) == ("allowed", "")
 
 
 def test_a_stream_that_is_older_than_its_load_balancer(lab: PingedLab) -> None:

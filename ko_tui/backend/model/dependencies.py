@@ -11,6 +11,8 @@ from collections.abc import Iterable, Iterator
 from ko_tui.backend.access.cluster.components import OVS
 from ko_tui.backend.access.cluster.pods import CENTRAL, CNI, CONTROLLER
 from ko_tui.backend.access.kinds.base import TypedObject
+from ko_tui.backend.access.kinds.ips import IP
+from ko_tui.backend.access.kinds.ovn_nat import OvnNatRule
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.model.ages import last_edit
@@ -79,6 +81,10 @@ def _pods_of(model: Model, key: ObjectKey, item: TypedObject | None) -> list[Pod
     """Return the pods of an object, those that are not ready first. Of a component, return only those."""
     if key in SHARED_COMPONENTS:
         return [pod for pod in map(Pod, model.cluster.current_pods(key[1])) if not pod.is_ready]
+    if isinstance(item, OvnNatRule) and item.spec.ip_name:
+        address = object_of(model, (IP.kind, item.spec.ip_name))
+        pod = model.object(Pod, address.pod) if isinstance(address, IP) and address.pod else None
+        return [pod] if pod else []
     if item is None or not item.pod_labels:
         return []
     pods = (pod for pod in model.objects(Pod, item.namespace or model.namespace) if item.selects(pod))

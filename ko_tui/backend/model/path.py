@@ -81,7 +81,6 @@ class PacketPath(Struct, frozen=True, kw_only=True):
     last_source: str = ""  # its IP address after all translations
     receivers: Sequence[str] = ()  # the ports that the flows deliver it to
     tunnel_nodes: Sequence[str] = ()  # the nodes that it passes, in order, if tunnels connect them
-    nat_nodes: Collection[str] = ()  # on which conntrack translates it
     addresses: Collection[str] = ()  # the IP and MAC addresses by which it and its reply are delivered
     exit: tuple[str, str] | None = None  # the node and the physical network by which it leaves OVN
     unbound_port: str = ""  # where it ends because that port is on no node

@@ -153,6 +153,10 @@ class PathStep(Struct, frozen=True):
         return is_plain and self.part is not Part.METER
 
 
+class Symptom(PathStep, frozen=True):
+    """Failed connections, whose cause is another step."""
+
+
 class ExplainedTrace(Struct, frozen=True):
     """A trace as it is shown.
 

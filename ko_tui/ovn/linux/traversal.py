@@ -27,9 +27,7 @@ class Way(NamedTuple):
     rule: Rule | None = None
     doubt: str = ""
     translation: Way | None = None  # the way as it left a chain for NAT
-    masquerade: Rule | None = (
-        None  # the first rule that has marked it for masquerading, or jumped to a chain for that
-    )
+    masquerade: Rule | None = None  # the first rule that has asked for masquerading
 
 
 def distinct(ways: Iterable[Way]) -> list[Way]:

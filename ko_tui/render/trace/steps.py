@@ -8,7 +8,7 @@ from rich.cells import cell_len
 
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.ovn.effects import Basis, Effect, Part
-from ko_tui.ovn.explain.model import PathStep
+from ko_tui.ovn.explain.model import PathStep, Symptom
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.lines import Line, Piece, padded, text_lines
 from ko_tui.render.outcome import outcome_sign
@@ -45,7 +45,8 @@ def step_pieces(step: PathStep) -> tuple[Piece, str, Piece]:
         Effect.NOT_READ: (signs.unknown, "warn"),
     }
     passing: Piece = (signs.dashed, "dim") if step.basis is Basis.ASSUMED else (signs.down, "")
-    sign, tone = by_effect.get(step.effect, passing)
+    symptom: Piece = (signs.warn, "warn")
+    sign, tone = symptom if isinstance(step, Symptom) else by_effect.get(step.effect, passing)
     return (
         (sign, tone or "dim"),
         tr(_PARTS.get(step.part, step.part)),

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from ko_tui.backend.access.source import ENDPOINT_SLICES
+from ko_tui.backend.network.objects.addresses import UnownedEndpoint
 from ko_tui.backend.network.services.backends import slices_of
 from ko_tui.backend.network.services.endpoints import NoEndpoints, UnknownTargetPort
 from ko_tui.backend.network.services.health_check_sources import GatewayInHealthCheck
@@ -26,6 +27,14 @@ def remove_endpoints(cluster: ChangedCluster) -> None:
 def change_selector(cluster: ChangedCluster) -> None:
     remove_endpoints(cluster)
     cluster.edit_object("Service", WEB, lambda service: service["spec"].update(selector={"app": "other"}))
+
+
+def add_endpoint_by_hand(cluster: ChangedCluster) -> None:
+    endpoints = [{"addresses": ["10.16.0.99"], "conditions": {"ready": True}}]
+    remove_endpoints(cluster)
+    first = slices_of(cluster.session.objects(ENDPOINT_SLICES), "web")[0]
+    cluster.edit_object("EndpointSlice", first.key, lambda fields: fields.update(endpoints=endpoints))
+    cluster.edit_object("Service", WEB, lambda service: service["spec"].pop("selector"))
 
 
 def add_unknown_target_port(cluster: ChangedCluster) -> None:
@@ -69,6 +78,7 @@ EXAMPLES = [
     Example(Offline, WEB, fail_health_check, "default/server svc/default/web tcp 80"),
     Example(NoEndpoints, "default/empty", lambda _: None, "default/client svc/default/empty tcp 80"),
     Example(UnknownTargetPort, WEB, add_unknown_target_port, "default/client svc/default/web tcp 81"),
+    Example(UnownedEndpoint, WEB, add_endpoint_by_hand),
     Example(SelectorChanged, WEB, change_selector),
     Example(NoExternalAddress, WEB, request_load_balancer),
     Example(GatewayInHealthCheck, "ovn-default", check_from_gateway),

@@ -10,6 +10,7 @@ STATES = {
     "lost": State.UNANSWERED,
     "refused": State.REFUSED,
     "ok": State.COMPLETED,
+    "reset": State.RESET,
     "open": State.OPEN,
     "new": State.CONNECTING,
     "stuck": State.UNACKNOWLEDGED,
@@ -65,6 +66,7 @@ def test_failure(text: str, effect: Effect, count: int) -> None:
         "",
         "new:0 new:0 open:900 stream:0:a",
         "ok:1 lost:2 lost:3 ok:9",  # repaired
+        "reset:1 lost:2 lost:3",  # by a health check that works again
         "ok:1:b lost:2:a lost:3:a",
         "open:10 lost:20 lost:23",  # a client that has connected again, and stays connected
         "lost:9:gone lost:10:gone",  # a rollout

@@ -11,9 +11,8 @@ from ko_tui.backend.access.guard.tables import NETNS_OPTION, SMALL_READS
 
 MAX_COMMANDS = 32
 _MAX_QUERY_BYTES = 7500  # keeps the URL below the 8 kB that proxies commonly accept
-_MAX_CHARACTERS = (
-    4650  # of the joined words; the admission policy refuses a batch that would cost more to match
-)
+# The length of the joined words. The admission policy refuses a batch that would cost more to match.
+_MAX_CHARACTERS = 4650
 NEXT = ";"  # the argument before each command; no word of a small read matches it
 
 # All commands start at once, from "$@", so the shell never parses an argument. Each line of output is printed as

@@ -17,6 +17,7 @@ import errno, os, socket as s, struct, sys, threading, time
 kind, address, port, count, name = sys.argv[1:]
 v6 = ":" in address
 family = s.AF_INET6 if v6 else s.AF_INET
+first_port = 61000 + int.from_bytes(os.urandom(2), "big") % 4400
 def request(number):
  if kind == "icmp":
   return struct.pack("!4H", 32768 if v6 else 2048, 63487 - 2 * number, number, number)
@@ -51,6 +52,11 @@ def is_stalled(sock, end):
   time.sleep(0.01)
 def attempt(index, sock):
  start, result, reply = time.monotonic(), "ok", ""
+ try:
+  if kind != "icmp":
+   sock.bind(("", first_port + index))
+ except OSError:
+  pass
  sock.settimeout(3 if kind == "tcp" else 0.1)
  try:
   sock.connect((address, int(port)))
@@ -72,6 +78,7 @@ for index in range(int(count)):
 """
 
 PROGRAM = ("python3", "-ISc", f"exec({json.dumps(_SCRIPT)})")  # no argument may contain a line break
+FIRST_SOURCE_PORT = 61000  # of a probe; by default, Linux gives applications only lower ones
 MAX_COUNT = 99
 HOST_NAME = r"[a-z0-9][a-z0-9._-]{0,252}"
 _ADDRESS = r"[0-9]{1,3}(\.[0-9]{1,3}){3}|[0-9a-f]{0,4}:[0-9a-f:]{1,38}"

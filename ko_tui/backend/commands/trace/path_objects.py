@@ -62,13 +62,17 @@ def reasons_of(result: Connection) -> list[Finding]:
 
 
 def deciding_objects(model: Model, result: Connection) -> set[ObjectKey]:
-    """Return the objects that keep a connection from working, or may. If only real packets show that, any may."""
+    """Return the objects that keep a connection from working, or may."""
     hop = result.diagnosis.hop
     if result.works:
         return set()
-    if hop.basis is Basis.OBSERVED:
-        return set(with_parts(model, path_objects(model, result)))
     named = set(_named_objects(reasons_of(result)))
+    if hop.basis is Basis.OBSERVED:
+        # The place of the loss is unknown. The changes of a node or a Vpc mostly concern other pods.
+        carriers = (
+            key for key in with_parts(model, path_objects(model, result)) if key[0] not in ("Node", "Vpc")
+        )
+        return named.union(carriers, _steering_objects(model, result))
     if is_of_problem(hop.statement):
         return named
     ends = set(end_objects(_ends(result)))

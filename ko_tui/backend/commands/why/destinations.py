@@ -11,15 +11,16 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.why.connections import advice_for_loss
 from ko_tui.backend.model.current import current_model
-from ko_tui.backend.model.facts.traffic import SeenConnection, State, outgoing_traffic
+from ko_tui.backend.model.facts.traffic import SeenConnection, State, incoming_traffic, outgoing_traffic
 from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.packet_findings import info_note
 from ko_tui.backend.paths.connection.failures import find_failure, in_state
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.round_trip import follow_connections
 from ko_tui.backend.paths.connection.summary import ConnectionSummary, summarize_connection
-from ko_tui.backend.paths.connection.traffic import with_traffic
+from ko_tui.backend.paths.connection.traffic import NO_CAUSE, with_traffic
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.effects import Effect
@@ -27,6 +28,7 @@ from ko_tui.ovn.packet import Protocol, split_port
 from ko_tui.texts.i18n import abbreviate, english, join, tr
 
 FAILING_DESTINATION = "connection.destination"
+UNACCEPTED = "pod.unaccepted"
 MAX_TRACED = 3
 MAX_NAMED = 5
 _LOCAL = "127.0.0.0/8,::1/128,fe80::/10"
@@ -82,6 +84,26 @@ def destination_steps(
     ]
 
 
+def unaccepted_connections(model: Model, server: Endpoint) -> Iterator[Finding]:
+    """Yield a finding if connections wait in the queue of a pod's listener."""
+    seen = incoming_traffic(model, server).connections if server.node else ()
+    if waiting := in_state(seen, State.UNACCEPTED):
+        yield Finding(
+            Severity.CRITICAL,
+            UNACCEPTED,
+            tr(
+                "{pod} does not accept connections to {address}",
+                pod=server.display_key,
+                address=waiting[0].target,
+            ),
+            tr("{count} in its listen queue, for {age} s or more", count=len(waiting), age=waiting[0].age),
+            next_step=tr(
+                "The network delivers these connections. Check why the server's process is blocked."
+            ),
+            object=server.key,
+        )
+
+
 def _is_suspect(connections: list[SeenConnection], services: Container[str]) -> bool:
     streams = in_state(connections, State.STREAMING)
     if any(each.backend == each.target and split_port(each.target)[0] in services for each in streams):
@@ -100,12 +122,14 @@ def _traced_step(result: Connection, request: TraceRequest) -> Iterator[Finding]
     summary = summarize_connection(request, result)
     end = result.plan.service
     name = result.plan.dialled if end.kind == "address" else f"{end.display_key} ({result.plan.dialled})"
+    has_cause = True
     if result.diagnosis.hop is result.traffic:
+        has_cause = any(cause.key != NO_CAUSE for cause in result.traffic.causes)
         summary = replace(summary, why=join(" ", (cause.title for cause in result.traffic.causes)))
-    yield _step(name, result.traffic.text, summary)
+    yield _step(name, result.traffic.text, summary, has_cause=has_cause)
 
 
-def _step(name: str, seen: str, summary: ConnectionSummary) -> Finding:
+def _step(name: str, seen: str, summary: ConnectionSummary, *, has_cause: bool = True) -> Finding:
     is_certain = summary.outcome is not Outcome.BLOCKED and not summary.is_partial
     return Finding(
         Severity.CRITICAL if is_certain else Severity.WARNING,
@@ -113,6 +137,11 @@ def _step(name: str, seen: str, summary: ConnectionSummary) -> Finding:
         tr("{pod} is failing to reach {name}: {text}", pod=summary.request.source, name=name, text=seen),
         summary.why,
         next_step=summary.fix if summary.reason == "traffic.unaccepted" else advice_for_loss(summary),
-        facts={**summary.packet, "reason": summary.reason, "why": english(summary.why)},
+        facts={
+            **summary.packet,
+            "reason": summary.reason,
+            "why": english(summary.why),
+            "has_cause": has_cause,
+        },
         cause=summary.cause,
     )

@@ -35,10 +35,12 @@ def _with_connection(finding: Finding, best: ConnectionSummary) -> Finding:
     """Return the finding with the endpoints that a connection reaches, if that is known."""
     reached = best.tried - len(best.missed) if best.works or best.is_partial else 0
     if best.works:
+        severity = Severity.OK if reached >= finding.facts["count"] else Severity.INFO
         is_seen = best.outcome is Outcome.DELIVERED
-        severity = Severity.OK if is_seen and reached >= finding.facts["count"] else Severity.INFO
         text = (
-            N_("{pod} reaches {count} of them.") if is_seen else N_("OVN lets {pod} reach {count} of them.")
+            N_("{pod} reaches {count} of them.")
+            if is_seen
+            else N_("OVN lets a client, {pod}, reach {count} of them.")
         )
     elif best.outcome is Outcome.FAILS and reached < best.tried:
         severity = best.severity

@@ -146,7 +146,7 @@ def _as_own_error(item: TypedObject, check: Finding) -> Finding:
     """Return an error that repeats in a log as a fault of its object, without the advice that leads here."""
     if check.key != ObjectError.key or (check.facts["kind"], check.facts["path"]) != (item.kind, item.key):
         return check
-    advice = "" if is_consequence(check) else tr("Correct the cause of that error.")
+    advice = "" if is_consequence(check) else tr("Correct what the error names. It is retried automatically.")
     return replace(check, severity=Severity.WARNING, next_step=advice)
 
 

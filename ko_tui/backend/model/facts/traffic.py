@@ -7,6 +7,7 @@ Sources: tcp(7), nf_conntrack-sysctl.rst of Linux, lib/conntrack-tcp.c of OVS.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Container, Iterable, Iterator, Mapping, Sequence
 from enum import Enum, auto
 from functools import partial
@@ -17,6 +18,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.guard.modes import STRICT
+from ko_tui.backend.access.guard.probe import FIRST_SOURCE_PORT
 from ko_tui.backend.access.guard.tables import LIST_CONNTRACK, LIST_SOCKETS, MAX_CONNTRACK_ENTRIES
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import Cancel
@@ -38,6 +40,7 @@ WAIT_SECONDS = 2  # after which a request counts as not read, or not answered
 DNS_PORT = 53  # the only UDP port on which each packet must get a reply
 _SETTING = regex(r"(?m)^(?:\S*conntrack_)?(\w+):(\d+)$")
 _USERSPACE_SECONDS = 30  # the timeout of a TCP entry that opens or has ended
+_KERNEL_CLOSE_SECONDS = 10  # the default timeout of an entry after a reset
 _KERNEL_TIMEOUTS = {"tcp_timeout_syn_sent": 120, "tcp_timeout_syn_recv": 60, "tcp_timeout_time_wait": 120}
 
 
@@ -52,6 +55,7 @@ class State(Enum):
     UNACKNOWLEDGED = auto()  # open, and its data is being retransmitted
     UNACCEPTED = auto()  # its request waits in the queue of a listener
     COMPLETED = auto()  # both ends have closed it, or a UDP request got its reply
+    RESET = auto()  # after its handshake, as by a health check
     STREAMING = auto()  # UDP from a socket that is still open
     OTHER = auto()
 
@@ -101,22 +105,39 @@ def outgoing_traffic(model: Model, nic: Endpoint, target: str = "", *, is_again:
     """Return the connections that a pod, VM or node has opened. ``is_again`` reads them a second time.
 
     An attempt without a conntrack entry shows only while it lasts. So the sockets are listed again if one to the
-    ``target`` is too young to tell; and always without a target, since a client may be between two attempts.
+    ``target`` has only just begun; and always without a target, since a client may be between two attempts.
     """
     unread: list[UnreadError] = []
     reading = _AGAIN if is_again else _FIRST
     sockets = _noting(unread, partial(_sockets, model, nic, reading))
     listening = {(each.protocol, each.port) for each in sockets if not each.peer_port}
     seen = _opened(sockets, listening)
+    ended: dict[_Key, SeenConnection] = {}
     for later in (_LATER, _AFTER_RETRANSMISSION):
         is_needed = _is_unsettled(seen.values(), target) if later.delay else not target
         if is_needed and not unread and model.cluster.live and not is_again:
-            seen = {key: each for key, each in seen.items() if each.state is not State.CONNECTING}
+            ended |= {key: seen.pop(key) for key, each in [*seen.items()] if each.state is State.CONNECTING}
             seen |= _opened(_noting(unread, partial(_sockets, model, nic, later)), listening)
     for entry in _noting(unread, partial(_tracked, model, nic, reading)):
         is_bound = (entry.protocol, entry.port) in listening
         seen[entry.key] = _merged(seen.get(entry.key), entry, is_bound=is_bound)
-    return Traffic(list(seen.values()), unread)
+    seen |= {each.key: each for each in _given_up(ended.values(), seen)}
+    return Traffic([each for each in seen.values() if not _is_failed_probe(each)], unread)
+
+
+def _given_up(
+    earlier: Iterable[SeenConnection], seen: Mapping[_Key, SeenConnection]
+) -> Iterator[SeenConnection]:
+    """Return the attempts that ended before their SYN was repeated, if all to their target were only seen waiting."""
+    settled = {each.target for each in seen.values() if each.state is not State.CONNECTING}
+    gone = [each for each in earlier if each.key not in seen and each.target not in settled]
+    attempts = Counter(each.target for each in (*gone, *seen.values()))
+    return (each._replace(state=State.UNANSWERED, age=1) for each in gone if attempts[each.target] > 1)
+
+
+def _is_failed_probe(connection: SeenConnection) -> bool:
+    has_failed = connection.state in (State.UNANSWERED, State.REFUSED) and not connection.has_socket
+    return has_failed and connection.port >= FIRST_SOURCE_PORT
 
 
 def _opened(sockets: Iterable[Socket], listening: Container[tuple[str, int]]) -> dict[_Key, SeenConnection]:
@@ -230,6 +251,8 @@ def _kernel_state(entry: ConntrackEntry, timeouts: Mapping[str, int]) -> tuple[S
     if state in ("SYN_SENT", "SYN_RECV", "TIME_WAIT"):
         result = State.COMPLETED if state == "TIME_WAIT" else State.UNANSWERED
         return result, timeouts[f"tcp_timeout_{state.lower()}"]
+    if state == "CLOSED" and "ASSURED" in entry.flags:
+        return State.RESET, _KERNEL_CLOSE_SECONDS
     if entry.protocol == "tcp" or "ASSURED" in entry.flags:
         return State.OTHER, 0
     without_reply = State.UNANSWERED if entry.original.destination_port == DNS_PORT else State.OTHER
@@ -243,8 +266,8 @@ def _userspace_state(entry: ConntrackEntry) -> tuple[State, int]:
             return State.UNANSWERED, _USERSPACE_SECONDS
         case ["FIN_WAIT_2", "FIN_WAIT_2"]:
             return State.COMPLETED, _USERSPACE_SECONDS
-        case ["TIME_WAIT", "TIME_WAIT"] if entry.lacks_reply_options:  # any reset gives these states
-            return State.REFUSED, _USERSPACE_SECONDS
+        case ["TIME_WAIT", "TIME_WAIT"]:  # any reset gives these states
+            return State.REFUSED if entry.lacks_reply_options else State.RESET, _USERSPACE_SECONDS
     return State.OTHER, 0
 
 

@@ -28,9 +28,7 @@ from ko_tui.texts.i18n import N_, abbreviate
 RECENT_SECONDS = 600.0  # an error that was last logged before that is over
 QUIET_SECONDS = 90.0  # the same for a short burst; OVN limits most messages to one a minute
 LASTING_SECONDS = 120  # for which an error must repeat
-SYNC_SECONDS = (
-    10  # the same for a work queue; its first attempts often fail only because another object is late
-)
+SYNC_SECONDS = 10  # the same for a work queue, whose first attempts often fail on a late object
 MIN_REPEATS = 3  # occurrences of a log message before it is reported
 MAX_ERRORS = 10  # of one log
 MAX_RESOURCES = 3  # that a title names

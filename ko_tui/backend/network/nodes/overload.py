@@ -55,8 +55,8 @@ class SwitchConntrackFull(ConntrackFull, frozen=True):
     )
 
     def effect_on(self, path: PacketPath) -> Effect:
-        """Return a loss only for a connection that needs NAT. Others pass untracked, and often still work."""
-        return Effect.STOPS_SOME if self.subject.node in path.nat_nodes else Effect.MAY_STOP
+        """Return a doubt: packets pass untracked and untranslated, and kube-proxy may still balance them."""
+        return Effect.MAY_STOP
 
 
 class ZoneFull(Problem, frozen=True):

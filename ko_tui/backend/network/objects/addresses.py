@@ -9,7 +9,7 @@ import msgspec
 from ko_tui.backend.access.kinds.base import NatRuleObject, TypedObject
 from ko_tui.backend.access.kinds.ips import Vip
 from ko_tui.backend.access.kinds.registry import kinds_of
-from ko_tui.backend.access.kinds.services import BalancerRule, SwitchLBRule
+from ko_tui.backend.access.kinds.services import BalancerRule, Service, SwitchLBRule
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.model.ages import is_established
@@ -23,6 +23,8 @@ from ko_tui.backend.model.unread import read_if_available, read_or
 from ko_tui.backend.network.difference import northbound_history
 from ko_tui.backend.network.objects.subject import OBJECT_DELAY, ObjectProblem, ObjectSettings
 from ko_tui.backend.network.policies.written_rows.targets import pods_with_address
+from ko_tui.backend.network.services.backends import backends_in
+from ko_tui.backend.network.services.endpoints import service_slices
 from ko_tui.ovn.addresses import canonical_text, in_networks, is_plain_address, split_list
 from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.regex import regex
@@ -53,11 +55,16 @@ class UnownedAddress(ObjectProblem, frozen=True):
         return self.key, self.subject.kind
 
 
-@ObjectSettings.check_kinds(Vpc, *kinds_of(BalancerRule).values(), *kinds_of(NatRuleObject).values())
+class UnownedEndpoint(UnownedAddress, frozen=True):
+    verb = ""
+    advice = N_("Correct the EndpointSlice of that Service, or give the pod a fixed address.")
+
+
+@ObjectSettings.check_kinds(Vpc, Service, *kinds_of(BalancerRule).values(), *kinds_of(NatRuleObject).values())
 def check_addresses(model: Model, subject: ObjectSubject, item: TypedObject) -> Iterator[Problem]:
     """Check that a port has each address in an overlay subnet. If the VPC is not known, any such subnet will do."""
     vpc = item.name if isinstance(item, Vpc) else item.vpc
-    addresses = _addresses(item) if is_established(model, item) else {}
+    addresses = _addresses(model, item) if is_established(model, item) else {}
     for address, field in addresses.items():
         subnets = [
             subnet
@@ -70,11 +77,16 @@ def check_addresses(model: Model, subject: ObjectSubject, item: TypedObject) -> 
                 tr("{field} is in subnet {subnet}", field=field, subnet=name),
                 former_owner(model, name, address),
             )
-            yield UnownedAddress(subject, field, address, name, join("; ", filter(None, seen)))
+            problem = UnownedEndpoint if isinstance(item, Service) else UnownedAddress
+            yield problem(subject, field, address, name, join("; ", filter(None, seen)))
 
 
-def _addresses(item: TypedObject) -> dict[str, str]:
+def _addresses(model: Model, item: TypedObject) -> dict[str, str]:
     """Return the next hops, endpoints or NAT targets of an object, each with its field."""
+    if isinstance(item, Service):
+        is_by_hand = not (item.selector or item.rule_vips)
+        slices = service_slices(model.cluster, item.namespace, item.name) if is_by_hand else ()
+        return {backend.address: backend.address for backend in backends_in(slices) if backend.ready}
     fields: dict[str, str] = {}
     if isinstance(item, Vpc):
         fields |= {f"staticRoutes[{n}]": each.next_hop for n, each in enumerate(item.spec.static_routes)}

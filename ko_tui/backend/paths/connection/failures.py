@@ -100,11 +100,11 @@ def _newest(connections: Sequence[SeenConnection]) -> float:
 
 def _failed_attempts(failed: Sequence[SeenConnection], seen: Sequence[SeenConnection]) -> Failure | None:
     """Return the attempts that fail between successes, or else those since the last success."""
-    completed = in_state(seen, State.COMPLETED)
+    answered = in_state(seen, State.COMPLETED, State.RESET)
     recent = [each for each in failed if each.age <= RECENT_SECONDS]
-    if len(recent) > 1 and any(_is_among(success, recent) for success in completed):
+    if len(recent) > 1 and any(_is_among(success, recent) for success in answered):
         return Failure(Effect.STOPS_SOME, recent)
-    latest = [each for each in failed if each.age < _newest(completed)]
+    latest = [each for each in failed if each.age < _newest(answered)]
     age = _newest(latest)
     # An open connection may be older than the fault, or newer than its repair.
     may_be_repaired = _newest(in_state(seen, State.OPEN, State.WAITING)) <= age

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
 
@@ -20,12 +20,18 @@ from ko_tui.backend.model.facts.traffic import (
 )
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.packet_findings import info_note, verdict_finding
+from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.connection.crashed_checks import trace_check
 from ko_tui.backend.paths.connection.explanation import endpoint_names
-from ko_tui.backend.paths.connection.failures import Failure, find_failure, recent_successes
+from ko_tui.backend.paths.connection.failures import (
+    ONGOING_SECONDS,
+    Failure,
+    find_failure,
+    in_state,
+    recent_successes,
+)
 from ko_tui.backend.paths.connection.host_reads import receivers_of
 from ko_tui.backend.paths.connection.judge import outlasts_handshake, predicted_hop
 from ko_tui.backend.paths.connection.legs import delivered_packet
@@ -34,14 +40,16 @@ from ko_tui.backend.paths.diagnosis.model import UNRESOLVED
 from ko_tui.backend.paths.hops import Hop, NextStep
 from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.ovn.effects import Basis, Effect, Part
-from ko_tui.ovn.packet import Protocol, host_of, with_port
+from ko_tui.ovn.packet import Protocol, host_of, split_port, with_port
 from ko_tui.texts.i18n import N_, tr
 
+NO_CAUSE = "traffic.no_cause"
 MAX_SERVERS = 3  # endpoints of a Service whose sockets are read; of a larger one, only the client's are
 MAX_WAIT_SECONDS = 5  # for the next connection of a client that contradicts the trace
 _FOLLOW = N_(
     "Find where its packets are lost, while it tries: ko-tui follow {source} {address} {protocol} {port}"
 )
+_FOLLOW_LIVE = N_("A saved cluster has no packets. On the live one, use follow to find where they are lost.")
 _ADVICE = {
     State.REFUSED: N_(
         "Check that the server listens on port {port}, and that no firewall before it rejects."
@@ -77,17 +85,31 @@ def with_traffic(
         return result
     model = current_model(cluster)
     model.read_ahead(reads_for_traffic(cluster, plan))
-    seen, unread = _seen(model, result, own or outgoing_traffic(model, plan.client, plan.dialled))
+    own = own or outgoing_traffic(model, plan.client, plan.dialled)
+    seen, unread = _seen(model, result, own)
     result = result.noting(*(_unread_note(plan, error.what) for error in unread[:1]))
     is_balanced = not (plan.proxied or result.leg.observed.gateway)
     if failure := find_failure(seen, result.leg.service_endpoints if is_balanced else ()):
-        return replace(result, traffic=_failure_hop(result, failure))
+        return replace(result, traffic=_failure_hop(result, failure, seen))
+    result = result.noting(*_other_family_notes(result, own))
+    if not any(each.backend for each in _to_target(result, own.connections)):
+        # Without conntrack, a later attempt that failed has left no sign.
+        seen = [each for each in seen if each.age < ONGOING_SECONDS]
+    return _with_successes(model, result, seen, cancel)
+
+
+def _with_successes(
+    model: Model, result: Connection, seen: Sequence[SeenConnection], cancel: Cancel | None
+) -> Connection:
+    """Return a connection with a hop for its recent successes, or with a note if they do not show that it works."""
     successes = recent_successes(seen)
     if not successes or _may_be_other_server(result):
         return result
     predicted = predicted_hop(result)
     is_wire_doubt = predicted.part is Part.WIRE and not predicted.is_loss
     if predicted.passes or is_wire_doubt or outlasts_handshake(predicted):
+        if len(result.paths) > 1 and result.endpoints.keys() - {each.backend for each in successes}:
+            return result.noting(_some_endpoints_note(result, successes))
         return replace(result, traffic=_success_hop(result, successes))
     if newer := _next_successes(model, result, seen, cancel):
         return replace(result, traffic=_success_hop(result, newer))
@@ -106,6 +128,8 @@ def _has_traffic(plan: TracePlan) -> bool:
 def _servers(model: Model, plan: TracePlan) -> Sequence[Endpoint]:
     target = plan.service if plan.service.kind == "service" else plan.destination
     servers = read_or((), receivers_of, model, target) if plan.packet.protocol is Protocol.TCP else ()
+    if plan.request.backend:
+        servers = [nic for nic in servers if host_of(plan.lb_dst) in nic.ips]
     return [nic for nic in servers if nic.node] if len(servers) <= MAX_SERVERS else ()
 
 
@@ -190,6 +214,36 @@ def _next_successes(
     return new if is_enough else []
 
 
+def _some_endpoints_note(result: Connection, successes: Sequence[SeenConnection]) -> Finding:
+    reached = result.endpoints.keys() & {each.backend for each in successes}
+    text = (
+        N_("A connection to {endpoints} worked {age} s ago. None was seen to the other endpoints.")
+        if reached
+        else N_("A connection worked {age} s ago, but it is not known to which endpoint.")
+    )
+    return info_note(
+        "traffic.some_endpoints", tr(text, age=successes[0].age, endpoints=_names(result, reached))
+    )
+
+
+def _other_family_notes(result: Connection, own: Traffic) -> Iterator[Finding]:
+    """Yield a warning if the client fails to reach the same destination by its other address."""
+    plan = result.plan
+    address, port = split_port(plan.dialled)
+    for other in set(plan.service.ips if plan.service.kind == "service" else plan.destination.ips):
+        target = with_port(other, port)
+        seen = [
+            each for each in own.connections if (each.protocol, each.target) == (plan.packet.protocol, target)
+        ]
+        if (":" in other) != (":" in address) and (failure := find_failure(seen)):
+            yield warning_note("traffic.other_family", _failure_title(plan, target, failure))
+
+
+def _failure_title(plan: TracePlan, target: str, failure: Failure) -> str:
+    source = plan.client.display_key
+    return tr("From {source} to {target}, {text}.", source=source, target=target, text=failure.text)
+
+
 def _success_hop(result: Connection, successes: Sequence[SeenConnection]) -> Hop:
     client = result.plan.client.display_key
     age = successes[0].age
@@ -205,13 +259,15 @@ def _success_hop(result: Connection, successes: Sequence[SeenConnection]) -> Hop
     )
 
 
-def _failure_hop(result: Connection, failure: Failure) -> Hop:
+def _failure_hop(result: Connection, failure: Failure, seen: Sequence[SeenConnection]) -> Hop:
     """Return the hop of failed connections. A doubt about their path is their likely cause, and keeps its advice."""
     plan = result.plan
     client = plan.client.display_key
-    title = tr("From {source} to {target}, {text}.", source=client, target=plan.dialled, text=failure.text)
+    title = _failure_title(plan, plan.dialled, failure)
+    needs_packets = failure.state in (State.UNANSWERED, State.UNACKNOWLEDGED)
+    is_saved = not result.leg.model.cluster.live
     advice = tr(
-        _ADVICE.get(failure.state, _FOLLOW),
+        _FOLLOW_LIVE if needs_packets and is_saved else _ADVICE.get(failure.state, _FOLLOW),
         source=plan.client.key,
         address=host_of(plan.dialled),
         protocol=str(plan.packet.protocol),
@@ -234,8 +290,10 @@ def _failure_hop(result: Connection, failure: Failure) -> Hop:
         return replace(hop, causes=(*likely, *causes), next_steps=(*predicted.next_steps, *hop.next_steps))
     if failure.state in (State.UNACCEPTED, State.STREAMING):
         return replace(hop, causes=causes)
-    text = tr("The cause was not found: all that was read passes the packets.")
-    unknown = result.diagnosis.find({UNRESOLVED}) or info_note("traffic.no_cause", text)
+    text = tr("The cause was not found: no rule, route or device on the path drops these packets.")
+    if failure.effect is Effect.MAY_STOP and in_state(seen, State.OPEN, State.WAITING):
+        text = tr("Another connection is open. If it is newer than these attempts, the fault has ended.")
+    unknown = result.diagnosis.find({UNRESOLVED}) or info_note(NO_CAUSE, text)
     again = NextStep(
         "traffic.again", tr("A repair shows only after the next attempt. To make one, use --probe.")
     )
@@ -256,11 +314,19 @@ def _backend_causes(result: Connection, failure: Failure) -> Iterator[Finding]:
     else:
         text = N_("They go to {endpoints}, which OVN no longer selects.")
         backends -= endpoints
+    yield info_note(
+        "traffic.backends", tr(text, endpoints=_names(result, backends)), endpoints=sorted(backends)
+    )
+
+
+def _names(result: Connection, backends: Iterable[str]) -> str:
     paths = result.endpoints
-    pods = {
-        each: path.endpoint.pod if (path := paths.get(each)) and path.endpoint else "" for each in backends
-    }
-    yield info_note("traffic.backends", tr(text, endpoints=endpoint_names(pods)), endpoints=sorted(backends))
+    return endpoint_names(
+        {
+            each: path.endpoint.pod if (path := paths.get(each)) and path.endpoint else ""
+            for each in sorted(backends)
+        }
+    )
 
 
 def _unread_note(plan: TracePlan, why: str) -> Finding:

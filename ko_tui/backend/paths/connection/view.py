@@ -14,7 +14,7 @@ from ko_tui.backend.paths.diagnosis.model import Diagnosis
 from ko_tui.backend.paths.diagnosis.wording import worded
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.ovn.effects import Basis, Effect, Part
-from ko_tui.ovn.explain.model import ExplainedTrace, PathStep
+from ko_tui.ovn.explain.model import ExplainedTrace, PathStep, Symptom
 from ko_tui.texts.i18n import join
 
 
@@ -64,10 +64,12 @@ def _rows(connection: ConnectionData, hops: Iterable[Hop]) -> list[PathStep]:
         )
         is_refuted = hop.stops and (hop.doubt or (is_decided and hop.basis is not Basis.OBSERVED))
         if hop.text and not is_replaced:
+            effect = Effect.MAY_STOP if is_refuted else hop.effect
+            is_symptom = (
+                hop is connection.traffic and hop.is_loss and deciding.is_loss and hop is not deciding
+            )
             rows.append(
-                PathStep(
-                    hop.part, hop.place, hop.text, Effect.MAY_STOP if is_refuted else hop.effect, hop.basis
-                )
+                (Symptom if is_symptom else PathStep)(hop.part, hop.place, hop.text, effect, hop.basis)
             )
     return list(dict.fromkeys(rows))
 

@@ -31,16 +31,14 @@ from ko_tui.backend.network.nodes.daemons import (
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.inside import AddressRemoved, MacChanged
 from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
-from ko_tui.backend.paths.diagnosis.bindings import exit_port, nodes_passed, place_stages
+from ko_tui.backend.paths.diagnosis.bindings import exit_port, nodes_passed
 from ko_tui.backend.paths.diagnosis.endpoint_rules import other_vpc
 from ko_tui.backend.paths.diagnosis.model import unconfirmed_drop
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.output.trace_model import UNBOUND
 from ko_tui.ovn.verdict import Verdict
-from ko_tui.util.regex import regex
 
-_TRANSLATES = regex(r"\bct_(lb|[sd]nat)\w*\(")
 _WORST_FIRST = (Effect.STOPS, Effect.STOPS_SOME)
 
 
@@ -234,17 +232,11 @@ def packet_path(trace: TracedPacket, model: Model) -> PacketPath:
         last_source=trace.last_address("src"),
         end_nodes=(trace.source.node, _destination_node(trace, model)),
         tunnel_nodes=nodes if is_overlay and len(nodes) > 1 else (),
-        nat_nodes=_nat_nodes(trace, model),
         addresses={address for _, address in _addresses(trace)},
         exit=(next(reversed(nodes), ""), network) if network else None,
         unbound_port=_unbound_port(trace),
         is_filtered=trace.reason in ("acl", "acl_default", "reject"),
     )
-
-
-def _nat_nodes(trace: TracedPacket, model: Model) -> set[str]:
-    place_stages(trace, model)
-    return {stage.node for stage in trace.flows.stages if any(map(_TRANSLATES.search, stage.stage.actions))}
 
 
 def _destination_node(trace: TracedPacket, model: Model) -> str:

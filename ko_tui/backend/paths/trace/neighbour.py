@@ -31,14 +31,16 @@ from ko_tui.texts.i18n import tr
 
 
 def past_physical_next_hop(leg: Leg, simulate: Callable[[TracePlan], Leg]) -> Leg:
-    """Return a leg that only waits for a next hop on a physical network as it is after the reply; any other as it is.
+    """Return a leg as it continues after a next hop on a physical network has replied. Other legs are unchanged.
 
-    A router forgets that MAC address when it is idle, which is no reason for doubt. A cluster IP on that way is one.
+    An idle router forgets that MAC address, so the wait is normal. A leg that sends a cluster IP there keeps waiting.
     """
-    if not _waits(leg) or leg.end.part is not Part.TABLE or leg.traced.stays_untranslated:
+    if not _waits(leg) or leg.end.part is not Part.TABLE:
         return leg
     resumed = read_or(None, simulate, replace(leg.plan, next_hop_replies=True))
     if resumed is None or not resumed.traced.goes_to_physical_network:
+        return leg
+    if leg.traced.stays_untranslated and not resumed.end.is_loss:
         return leg
     _stages_after_wait(leg.traced, resumed.flows)
     resumed.flows.trace.text = leg.flows.trace.text
