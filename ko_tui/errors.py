@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Self
+
 from ko_tui.texts.i18n import N_, Phrase, tr
 
 
@@ -82,6 +84,13 @@ class KoError(Exception):
 
     def __str__(self) -> str:
         return f"{self.title}: {self.what} {self.next_step}".rstrip()
+
+    def detached(self) -> Self:
+        """Return a copy without a traceback, for a cache. A traceback keeps the variables of all callers alive."""
+        copy = type(self).__new__(type(self), *self.args)
+        for name, value in vars(self).items():
+            setattr(copy, name, value.detached() if isinstance(value, KoError) else value)
+        return copy
 
 
 class UsageError(KoError):

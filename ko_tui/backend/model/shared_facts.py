@@ -89,7 +89,7 @@ def log_fact(function: Callable[[Cluster, str, *Ts], T]) -> Callable[[Model, str
         except (RequestCancelledError, ExecCancelledError):
             raise
         except KoError as error:
-            return error
+            return error.detached()
 
     @wraps(function)
     def read(model: Model, node: str, *arguments: *Ts) -> T:
@@ -100,7 +100,7 @@ def log_fact(function: Callable[[Cluster, str, *Ts], T]) -> Callable[[Model, str
         if isinstance(outcome, KoError):
             outcome = get(max_age=THIS_QUESTION).value
         if isinstance(outcome, KoError):
-            raise outcome
+            raise outcome.detached()
         return outcome
 
     return read

@@ -92,7 +92,7 @@ def node_fact(function: Callable[[Cluster, str, *Ts], T]) -> Callable[[Model, st
         except KoError as error:
             if isinstance(error, ComponentNotFoundError) and not _has_ovs_pods(cluster):
                 return SkippedError()
-            return UnreadError.of(error, OPEN_VSWITCH, node)
+            return UnreadError.of(error, OPEN_VSWITCH, node).detached()
 
     def read(model: Model, node: str, *arguments: *Ts) -> T:
         if not model.may_query(node):
@@ -103,7 +103,7 @@ def node_fact(function: Callable[[Cluster, str, *Ts], T]) -> Callable[[Model, st
         )
         model.read_at[node] = min(cached.taken_at, model.read_at.get(node, inf))
         if isinstance(cached.value, UnreadError):
-            raise cached.value
+            raise cached.value.detached()
         return cached.value
 
     @wraps(function)
