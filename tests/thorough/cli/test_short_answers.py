@@ -42,19 +42,20 @@ TERMINAL = Page(80)
 
 @pytest.fixture(scope="module")
 def healthy() -> Iterator[Cluster]:
-    """The model in which the route that diverts default/web-0 is only its way to the API server."""
+    """The model in which default/web-0 and default/dhcp-pod leave through a node, like the other pods."""
     table = "Logical_Flow"
+    to_node = "ip4.src == $ovn.default.kube.ovn.worker_ip4"
+    matches = {
+        "ip4.src == 10.16.0.12/32": "0",
+        "ip4.src == 10.17.0.0/16": "0",
+        to_node: f"{to_node} || ip4.src == {{10.16.0.12, 10.17.0.5}}",
+    }
     with closing(changed_model()) as model:
-        flows = model.rows("sb", table, ("_uuid", "match")).value
-    routes = [str(flow["_uuid"]) for flow in flows if "ip4.src == 10.16.0.12/32" in flow["match"]]
-    with closing(
-        changed_model(
-            *(
-                ("sb", table, uuid, {"match": "ip4.src == 10.16.0.12 && ip4.dst == 10.96.0.1"})
-                for uuid in routes
-            )
-        )
-    ) as session:
+        flows = [
+            flow for flow in model.rows("sb", table, ("_uuid", "match")).value if flow["match"] in matches
+        ]
+    changes = (("sb", table, str(flow["_uuid"]), {"match": matches[flow["match"]]}) for flow in flows)
+    with closing(changed_model(*changes)) as session:
         yield session
 
 

@@ -63,7 +63,16 @@ def test_diagnose_has_the_findings_of_the_status() -> None:
     ("subnet", "found"),
     [
         ("vpc2-net", ["port.unbound", "unreachable.gateway"]),
-        ("ovn-default", ["drift.port_addresses", "pod.records", "port.shared_address", "unreachable.dns"]),
+        (
+            "ovn-default",
+            [
+                "drift.port_addresses",
+                "pod.records",
+                "port.shared_address",
+                "unreachable.api",
+                "unreachable.dns",
+            ],
+        ),
         ("join", []),
     ],
 )

@@ -90,8 +90,8 @@ def test_a_policy_is_named_even_if_it_blocks_no_source(model: Cluster) -> None:
 
 
 def test_the_command_groups_by_node(model: Cluster) -> None:
-    first = Pods(by="node").run(model).groups[0]
-    assert (first.node, first.problems) == ("kube-ovn-worker2", 2)
+    groups = [(group.node, group.problems) for group in Pods(by="node").run(model).groups]
+    assert groups == [("kube-ovn-worker", 1), ("kube-ovn-worker2", 2), ("kube-ovn-control-plane", 0)]
 
 
 def test_a_broken_node_comes_first_with_its_cause_and_some_pods() -> None:

@@ -68,7 +68,7 @@ def test_status_and_pods_share_their_results_and_their_count() -> None:
     survey.read_ports(session)
     serious = [state for state in survey.states().values() if state.severity in ("critical", "warning")]
     assert (
-        len(serious) == assess(with_last_connections(session, overview), StatusObservations()).problems == 2
+        len(serious) == assess(with_last_connections(session, overview), StatusObservations()).problems == 3
     )
     shared = survey.traces.connections
     survey.read_all(session)

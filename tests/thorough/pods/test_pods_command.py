@@ -32,6 +32,11 @@ def test_the_states_of_the_model(model: Cluster) -> None:
         key: (str(state.severity), state.title) for key, state in last.items() if state.severity != "ok"
     }
     assert reasons == {
+        "default/dhcp-pod": (
+            "critical",
+            "cannot reach the API server: No load balancer of subnet dhcp-net (VPC ovn-cluster) serves "
+            "svc/default/kubernetes (10.96.0.1).",
+        ),
         "default/pending": ("info", "not scheduled to a node"),
         "default/underlay": ("info", "not checked: DNS, API server"),
         "default/virt-launcher-vm1-x7k2p": ("skipped", "port is up; not checked inside the guest"),
@@ -54,13 +59,13 @@ def test_a_port_that_is_on_no_node_any_more() -> None:
 def test_the_command_lists_problems_first(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([ON_MODEL, "pods"]) == 1
     rows = capsys.readouterr().out.splitlines()
-    assert "tenant-b" in rows[2]
-    assert main([ON_MODEL, "pods", "~^default/[^w]", "--json"]) == 0
+    assert {row.split()[1] for row in rows[1:4]} == {"web-0", "dhcp-pod", "tenant-b"}
+    assert main([ON_MODEL, "pods", "~^default/[^wd]", "--json"]) == 0
     found: list[dict[str, Any]] = json.loads(capsys.readouterr().out)["pods"]
     assert {one["network"] for one in found} == {"ok", "info", "skipped"}  # the guest of a VM
     assert main([ON_MODEL, "pods", "--by", "workload"]) == 1
-    worst = capsys.readouterr().out.splitlines()[1].split(maxsplit=4)
-    assert worst == ["default", "web", "2", "1", "✖ a static route sends its traffic to 203.0.113.1"]
+    web = capsys.readouterr().out.splitlines()[2].split(maxsplit=4)
+    assert web == ["default", "web", "2", "1", "✖ a static route sends its traffic to 203.0.113.1"]
     assert main([ON_MODEL, "pods", "--by", "namespace", "--json"]) == 1
     counts = {
         one["namespace"]: (one["pods"], one["problems"])

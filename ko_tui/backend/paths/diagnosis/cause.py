@@ -103,6 +103,14 @@ def find_cause(trace: TracedPacket, model: Model, detail: CauseDetail = CauseDet
     return _CauseSearch(model, trace, outcome, detail).find()
 
 
+def route_past_nodes(trace: TracedPacket, model: Model) -> Finding | None:
+    """Return the route of the default VPC that keeps a cluster IP from the nodes, or None. Raises KoError."""
+    is_diverted = trace.stays_untranslated and trace.goes_to_physical_network and trace.last_hop
+    if not is_diverted or trace.outcome is None or trace.source.vpc != model.flags.cluster_router:
+        return None
+    return _CauseSearch(model, trace, trace.outcome, CauseDetail.PEER).route_to(trace.last_hop)
+
+
 class _CauseSearch(Struct, frozen=True):
     """The search for the cause of one outcome. The methods raise the errors of the source."""
 
@@ -119,9 +127,9 @@ class _CauseSearch(Struct, frozen=True):
         trace = self.trace
         outcome = self.outcome
         if outcome.reason == "resolve":
-            return self._route_to(trace.unresolved_hop) if trace.unresolved_hop else None
+            return self.route_to(trace.unresolved_hop) if trace.unresolved_hop else None
         if outcome.reason == MISROUTED or self._is_dropped_at_other_port():
-            return self._route_to("")
+            return self.route_to("")
         if outcome.reason == "route" and outcome.decided is not None:
             return self._discard_route(outcome.decided)
         if outcome.reason == "no_route" and (unused := self._unused_route()):
@@ -342,7 +350,7 @@ class _CauseSearch(Struct, frozen=True):
             return expected
         return owner_of_address(self.cluster, address)
 
-    def _route_to(self, hop: str) -> Finding | None:
+    def route_to(self, hop: str) -> Finding | None:
         """Return the route or policy that chose ``hop``. "" is any next hop that leads past the receiver's subnet."""
         for step in reversed(self.trace.flows.stages):
             stage = step.stage

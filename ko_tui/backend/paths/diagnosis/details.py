@@ -14,7 +14,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import endpoint_of_port, known_names
 from ko_tui.backend.model.packet_findings import warning_note
 from ko_tui.backend.paths.diagnosis.acl_passages import policy_difference
-from ko_tui.backend.paths.diagnosis.cause import find_cause
+from ko_tui.backend.paths.diagnosis.cause import find_cause, route_past_nodes
 from ko_tui.backend.paths.diagnosis.field_to_change import field_to_change
 from ko_tui.backend.paths.diagnosis.model import Diagnosis, outranks_tie, undefined_path
 from ko_tui.backend.paths.diagnosis.next_steps import next_step, steps_by_flows
@@ -63,7 +63,7 @@ def diagnose_in_detail(
     steps = _next_steps(trace, model, decision)
     if difference is None:
         with noting_unread(unread, N_("Kube-OVN objects")):
-            cause = cause or balancer_cause(trace, model, decision)
+            cause = cause or balancer_cause(trace, model, decision) or route_past_nodes(trace, model)
             cause, steps = _with_field(field_to_change(trace, model, decision, cause), cause, steps)
     steps = _with_own_steps(steps, difference, cause, route_notes)
     if drift is not None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.access.kinds.services import Service, SwitchLBRule
+from ko_tui.backend.access.kinds.services import RULE_PREFIXES, Service, SwitchLBRule
 from ko_tui.backend.model.facts.controller import service_ranges
 from ko_tui.backend.model.facts.nodes import device_to, in_userspace
 from ko_tui.backend.model.facts.ports import known_bindings
@@ -235,9 +235,17 @@ def no_load_balancer(trace: TracedPacket, model: Model) -> Finding | None:
             ),
         )
     has_no_route = trace.reason == "resolve" and router_with_own_next_hop(trace, model)
-    if trace.goes_to_physical_network or trace.flows.effect is Effect.STOPS or has_no_route:
+    is_lost = trace.goes_to_physical_network or trace.flows.effect is Effect.STOPS or has_no_route
+    if is_lost or (trace.goes_to_nodes and _is_rule_vip(trace, model)):
         return _not_balanced(Effect.STOPS, trace)
     return _cluster_ip_at_next_hop(trace)
+
+
+def _is_rule_vip(trace: TracedPacket, model: Model) -> bool:
+    """Return whether the destination is that of a SwitchLBRule or RouterLBRule, which kube-proxy does not serve."""
+    is_of_rule = trace.destination.name.startswith(RULE_PREFIXES)
+    service = model.object(Service, trace.destination.title) if is_of_rule else None
+    return bool(service and service.rule_vips)
 
 
 def _cluster_ip_at_next_hop(trace: TracedPacket) -> Finding | None:

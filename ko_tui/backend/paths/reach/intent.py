@@ -17,11 +17,11 @@ from ko_tui.backend.network.services.endpoints import backend_pods
 def separate_vpcs(cluster: Cluster, destination: Endpoint, endpoints: Mapping[str, Endpoint]) -> set[str]:
     """Return the VPCs that neither contain a destination nor have a peering with it; none if that is unknown.
 
-    A Service is in the VPCs of its pods. That of a SwitchLBRule may have no pods, and can be in any VPC.
+    A Service is in the VPCs of its pods. That of a SwitchLBRule may have no pods, and can then be in any VPC.
     """
-    if destination.name.startswith(RULE_PREFIXES):
-        return set()
     pods = [endpoints[key] for key in backend_pods(cluster, destination).values() if key in endpoints]
+    if destination.name.startswith(RULE_PREFIXES) and not pods:
+        return set()
     homes = {end.vpc or controller_flags(cluster).cluster_router for end in pods or [destination]}
     return {
         vpc.name
