@@ -54,6 +54,7 @@ PROBLEMS = ("critical", "warning", "info")
 WITHOUT_CAUSE = {
     "node.unreached",
     "pod.unverified",
+    "traffic.unread",
     "follow.no_answer",
     "follow.undelivered",
     "follow.not_watched",

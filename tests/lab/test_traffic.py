@@ -25,7 +25,7 @@ from tests.support.generated_faults.states import run_json
 from tests.support.generated_faults.traffic import HEALTHY, failing_states, judge_failing, judge_healthy
 from tests.support.lab import topology
 from tests.support.lab.applications import running
-from tests.support.lab.places import NETNS, until
+from tests.support.lab.places import NETNS, PATIENCE, until
 from tests.support.lab.sockets import ask, inside
 from tests.support.lab.topology import NODES
 
@@ -58,6 +58,18 @@ def wire_drops(lab: PingedLab, match: str = "") -> Iterator[None]:
         yield
     finally:
         at(lab, "wire: nft delete table bridge lossy")
+
+
+@contextmanager
+def connected(lab: PingedLab, port: int) -> Iterator[tuple[socket.socket, socket.socket]]:
+    """Provide the two sockets of a connection from the client to the server."""
+    near, far = (NETNS / lab.cluster.netns(pod) for pod in (CLIENT, SERVER))
+    with (
+        inside(far, lambda: socket.create_server((ADDRESS, port))) as listener,
+        inside(near, lambda: socket.create_connection((ADDRESS, port), PATIENCE)) as client,
+        listener.accept()[0] as server,
+    ):
+        yield client, server
 
 
 def trace(lab: PingedLab, *words: object) -> dict[str, Any]:
@@ -102,6 +114,54 @@ def test_large_replies_that_are_lost_outrank_a_probe(lab: PingedLab) -> None:
         until(lambda: "backoff:3" in at(lab, f"{SERVER}: ss -ti sport = 7201"), "retransmissions")
         assert verdict(trace(lab, ADDRESS, "tcp", 7201, "--probe")) == ("fails", "traffic.unacknowledged")
         assert failing_destinations(lab) == [(ADDRESS, 7201, "traffic.unacknowledged")]
+
+
+def test_a_large_reply_is_lost_on_a_connection_that_has_worked(lab: PingedLab) -> None:
+    with connected(lab, 7205) as (client, server), wire_drops(lab, "meta length > 1000"):
+        for size in (10, 50_000):
+            client.sendall(b"request")
+            server.recv(100)
+            server.sendall(bytes(size))
+            assert size > 10 or client.recv(100)
+        until(lambda: "backoff:4" in at(lab, f"{SERVER}: ss -ti sport = 7205"), "retransmissions")
+        assert failing_destinations(lab) == [(ADDRESS, 7205, "traffic.unacknowledged")]
+
+
+def test_a_request_was_lost_on_a_connection_that_its_client_has_closed(lab: PingedLab) -> None:
+    with connected(lab, 7206) as (client, _), ExitStack() as undo:
+        rule = f"INPUT -p tcp --sport {client.getsockname()[1]} -j DROP"
+        at(lab, f"{SERVER}: iptables -I {rule}")
+        undo.callback(at, lab, f"{SERVER}: iptables -D {rule}")
+        client.sendall(b"request")
+        client.close()
+        until(lambda: "backoff:3" in at(lab, f"{CLIENT}: ss -ti dport = 7206"), "retransmissions")
+        assert failing_destinations(lab) == [(ADDRESS, 7206, "traffic.abandoned")]
+
+
+def test_resets_beside_successes_are_not_delivered(lab: PingedLab) -> None:
+    with running(lab, CLIENT, "retry", ADDRESS, 7070, 0.3, 2), running(lab, CLIENT, "reset", ADDRESS, 7070):
+        document = trace(lab, ADDRESS, "tcp", 7070)
+    assert document["outcome"] == "allowed"
+    assert "traffic.reset" in {finding["key"] for finding in document["findings"]}
+
+
+def test_a_client_that_falls_back_to_ipv4_has_only_a_note(lab: PingedLab) -> None:
+    with (
+        running(lab, SERVER, "serve", ADDRESS, 7207, 1, 1, 10),
+        running(lab, CLIENT, "retry", ADDRESS, 7207, 0.3, 2),
+        running(lab, CLIENT, "retry", "fd00:10:16::d", 7207, 0.3, 2) as refused,
+    ):
+        refused.wait_for(5, "failed")
+        answer = run_json(lab, "why", CLIENT)
+    assert answer.status == 0
+    assert "connection.destination" in {step["key"] for step in answer.document["checks"]}
+
+
+def test_a_pod_on_the_host_network_has_the_failures_of_its_node_as_doubts(lab: PingedLab) -> None:
+    with wire_drops(lab), running(lab, topology.WORKER, "retry", ADDRESS, 7070, 0.5, 3) as client:
+        client.wait_for(1, "failed")
+        answer = run_json(lab, "why", "default/host-agent")
+    assert (answer.status, answer.document["checks"][0]["key"]) == (3, "connection.destination")
 
 
 def test_a_server_that_accepts_no_connection(lab: PingedLab) -> None:

@@ -30,8 +30,9 @@ class Socket(NamedTuple):
     retransmissions: int
     sent_age: float  # of its last data, or of its last SYN
     received_age: float  # of the last packet from the peer
+    stuck_age: float  # of the first transmission of the data that is being retransmitted
     has_sent: bool
-    has_received: bool
+    awaits_reply: bool  # it has received no data since it last sent some
 
 
 def parse_sockets(text: str) -> Iterator[Socket]:
@@ -57,8 +58,10 @@ def parse_sockets(text: str) -> Iterator[Socket]:
             retries if timer == "on" else 0,  # the others count probes of a window or of an idle peer
             max(sent, 0),
             max(received, 0),
+            sent
+            + numbers.get("rto", 0) / 1000,  # each timeout doubles, so the next is the sum of those before it
             "data_segs_out" in numbers,
-            "data_segs_in" in numbers,
+            "data_segs_out" in numbers and numbers.get("lastrcv", 0) >= numbers.get("lastsnd", 0),
         )
 
 

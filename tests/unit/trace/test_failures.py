@@ -2,8 +2,9 @@
 
 import pytest
 
+from ko_tui.backend.access.guard.probe import FIRST_SOURCE_PORT
 from ko_tui.backend.model.facts.traffic import SeenConnection, State
-from ko_tui.backend.paths.connection.failures import find_failure, recent_successes
+from ko_tui.backend.paths.connection.failures import find_failure, has_stopped, recent_successes
 from ko_tui.ovn.effects import Effect
 
 STATES = {
@@ -14,6 +15,7 @@ STATES = {
     "open": State.OPEN,
     "new": State.CONNECTING,
     "stuck": State.UNACKNOWLEDGED,
+    "abandoned": State.ABANDONED,
     "queued": State.UNACCEPTED,
     "stream": State.STREAMING,
 }
@@ -51,6 +53,9 @@ def seen(text: str) -> list[SeenConnection]:
         ("lost:1:gone lost:2:gone", Effect.STOPS, 2),
         ("stuck:4 ok:0", Effect.STOPS_SOME, 1),
         ("stuck:90", Effect.MAY_STOP, 1),
+        ("abandoned:5! ok:9", Effect.STOPS, 1),
+        ("abandoned:2! ok:4 abandoned:6!", Effect.STOPS_SOME, 2),
+        ("queued:3 ok:4", Effect.STOPS, 1),
         ("queued:3 lost:2", Effect.STOPS, 1),
         ("stream:0:vip stream:0:a", Effect.STOPS_SOME, 1),
     ],
@@ -71,6 +76,8 @@ def test_failure(text: str, effect: Effect, count: int) -> None:
         "open:10 lost:20 lost:23",  # a client that has connected again, and stays connected
         "lost:9:gone lost:10:gone",  # a rollout
         "ok:0 lost:20 ok:21 lost:22",
+        "ok:0 abandoned:9!",  # the client has replaced a connection that hung
+        "queued:4 queued:3 ok:1",  # a busy server
     ],
 )
 def test_no_failure(text: str) -> None:
@@ -90,3 +97,21 @@ def test_no_failure(text: str) -> None:
 )
 def test_a_success_counts_if_it_is_recent_and_the_last_attempt(text: str, ages: list[int]) -> None:
     assert [each.age for each in recent_successes(seen(text))] == ages
+
+
+def test_a_probe_does_not_refute_lost_data() -> None:
+    lost, handshake = seen("abandoned:9! ok:0")
+    assert find_failure([lost, handshake._replace(port=FIRST_SOURCE_PORT)])
+
+
+@pytest.mark.parametrize(
+    ("text", "is_overdue"),
+    [
+        ("ok:4 ok:4 ok:4 ok:5 ok:5", True),
+        ("ok:3 ok:3 ok:4 ok:4 ok:4", False),
+        ("ok:4 ok:6 ok:8 ok:10 ok:12", False),
+        ("ok:9 ok:9 ok:10", False),  # a person has tried it
+    ],
+)
+def test_a_busy_client_that_has_stopped(text: str, is_overdue: bool) -> None:
+    assert has_stopped(recent_successes(seen(text))) == is_overdue

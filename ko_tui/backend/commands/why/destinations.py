@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterator, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
@@ -11,16 +11,23 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.why.connections import advice_for_loss
 from ko_tui.backend.model.current import current_model
-from ko_tui.backend.model.facts.traffic import SeenConnection, State, incoming_traffic, outgoing_traffic
+from ko_tui.backend.model.facts.traffic import (
+    SeenConnection,
+    State,
+    Traffic,
+    incoming_traffic,
+    outgoing_traffic,
+)
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.names.lookup import find_source
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.packet_findings import info_note
-from ko_tui.backend.paths.connection.failures import find_failure, in_state
+from ko_tui.backend.paths.connection.failures import find_failure, in_state, recent_successes, unaccepted
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.round_trip import follow_connections
 from ko_tui.backend.paths.connection.summary import ConnectionSummary, summarize_connection
-from ko_tui.backend.paths.connection.traffic import NO_CAUSE, with_traffic
+from ko_tui.backend.paths.connection.traffic import CHECK_SERVER, NO_CAUSE, in_other_family, with_traffic
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.effects import Effect
@@ -30,6 +37,7 @@ from ko_tui.texts.i18n import abbreviate, english, join, tr
 FAILING_DESTINATION = "connection.destination"
 UNACCEPTED = "pod.unaccepted"
 MAX_TRACED = 3
+MAX_SUSPECTS = 2
 MAX_NAMED = 5
 _LOCAL = "127.0.0.0/8,::1/128,fe80::/10"
 _Target = tuple[str, str]  # the protocol, and ADDRESS:PORT
@@ -57,26 +65,23 @@ def destination_steps(
             target,
         ),
     )
-    # Only the server, or the load balancer of the destination, shows whether these fail.
-    suspects = sorted(
-        target for target, own in seen.items() if target not in failures and _is_suspect(own, services)
-    )
-    targets = [*failing, *suspects[:1]][:MAX_TRACED]
+    others = {target: own for target, own in seen.items() if target not in failures}
+    targets = [*failing, *_suspects(others, services)][:MAX_TRACED]
     requests = [_request(nic, target) for target in targets]
     steps: list[Finding] = []
     for target, request, result in zip(
         targets, requests, follow_connections(cluster, requests, cancel), strict=True
     ):
         if isinstance(result, Connection):
-            steps += _traced_step(with_traffic(cluster, result, cancel, traffic), request)
+            steps += _traced_step(with_traffic(cluster, result, cancel, traffic), request, traffic)
         elif target in failures:
             steps.append(_step(target[1], failures[target].text, summarize_connection(request, result)))
-    if others := [f"{address}/{protocol}" for protocol, address in failing[MAX_TRACED:]]:
+    if untraced := [f"{address}/{protocol}" for protocol, address in failing[MAX_TRACED:]]:
         title = tr(
-            "Its connections to these destinations also get no answer: {names}",
-            names=abbreviate(others, MAX_NAMED),
+            "Its connections to these destinations fail too: {names}",
+            names=abbreviate(untraced, MAX_NAMED),
         )
-        steps.append(info_note("connection.other_destinations", title, destinations=others))
+        steps.append(info_note("connection.other_destinations", title, destinations=untraced))
     title = tr("Its recent connections were not all read")
     return [
         *steps,
@@ -84,31 +89,44 @@ def destination_steps(
     ]
 
 
+def host_destination_steps(cluster: Cluster, nic: Endpoint, cancel: Cancel | None) -> Iterator[Finding]:
+    """Yield the failing destinations of a pod on the host network as doubts: the sockets are those of its node."""
+    node = find_source(cluster, f"node/{nic.node}", "")
+    note = tr("{pod} shares the sockets of its node, so another process may have opened these.", pod=nic.key)
+    for step in destination_steps(cluster, node, (), cancel):
+        if step.key == FAILING_DESTINATION and step.severity is not Severity.INFO:
+            yield replace(step, severity=Severity.UNKNOWN, evidence=join(" ", (note, step.evidence)))
+
+
 def unaccepted_connections(model: Model, server: Endpoint) -> Iterator[Finding]:
     """Yield a finding if connections wait in the queue of a pod's listener."""
     seen = incoming_traffic(model, server).connections if server.node else ()
-    if waiting := in_state(seen, State.UNACCEPTED):
+    if waiting := unaccepted(seen):
         yield Finding(
-            Severity.CRITICAL,
+            Severity.WARNING,
             UNACCEPTED,
             tr(
-                "{pod} does not accept connections to {address}",
+                "{pod} leaves connections to {address} waiting",
                 pod=server.display_key,
                 address=waiting[0].target,
             ),
             tr("{count} in its listen queue, for {age} s or more", count=len(waiting), age=waiting[0].age),
-            next_step=tr(
-                "The network delivers these connections. Check why the server's process is blocked."
-            ),
+            next_step=tr(CHECK_SERVER),
             object=server.key,
         )
+
+
+def _suspects(seen: Mapping[_Target, list[SeenConnection]], services: Container[str]) -> list[_Target]:
+    """Return the latest targets for which only the server, or their load balancer, shows whether they fail."""
+    targets = (target for target, own in seen.items() if _is_suspect(own, services))
+    return sorted(targets, key=lambda target: (min(each.age for each in seen[target]), target))[:MAX_SUSPECTS]
 
 
 def _is_suspect(connections: list[SeenConnection], services: Container[str]) -> bool:
     streams = in_state(connections, State.STREAMING)
     if any(each.backend == each.target and split_port(each.target)[0] in services for each in streams):
         return True
-    return bool(in_state(connections, State.WAITING)) and not in_state(connections, State.COMPLETED)
+    return bool(in_state(connections, State.WAITING))
 
 
 def _request(nic: Endpoint, target: _Target) -> TraceRequest:
@@ -116,7 +134,7 @@ def _request(nic: Endpoint, target: _Target) -> TraceRequest:
     return TraceRequest(nic.key, address, Protocol(target[0]), int(port or 0), engine="local")
 
 
-def _traced_step(result: Connection, request: TraceRequest) -> Iterator[Finding]:
+def _traced_step(result: Connection, request: TraceRequest, own: Traffic) -> Iterator[Finding]:
     if result.traffic is None or not result.traffic.is_loss:
         return
     summary = summarize_connection(request, result)
@@ -126,7 +144,11 @@ def _traced_step(result: Connection, request: TraceRequest) -> Iterator[Finding]
     if result.diagnosis.hop is result.traffic:
         has_cause = any(cause.key != NO_CAUSE for cause in result.traffic.causes)
         summary = replace(summary, why=join(" ", (cause.title for cause in result.traffic.causes)))
-    yield _step(name, result.traffic.text, summary, has_cause=has_cause)
+    step = _step(name, result.traffic.text, summary, has_cause=has_cause)
+    if others := recent_successes(in_other_family(result, own)):  # as with Happy Eyeballs (RFC 8305)
+        text = tr("Its connections to {target} work.", target=others[0].target)
+        step = replace(step, severity=Severity.INFO, evidence=join(" ", (text, step.evidence)))
+    yield step
 
 
 def _step(name: str, seen: str, summary: ConnectionSummary, *, has_cause: bool = True) -> Finding:

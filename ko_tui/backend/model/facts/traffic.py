@@ -37,8 +37,10 @@ from ko_tui.util.regex import regex
 T = TypeVar("T")
 MIN_RETRANSMISSIONS = 3  # of data, which take at least 1.4 s
 WAIT_SECONDS = 2  # after which a request counts as not read, or not answered
+SMALL_BYTES = 1000  # of data that fits into one packet on any path
 DNS_PORT = 53  # the only UDP port on which each packet must get a reply
 _SETTING = regex(r"(?m)^(?:\S*conntrack_)?(\w+):(\d+)$")
+_CLOSED = ("FIN-WAIT-1", "CLOSING", "LAST-ACK")  # by the application, with data or a FIN outstanding
 _USERSPACE_SECONDS = 30  # the timeout of a TCP entry that opens or has ended
 _KERNEL_CLOSE_SECONDS = 10  # the default timeout of an entry after a reset
 _KERNEL_TIMEOUTS = {"tcp_timeout_syn_sent": 120, "tcp_timeout_syn_recv": 60, "tcp_timeout_time_wait": 120}
@@ -52,7 +54,10 @@ class State(Enum):
     REFUSED = auto()  # only the userspace datapath keeps such an entry
     OPEN = auto()
     WAITING = auto()  # open, but the server has not responded or closed; a long poll looks the same
-    UNACKNOWLEDGED = auto()  # open, and its data is being retransmitted
+    UNACKNOWLEDGED = auto()  # its data is being retransmitted
+    ABANDONED = (
+        auto()
+    )  # the same for a small packet after the application has closed it; its age is that of the loss
     UNACCEPTED = auto()  # its request waits in the queue of a listener
     COMPLETED = auto()  # both ends have closed it, or a UDP request got its reply
     RESET = auto()  # after its handshake, as by a health check
@@ -78,6 +83,7 @@ class SeenConnection(NamedTuple):
     """A connection from ``source``:``port`` to the ``ADDRESS:PORT`` ``target``. Its last event was ``age`` s ago.
 
     ``backend`` is the target after a load balancer of OVN; "" without a conntrack entry.
+    ``is_at_server`` means that the server's socket shows the state.
     """
 
     protocol: str
@@ -88,6 +94,11 @@ class SeenConnection(NamedTuple):
     age: int
     backend: str = ""
     has_socket: bool = True
+    is_at_server: bool = False
+
+    @property
+    def is_probe(self) -> bool:
+        return self.port >= FIRST_SOURCE_PORT
 
     @property
     def key(self) -> _Key:
@@ -137,7 +148,7 @@ def _given_up(
 
 def _is_failed_probe(connection: SeenConnection) -> bool:
     has_failed = connection.state in (State.UNANSWERED, State.REFUSED) and not connection.has_socket
-    return has_failed and connection.port >= FIRST_SOURCE_PORT
+    return has_failed and connection.is_probe
 
 
 def _opened(sockets: Iterable[Socket], listening: Container[tuple[str, int]]) -> dict[_Key, SeenConnection]:
@@ -292,9 +303,8 @@ def _of_server(socket: Socket, *, has_queue: bool) -> SeenConnection:
     state, age = _state_of(socket)
     if has_queue and socket.unread and not socket.has_sent and age > WAIT_SECONDS:
         state = State.UNACCEPTED
-    return SeenConnection(
-        "tcp", socket.peer, socket.peer_port, with_port(socket.address, socket.port), state, int(age)
-    )
+    target = with_port(socket.address, socket.port)
+    return SeenConnection("tcp", socket.peer, socket.peer_port, target, state, int(age), is_at_server=True)
 
 
 def _state_of(socket: Socket) -> tuple[State, float]:
@@ -304,9 +314,11 @@ def _state_of(socket: Socket) -> tuple[State, float]:
     if socket.state == "SYN-SENT":
         return State.UNANSWERED if socket.retransmissions else State.CONNECTING, socket.sent_age
     if socket.retransmissions >= MIN_RETRANSMISSIONS and socket.unacknowledged > 1:  # more than a FIN
-        return State.UNACKNOWLEDGED, socket.sent_age
-    is_silent = socket.has_sent and not socket.has_received and socket.sent_age > WAIT_SECONDS
-    if is_silent or socket.state == "FIN-WAIT-2":
+        is_abandoned = socket.state in _CLOSED and socket.unacknowledged <= SMALL_BYTES
+        return (
+            (State.ABANDONED, socket.stuck_age) if is_abandoned else (State.UNACKNOWLEDGED, socket.sent_age)
+        )
+    if (socket.awaits_reply and socket.sent_age > WAIT_SECONDS) or socket.state == "FIN-WAIT-2":
         return State.WAITING, socket.received_age
     states = {"TIME-WAIT": State.COMPLETED, "ESTAB": State.OPEN}
     return states.get(socket.state, State.OTHER), socket.received_age

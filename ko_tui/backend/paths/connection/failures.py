@@ -16,6 +16,7 @@ from ko_tui.texts.i18n import N_, tr
 RECENT_SECONDS = 15  # for which a success shows that connections work
 CURRENT_SECONDS = 60  # for which a failure shows that they do not; an older one is only a doubt
 ONGOING_SECONDS = 3  # for which a failure outranks an open connection that is active
+MIN_REGULAR = 5  # successes that show the pace of a client
 _FAILED = (State.UNANSWERED, State.REFUSED)
 _TEXTS = {  # for one connection and for several
     State.UNANSWERED: (
@@ -27,8 +28,12 @@ _TEXTS = {  # for one connection and for several
         N_("{count} attempts were refused, the last {age} s ago"),
     ),
     State.UNACKNOWLEDGED: (
-        N_("data of {count} open connection is not acknowledged, last sent {age} s ago"),
-        N_("data of {count} open connections is not acknowledged, last sent {age} s ago"),
+        N_("{count} connection is stuck: {sender} resent its data {age} s ago"),
+        N_("{count} connections are stuck: {sender} resent its data {age} s ago"),
+    ),
+    State.ABANDONED: (
+        N_("{count} connection lost the data from {sender}, {age} s ago"),
+        N_("{count} connections lost the data from {sender}, the last {age} s ago"),
     ),
     State.UNACCEPTED: (
         N_("the server does not accept {count} connection, which has waited {age} s"),
@@ -55,7 +60,9 @@ class Failure(NamedTuple):
     def text(self) -> str:
         """A phrase with their number and their age."""
         count = len(self.connections)
-        return tr(_TEXTS[self.state][count > 1], count=count, age=self.connections[0].age)
+        newest = self.connections[0]
+        sender = tr("the server") if newest.is_at_server else tr("the client")
+        return tr(_TEXTS[self.state][count > 1], count=count, age=newest.age, sender=sender)
 
 
 def in_state(seen: Iterable[SeenConnection], *states: State) -> list[SeenConnection]:
@@ -73,13 +80,30 @@ def find_failure(seen: Sequence[SeenConnection], backends: Collection[str] = ())
     stuck = in_state(seen, State.UNACKNOWLEDGED)
     stale = [each for each in in_state(seen, State.STREAMING) if _is_on_old_path(each, backends)]
     failures = (
-        Failure(Effect.STOPS, in_state(seen, State.UNACCEPTED)),
+        Failure(Effect.STOPS, unaccepted(seen)),
         _failed_attempts(failed, seen),
         Failure(Effect.STOPS_SOME if _newest(stuck) <= CURRENT_SECONDS else Effect.MAY_STOP, stuck),
+        _failed_attempts(in_state(seen, State.ABANDONED), [each for each in seen if not each.is_probe]),
         Failure(Effect.STOPS_SOME, stale),
     )
     found = (failure for failure in failures if failure and failure.connections)
     return min(found, key=lambda failure: failure.effect is Effect.MAY_STOP, default=None)
+
+
+def unaccepted(seen: Sequence[SeenConnection]) -> list[SeenConnection]:
+    """Return the connections in the queue of a listener; none if it has finished another since, and so is only busy."""
+    waiting = in_state(seen, State.UNACCEPTED)
+    targets = {each.target for each in waiting}
+    served = (each for each in seen if not each.is_probe and {each.target, each.backend} & targets)
+    return waiting if waiting and waiting[-1].age < _newest(in_state(served, State.COMPLETED)) else []
+
+
+def has_stopped(successes: Sequence[SeenConnection]) -> bool:
+    """Return whether the next of some regular successes is overdue. Not every failed attempt leaves a sign."""
+    if len(successes) < MIN_REGULAR:
+        return False
+    interval = (successes[-1].age - successes[0].age) / (len(successes) - 1)
+    return successes[0].age > ONGOING_SECONDS + 2 * interval
 
 
 def recent_successes(seen: Sequence[SeenConnection]) -> list[SeenConnection]:

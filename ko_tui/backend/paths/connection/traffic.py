@@ -20,6 +20,7 @@ from ko_tui.backend.model.facts.traffic import (
 )
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import read_or
@@ -27,8 +28,10 @@ from ko_tui.backend.paths.connection.crashed_checks import trace_check
 from ko_tui.backend.paths.connection.explanation import endpoint_names
 from ko_tui.backend.paths.connection.failures import (
     ONGOING_SECONDS,
+    RECENT_SECONDS,
     Failure,
     find_failure,
+    has_stopped,
     in_state,
     recent_successes,
 )
@@ -46,21 +49,22 @@ from ko_tui.texts.i18n import N_, tr
 NO_CAUSE = "traffic.no_cause"
 MAX_SERVERS = 3  # endpoints of a Service whose sockets are read; of a larger one, only the client's are
 MAX_WAIT_SECONDS = 5  # for the next connection of a client that contradicts the trace
-_FOLLOW = N_(
-    "Find where its packets are lost, while it tries: ko-tui follow {source} {address} {protocol} {port}"
+CHECK_SERVER = N_(
+    "The network delivers these connections. Check whether the server is blocked or overloaded."
 )
-_FOLLOW_LIVE = N_("A saved cluster has no packets. On the live one, use follow to find where they are lost.")
+_FOLLOW = N_(
+    "While the client is trying, find where the packets are lost: ko-tui follow {source} {address} {protocol} {port}"
+)
+_FOLLOW_LIVE = N_("On the live cluster, use follow while the client is trying.")
 _ADVICE = {
     State.REFUSED: N_(
         "Check that the server listens on port {port}, and that no firewall before it rejects."
     ),
     State.UNACKNOWLEDGED: N_(
-        "Suspect an MTU or a rate limit. Find where its packets are lost: ko-tui follow {source} {address} "
+        "Suspect an MTU or a rate limit. Find where the packets are lost: ko-tui follow {source} {address} "
         "{protocol} {port}"
     ),
-    State.UNACCEPTED: N_(
-        "The network delivers these connections. Check why the server's process is blocked."
-    ),
+    State.UNACCEPTED: CHECK_SERVER,
     State.STREAMING: N_("Make the application open a new socket, or pause it until the entry expires."),
 }
 
@@ -103,6 +107,8 @@ def _with_successes(
 ) -> Connection:
     """Return a connection with a hop for its recent successes, or with a note if they do not show that it works."""
     successes = recent_successes(seen)
+    if doubt := _doubt_about(successes, seen):
+        return result.noting(doubt)
     if not successes or _may_be_other_server(result):
         return result
     predicted = predicted_hop(result)
@@ -115,6 +121,24 @@ def _with_successes(
         return replace(result, traffic=_success_hop(result, newer))
     text = tr("A connection worked {age} s ago, perhaps before the cause arose.", age=successes[0].age)
     return result.noting(info_note("traffic.earlier", text))
+
+
+def _doubt_about(successes: Sequence[SeenConnection], seen: Sequence[SeenConnection]) -> Finding | None:
+    """Return a note if other connections may be failing in a way that looks the same as a healthy one."""
+    if resets := [each for each in in_state(seen, State.RESET) if each.age <= RECENT_SECONDS]:
+        text = tr(
+            "A connection was reset after its handshake, {age} s ago. Health checks do that, and so do clients that "
+            "give up.",
+            age=resets[0].age,
+        )
+        return info_note("traffic.reset", text)
+    if has_stopped(successes):
+        text = tr(
+            "The last connection worked {age} s ago. Since then, the client has paused, or has no free source port.",
+            age=successes[0].age,
+        )
+        return info_note("traffic.stopped", text)
+    return None
 
 
 def _has_traffic(plan: TracePlan) -> bool:
@@ -181,7 +205,7 @@ def _from_client(result: Connection, connections: Sequence[SeenConnection]) -> I
 
 def _adds_to(plan: TracePlan, at_server: SeenConnection, at_client: SeenConnection | None) -> bool:
     """Return whether a server's socket shows more than the client. A success must be known to have taken this path."""
-    if at_server.state in (State.UNACCEPTED, State.UNACKNOWLEDGED):
+    if at_server.state in (State.UNACCEPTED, State.UNACKNOWLEDGED, State.ABANDONED):
         return True
     is_direct = at_server.target == plan.dialled and at_server.source in plan.client.ips
     is_new = at_client.state is not State.COMPLETED if at_client else is_direct
@@ -217,7 +241,9 @@ def _next_successes(
 def _some_endpoints_note(result: Connection, successes: Sequence[SeenConnection]) -> Finding:
     reached = result.endpoints.keys() & {each.backend for each in successes}
     text = (
-        N_("A connection to {endpoints} worked {age} s ago. None was seen to the other endpoints.")
+        N_(
+            "Connections have reached {endpoints}, the last {age} s ago. None was seen to the other endpoints."
+        )
         if reached
         else N_("A connection worked {age} s ago, but it is not known to which endpoint.")
     )
@@ -226,17 +252,21 @@ def _some_endpoints_note(result: Connection, successes: Sequence[SeenConnection]
     )
 
 
-def _other_family_notes(result: Connection, own: Traffic) -> Iterator[Finding]:
-    """Yield a warning if the client fails to reach the same destination by its other address."""
+def in_other_family(result: Connection, own: Traffic) -> list[SeenConnection]:
+    """Return the connections of a client to the same destination and port, by its address of the other IP family."""
     plan = result.plan
     address, port = split_port(plan.dialled)
-    for other in set(plan.service.ips if plan.service.kind == "service" else plan.destination.ips):
-        target = with_port(other, port)
-        seen = [
-            each for each in own.connections if (each.protocol, each.target) == (plan.packet.protocol, target)
-        ]
-        if (":" in other) != (":" in address) and (failure := find_failure(seen)):
-            yield warning_note("traffic.other_family", _failure_title(plan, target, failure))
+    others = [each for each in own.connections if (":" in host_of(each.target)) != (":" in address)]
+    # A destination that was given as an address has only that one.
+    end = read_or(None, find_endpoint, result.leg.model.cluster, plan.service.key, "") if others else None
+    targets = {with_port(ip, port) for ip in (end.ips if end else ())}
+    return [each for each in others if each.protocol == plan.packet.protocol and each.target in targets]
+
+
+def _other_family_notes(result: Connection, own: Traffic) -> Iterator[Finding]:
+    if failure := find_failure(in_other_family(result, own)):
+        title = _failure_title(result.plan, failure.connections[0].target, failure)
+        yield warning_note("traffic.other_family", title)
 
 
 def _failure_title(plan: TracePlan, target: str, failure: Failure) -> str:
@@ -264,7 +294,7 @@ def _failure_hop(result: Connection, failure: Failure, seen: Sequence[SeenConnec
     plan = result.plan
     client = plan.client.display_key
     title = _failure_title(plan, plan.dialled, failure)
-    needs_packets = failure.state in (State.UNANSWERED, State.UNACKNOWLEDGED)
+    needs_packets = failure.state in (State.UNANSWERED, State.UNACKNOWLEDGED, State.ABANDONED)
     is_saved = not result.leg.model.cluster.live
     advice = tr(
         _FOLLOW_LIVE if needs_packets and is_saved else _ADVICE.get(failure.state, _FOLLOW),
@@ -290,14 +320,14 @@ def _failure_hop(result: Connection, failure: Failure, seen: Sequence[SeenConnec
         return replace(hop, causes=(*likely, *causes), next_steps=(*predicted.next_steps, *hop.next_steps))
     if failure.state in (State.UNACCEPTED, State.STREAMING):
         return replace(hop, causes=causes)
-    text = tr("The cause was not found: no rule, route or device on the path drops these packets.")
+    text = tr("The cause was not found in the rules, routes and devices of the path.")
     if failure.effect is Effect.MAY_STOP and in_state(seen, State.OPEN, State.WAITING):
         text = tr("Another connection is open. If it is newer than these attempts, the fault has ended.")
     unknown = result.diagnosis.find({UNRESOLVED}) or info_note(NO_CAUSE, text)
     again = NextStep(
         "traffic.again", tr("A repair shows only after the next attempt. To make one, use --probe.")
     )
-    steps = (*hop.next_steps, again) if result.offers_probe else hop.next_steps
+    steps = (*hop.next_steps, again) if result.offers_probe and hop.is_loss else hop.next_steps
     return replace(hop, causes=(*causes, unknown), next_steps=steps)
 
 

@@ -52,7 +52,10 @@ def _with_settings(cause: str, connection: ConnectionData) -> str:
 
 def _rows(connection: ConnectionData, hops: Iterable[Hop]) -> list[PathStep]:
     """Return each row once. Real packets replace the assumptions, and cast doubt on a loss that they refute."""
-    is_tried = any(hop.basis is Basis.OBSERVED for hop in connection.observed)
+    is_tried = any(hop.basis is Basis.OBSERVED for hop in connection.attempts)
+    is_tried |= bool(
+        connection.traffic and connection.traffic.passes
+    )  # failed attempts may be lost on the wire
     deciding = deciding_hop(connection)
     is_decided = deciding.basis is Basis.OBSERVED and (deciding.passes or deciding.is_loss)
     rows = []

@@ -108,9 +108,7 @@ def _to_learned_endpoint(result: Leg, endpoint: str, trace: TraceLeg) -> Leg:
         text = tr(
             "Session affinity keeps this client on {endpoint}, which OVN no longer selects.", endpoint=names
         )
-        advice = tr(
-            "Repair or delete that endpoint. The node keeps the choice until the client has been idle."
-        )
+        advice = tr("Repair that endpoint. The node keeps the choice until the client has been idle.")
         note = verdict_finding("affinity_stale", Effect.STOPS, text, advice)
     repeat = trace(_addressed_to(result, *split_port(endpoint)))
     repeat = repeat.observing(affinity=note, is_affinity_repeat=True)

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.packet_findings import info_note, warning_note
+from ko_tui.backend.model.packet_findings import info_note
 from ko_tui.backend.model.simulator import SIMULATOR_LOCK, is_followed, load_simulator, simulator_age
 from ko_tui.ovn.simulate.simulator import Simulator
 from ko_tui.texts.i18n import tr
@@ -35,10 +35,8 @@ def copy_notes(cluster: Cluster, why: str = "") -> list[Finding]:
         text = tr(
             "Traced by ko-tui on a copy of the SB database. {why} To run it: --engine ovn-trace", why=why
         )
-        notes = [info_note(COPY_NOTE, text)]
     elif is_followed(cluster):
-        notes = [warning_note(COPY_NOTE, tr("Traced by ko-tui on a live copy of the SB database."))]
+        text = tr("Traced by ko-tui on a live copy of the SB database.")
     else:
         text = tr("Traced by ko-tui on a copy of the SB database from {age:.0f} s ago.", age=age)
-        notes = [warning_note(COPY_NOTE, text)]
-    return notes
+    return [info_note(COPY_NOTE, text)]
