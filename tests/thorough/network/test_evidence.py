@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import closing
 from typing import Any
 
 import pytest
@@ -31,11 +32,12 @@ from ko_tui.backend.network.objects.references import BrokenPodReference
 from ko_tui.backend.network.objects.subject import ObjectSettings
 from ko_tui.backend.network.ports.binding import Unexplained
 from ko_tui.backend.network.ports.interface import InterfaceDown
-from ko_tui.backend.paths.diagnosis.model import CAUSE_OF, CHANGE_NOTE, SWITCH_VIP
+from ko_tui.backend.paths.diagnosis.model import CAUSE_OF, CHANGE_NOTE, SWITCH_VIP, UNRESOLVED
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.effects import Basis, Effect, Part
 from ko_tui.util.escaping import utc_time
+from tests.support.changed_model import changed_model
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.nodes import NODE, repeat_error
 from tests.support.problem_examples import ESTABLISHED
@@ -118,8 +120,9 @@ def test_the_state_of_an_object_precedes_a_problem_without_effect_on_it(cluster:
     cluster.patch_object("Vpc", "vpc2", metadata=ESTABLISHED, spec={"defaultSubnet": "gone"})
     cluster.add_object("Vip", {"metadata": {"name": "old"}, "spec": {"subnet": "vpc2-net"}})
     cluster.patch_object("Vip", "old", metadata={"deletionTimestamp": utc_time(cluster_now(cluster.session))})
-    keys = [finding.key for finding in ask(cluster, Why("vip/old")).findings]
-    assert keys.index("object.deleting") < keys.index("object.reference")
+    result = ask(cluster, Why("vip/old"))
+    assert result.findings[0].key == "object.deleting"
+    assert "object.reference" in {problem.key for problem in result.view.other_problems}
 
 
 @pytest.mark.parametrize(
@@ -131,6 +134,8 @@ def test_the_state_of_an_object_precedes_a_problem_without_effect_on_it(cluster:
         ("default/server prod/api-6b9f7 tcp 80", "NetworkPolicy", "prod/np1", True),
         ("default/server prod/api-6b9f7 tcp 80", "Namespace", "default", True),
         ("default/server prod/api-6b9f7 tcp 80", "Subnet", "ovn-default", False),
+        ("default/server prod/db-0 tcp 80", "SecurityGroup", "sg1", True),
+        ("default/server prod/db-0 tcp 80", "Namespace", "default", False),
     ],
 )
 def test_a_change_is_listed_if_its_object_decides_a_loss(
@@ -138,6 +143,13 @@ def test_a_change_is_listed_if_its_object_decides_a_loss(
 ) -> None:
     edit(cluster, kind, name)
     assert bool(edited(trace(cluster, line).findings)) == is_listed
+
+
+def test_a_cluster_ip_that_a_route_sends_out_fails_although_the_arp_cache_is_empty() -> None:
+    with closing(changed_model()) as session:
+        report = TraceQuery(("default/web-0", "svc/default/kubernetes", "tcp", "443")).run(session)
+    assert (report.outcome, report.reason) == ("fails", "not_balanced")
+    assert {"route", UNRESOLVED} <= {finding.key for finding in report.findings}
 
 
 def test_a_failure_without_a_cause_has_the_changes_of_the_whole_path(cluster: ChangedCluster) -> None:

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.access.kinds.containers import Container
+from ko_tui.backend.access.kinds.ovn_nat import OvnFip, OvnSnatRule
 from ko_tui.backend.access.kinds.registry import KINDS, WORKLOAD_KINDS
 from ko_tui.backend.access.snapshot.source import demo_path
 from ko_tui.backend.commands.status.query import Status
@@ -21,6 +22,7 @@ from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.control_plane.controller import controller_leases
 from ko_tui.backend.network.objects.addresses import UnownedAddress
+from ko_tui.backend.network.ports.binding import GatewayUnbound
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.round_trip import follow_connections
 from ko_tui.backend.paths.trace.request import parse_words
@@ -241,3 +243,31 @@ def test_a_probe_in_a_custom_vpc_fails_without_tproxy() -> None:
     template = {"spec": {"containers": [{"name": "cni-server", "args": ["--enable-tproxy=false"]}]}}
     cluster.patch_object("DaemonSet", "kube-system/kube-ovn-cni", spec={"template": template})
     assert with_key(why(cluster, "tenant-b/checker"), "pod.not_ready")[0].severity is Severity.CRITICAL
+
+
+def test_an_unbound_gateway_port_is_a_problem_of_its_vpc_and_of_the_rules_that_need_it() -> None:
+    cluster = saved(FEATURES / "features.kosnap")
+    (fip,) = Model(cluster.session).objects(OvnFip)  # distributed
+    (rule,) = Model(cluster.session).objects(OvnSnatRule)
+    names = (f"OvnSnatRule/{rule.name}", f"OvnEip/{rule.eip}", f"Vpc/{rule.status.vpc}")
+    assert not any(with_key(why(cluster, name), GatewayUnbound.key) for name in names)
+    cluster.set_south("Port_Binding", f"logical_port=cr-{rule.status.vpc}-external", chassis=["set", []])
+    assert all(with_key(why(cluster, name), GatewayUnbound.key) for name in names)
+    assert why(cluster, f"OvnFip/{fip.name}").ok
+
+
+def test_the_address_of_a_rule_is_not_served_in_another_vpc() -> None:
+    cluster = saved(FEATURES / "features.kosnap")
+    assert trace(cluster, "shop/client svc/tenant/slr-tapi").outcome == "fails"
+    result = why(cluster, "svc/tenant/slr-tapi")
+    assert result.ok
+    assert all(row.is_exempt for row in result.sources if row.summary.reason == "not_balanced")
+
+
+def test_a_route_without_its_next_hop_is_only_related_to_the_objects_in_its_vpc() -> None:
+    cluster = saved(DEMO)
+    route_to(cluster, "10.16.0.99")
+    result = why(cluster, "ip/server.default")
+    assert result.ok
+    assert UnownedAddress.key in {problem.key for problem in result.view.other_problems}
+    assert "tenant-b" not in result.title  # it has the same address in another VPC

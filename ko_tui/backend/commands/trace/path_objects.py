@@ -14,6 +14,7 @@ from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import ObjectKey
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.network.policies.decoding import POLICY_KINDS
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.settings import subnet_with_range
 from ko_tui.ovn.effects import Basis, Part
@@ -73,18 +74,29 @@ def deciding_objects(model: Model, result: Connection) -> set[ObjectKey]:
             key for key in with_parts(model, path_objects(model, result)) if key[0] not in ("Node", "Vpc")
         )
         return named.union(carriers, _steering_objects(model, result))
-    if is_of_problem(hop.statement):
+    if is_of_problem(hop.statement) or hop.part is Part.DNS:  # the lookup has a path of its own
         return named
     ends = set(end_objects(_ends(result)))
     if hop.part in _AT_A_POD:
         named |= {key for key in ends if key[1] == hop.place.removeprefix("node/").partition("@")[0]}
     elif is_filtered(result):  # a rule selects by addresses and labels
-        pods = {key for key in ends if key[0] == Pod.kind}
-        named |= {*pods, *(("Namespace", name.partition("/")[0]) for _, name in pods)}
+        named |= _selected_objects(ends, named)
     elif not (named or any(_named_objects(result.settings))):
         last = hop.stage or next(reversed(result.path.all_legs[-1].flows.stages), None)
         named |= set(with_parts(model, [_datapath_object(last)])) if last else ends
     return named | set(_steering_objects(model, result))
+
+
+def _selected_objects(ends: Iterable[ObjectKey], owners: Iterable[ObjectKey]) -> set[ObjectKey]:
+    """Return the pods among some ends, with their namespaces if one of the rule's ``owners`` can select by those."""
+    pods = {key for key in ends if key[0] == Pod.kind}
+    by_labels = any(kind in POLICY_KINDS and kind != "SecurityGroup" for kind, _ in owners)
+    return {*pods, *(("Namespace", name.partition("/")[0]) for _, name in pods if by_labels)}
+
+
+def stated_objects(model: Model, result: Connection) -> set[ObjectKey]:
+    """Return the objects whose rule, route or range the trace names. Only these can be a cause just by existing."""
+    return {*_named_objects(reasons_of(result)), *_routing_objects(model, result)}
 
 
 def is_filtered(result: Connection) -> bool:
@@ -93,9 +105,13 @@ def is_filtered(result: Connection) -> bool:
 
 
 def _steering_objects(model: Model, result: Connection) -> Iterator[ObjectKey]:
-    """Yield the Service, the routes and the NAT rules that have sent the packet where it is, and its Subnet."""
     if result.plan.service.kind == "service" and not result.works:
         yield Service.kind, result.plan.service.title
+    yield from _routing_objects(model, result)
+
+
+def _routing_objects(model: Model, result: Connection) -> Iterator[ObjectKey]:
+    """Yield the owners of the routes and NAT rules that have sent the packet where it is, and the Subnet there."""
     yield from _named_objects(result.settings)
     subnets = (read_or(None, subnet_with_range, model, leg.traced) for leg in result.path.all_legs)
     yield from ((subnet.kind, subnet.name) for subnet in subnets if subnet)

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.replicas.database_size import SMALL_MB
-from ko_tui.backend.commands.trace.path_objects import deciding_objects, is_filtered
+from ko_tui.backend.commands.trace.path_objects import deciding_objects, is_filtered, stated_objects
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.dependencies import RECENT_SECONDS, recent_edit
 from ko_tui.backend.model.facts.clock import cluster_now
@@ -34,14 +34,23 @@ def with_changes(cluster: Cluster, result: Connection) -> Connection:
     """Return a connection with the notes on changes that fit its present outcome. Raises only when cancelled."""
     model = current_model(cluster)
     keys = deciding_objects(model, result)
-    notes = change_notes(model, keys, with_policies=is_filtered(result)) if keys else []
+    notes = (
+        change_notes(model, keys, stated_objects(model, result), with_policies=is_filtered(result))
+        if keys
+        else []
+    )
     return result.noting(*notes, replacing=(CHANGE_NOTE, CHANGES_UNREAD))
 
 
-def change_notes(model: Model, keys: Collection[ObjectKey], *, with_policies: bool = False) -> list[Finding]:
-    """Return the latest changes of the last hour to some objects, and perhaps to the policies of their pods."""
+def change_notes(
+    model: Model, keys: Collection[ObjectKey], stated: Collection[ObjectKey], *, with_policies: bool = False
+) -> list[Finding]:
+    """Return the latest changes of the last hour to some objects, and perhaps to the policies of their pods.
+
+    The objects that the answer has ``stated`` come first. The creation of any other is left out.
+    """
     edits = ((key, recent_edit(model, key)) for key in sorted(keys))
-    changes = {key: edit for key, edit in edits if edit and (key[0], edit[1]) != ("Namespace", tr("created"))}
+    changes = {key: edit for key, edit in edits if edit}
     logged = read_or(None, _logged_changes, model.cluster, keys, with_policies)
     for change in logged or ():
         age = cluster_now(model.cluster) - change.time
@@ -50,7 +59,8 @@ def change_notes(model: Model, keys: Collection[ObjectKey], *, with_policies: bo
             max(age, 0),
             text if change.existence else tr("in OVN, {text}", text=text),
         )
-    recent = sorted(changes.items(), key=lambda entry: entry[1][0])
+    recent = [(key, change) for key, change in changes.items() if key in stated or change[1] != tr("created")]
+    recent.sort(key=lambda entry: (entry[0] not in stated, entry[1][0]))
     texts = [
         tr(
             "Changed {age} ago: {kind} {name}: {text}",

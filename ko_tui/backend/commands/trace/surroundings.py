@@ -35,7 +35,6 @@ from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.settings import path_settings, physical_network
 from ko_tui.backend.paths.diagnosis.model import CAUSE_OF
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.backend.paths.trace.simulator_cache import COPY_NOTE
 from ko_tui.texts.i18n import N_, tr
 
 
@@ -59,7 +58,7 @@ def _is_in_doubt(cluster: Cluster, result: Connection) -> bool:
     nodes = {node for leg in result.path.legs for node in leg.flows.nodes}
     return (
         result.outcome in (Outcome.FAILS, Outcome.NOT_CHECKED)
-        or any(note.severity is Severity.WARNING and note.key != COPY_NOTE for note in result.diagnosis.notes)
+        or any(note.severity is Severity.WARNING for note in result.diagnosis.notes)
         or any(read_or((set(), set()), releases, cluster, node)[1] for node in nodes)
     )
 
@@ -70,11 +69,12 @@ def sender_notes(cluster: Cluster, request: TraceRequest, stated: Finding) -> li
     source = find_source(cluster, request.source, request.namespace)
     keys = list(end_objects([source]))
     on_path = with_parts(model, keys)
+    named = [stated.cause.key] if stated.cause else []
     network = physical_network(model, source.switch, [source.node])
     return [
         *_problem_notes(model, related_problems(model, keys, Cost.EXTRA_READS), on_path, [stated], [stated]),
         *([info_note("path.setting", network)] if network else []),
-        *change_notes(model, on_path),
+        *change_notes(model, [key for key in on_path if key[0] != "Node" or key in named], named),
     ]
 
 

@@ -94,6 +94,17 @@ def with_additions(result: ReportResult, item: TypedObject, added: Additions) ->
     return replace(report_result(report), has_steps=True, source=result.source)
 
 
+def vpc_warnings(model: Model, item: TypedObject, related: RelatedProblems) -> list[Problem]:
+    """Return the warnings about an object's Vpc that cause no other problem. They concern certain destinations."""
+    causes = set(related.result.causes.values())
+    return [
+        root
+        for root in related.roots
+        if root.severity is Severity.WARNING and root.subject.object[0] == "Vpc" and root not in causes
+        if (item.kind, item.key) not in root.objects(model)
+    ]
+
+
 def own_first(
     model: Model, item: TypedObject, related: RelatedProblems, checks: Sequence[Finding]
 ) -> list[Finding]:

@@ -40,7 +40,7 @@ def _with_connection(finding: Finding, best: ConnectionSummary) -> Finding:
         text = (
             N_("{pod} reaches {count} of them.")
             if is_seen
-            else N_("OVN lets a client, {pod}, reach {count} of them.")
+            else N_("OVN allows {pod} to connect to {count} of them.")
         )
     elif best.outcome is Outcome.FAILS and reached < best.tried:
         severity = best.severity

@@ -214,9 +214,10 @@ def _description(item: TypedObject) -> Iterator[Finding]:
     if isinstance(item, Subnet):
         yield subnet_summary(item)
     policy = decode_policy(item.kind, item.raw) if item.kind in POLICY_KINDS else None
-    texts = list(filter(None, (describe_subject(policy), *summarize_rules(policy)))) if policy else []
-    yield from (Finding(Severity.OK, "object.rule", text) for text in texts)
-    if not texts:
+    rows = [(tr("Selects"), describe_subject(policy))] if policy else []
+    rows += ((tr("Rule"), text) for text in (summarize_rules(policy) if policy else ()))
+    yield from (Finding(Severity.OK, "object.rule", label, text) for label, text in rows if text)
+    if not any(text for _, text in rows):
         yield Finding(Severity.OK, "object.created", tr("Created"), item.metadata.creation_timestamp)
 
 
@@ -253,7 +254,10 @@ def _service_findings(
             add_unread(findings, error)
     with noting_unread(findings):
         if any(row.summary.reason == NoEndpoints.key for row in result.sources):
-            findings.insert(0, finding_of(why_empty(model, service), model.namespace))
+            empty = finding_of(why_empty(model, service), model.namespace)
+            findings.insert(
+                0, replace(empty, severity=min(empty.severity, Severity.WARNING, key=RANK.__getitem__))
+            )
     add_flags = model.cluster.options.add_cluster_flags_to_advice
     return [replace(finding, next_step=add_flags(finding.next_step)) for finding in findings]
 

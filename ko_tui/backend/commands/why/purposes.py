@@ -9,6 +9,7 @@ from ko_tui.backend.access.kinds.ips import IP, IPPool, Vip
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.model.facts.ports import all_bindings
 from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.flows.logical import datapaths
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.messages.collect import ObjectMessage
@@ -56,7 +57,8 @@ def purpose_finding(model: Model, item: TypedObject, view: ObjectView, *found: s
     sentences = [*found, *read_or([], list, _results(model, item, view))]
     if in_effect:
         text = N_("Fields in effect: {count} of {total}.")
-        text = text if in_effect == len(view.settings) else N_("Fields confirmed: {count} of {total}.")
+        if in_effect < len(view.settings):
+            text = N_("Fields in effect: {count} of {total}; see below for the others.")
         sentences.append(tr(text, count=in_effect, total=len(view.settings)))
     severity = Severity.OK if 0 < in_effect == len(view.settings) else Severity.INFO
     if not sentences:
@@ -65,7 +67,7 @@ def purpose_finding(model: Model, item: TypedObject, view: ObjectView, *found: s
     elif any(_is_repeating(model, message) for message in view.messages):
         severity = Severity.INFO
         sentences.append(tr("An error about it has just repeated; see below."))
-    first = tr("{kind} {name} should {purpose}.", kind=item.kind, name=item.key, purpose=purpose)
+    first = tr("The job of {kind} {name} is to {purpose}.", kind=item.kind, name=item.key, purpose=purpose)
     return Finding(severity, PURPOSE, join(" ", (first, *sentences)), facts={"fields_in_effect": in_effect})
 
 
@@ -97,11 +99,13 @@ def _results(model: Model, item: TypedObject, view: ObjectView) -> Iterator[str]
 
 
 def _ports(model: Model, item: IP | Vip) -> str:
-    ports = all_bindings(model).ports.values()
+    ports = all_bindings(model).ports
+    switches = {each.uuid for each in datapaths(model.cluster).value if each.name == item.subnet}
     names = [
         port.name
-        for port in ports
-        if any(each.partition("/")[0] in item.addresses for each in port.addresses)
+        for port in ports.values()
+        if port.datapath in switches
+        and any(each.partition("/")[0] in item.addresses for each in port.addresses)
     ]
     if not names:
         return tr("No logical port has that address.")

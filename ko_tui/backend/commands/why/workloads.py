@@ -36,6 +36,8 @@ def with_workload(model: Model, item: Workload, result: ReportResult) -> ReportR
     """Return the result for a pod with the state of its workload. A fault of the pod stays first."""
     stated = {check.key for check in result.checks}
     findings = [finding for finding in workload_findings(model, item) if finding.key not in stated]
+    if result.ok is False:
+        findings = [finding for finding in findings if finding.severity is not Severity.OK]
     both = report_result(Report(result.title, [*result.checks, *findings]))
     title = result.title
     if findings and result.ok is not False and both.ok is False:

@@ -78,7 +78,8 @@ def collect_messages(
     cluster = model.cluster
     nodes = list(filter(None, dict.fromkeys(node for item in items for node in _nodes_of(item))))[:MAX_NODES]
     reads = [(tr("events"), partial(_events, model, item)) for item in items]
-    reads += [(tr("network pods"), partial(_failed_network_pods, model, node)) for node in nodes]
+    if not (isinstance(items[0], Pod) and items[0].ip):  # they have set up that pod
+        reads += [(tr("network pods"), partial(_failed_network_pods, model, node)) for node in nodes]
     messages = [message for item in items for message in _conditions(item)]
     sources = []
     try:

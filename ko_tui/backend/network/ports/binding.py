@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from typing import Self
 
 from ko_tui.backend.access.cluster.endpoints import pod_endpoints
 from ko_tui.backend.access.kinds.nodes import Node
+from ko_tui.backend.access.kinds.ovn_nat import OvnDnatRule, OvnEip, OvnFip, OvnSnatRule
 from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.model.facts.nat import Translation, gateway_translations
 from ko_tui.backend.model.facts.nodes import bridge, chassis_table, ports_on_several_nodes, unready_nodes
 from ko_tui.backend.model.facts.pods import is_unplugged
 from ko_tui.backend.model.facts.port_bindings import PortBinding
-from ko_tui.backend.model.facts.ports import binding, kubelet_failures, unbound_port, vm_status
+from ko_tui.backend.model.facts.ports import all_bindings, binding, kubelet_failures, unbound_port, vm_status
 from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.flows.logical import datapaths
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import Capability, Problem
+from ko_tui.backend.model.problem import Capability, Cost, ObjectKey, Problem
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.model.vms.guest import other_launchers
 from ko_tui.backend.network.nodes.daemons import NEEDS_FLOWS
@@ -30,6 +34,9 @@ from ko_tui.backend.network.ports.records import foreign_address
 from ko_tui.backend.network.ports.subject import Nic, Port, PortProblem
 from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import N_, tr
+
+_GATEWAY_TYPES = ("chassisredirect", "l3gateway")
+_GATEWAY_USERS = (OvnEip, OvnFip, OvnSnatRule, OvnDnatRule)
 
 
 class Unbound(PortProblem, frozen=True):
@@ -162,6 +169,36 @@ class GatewayUnbound(Unbound, frozen=True):
     router_port: str
     rules: Sequence[Translation] = ()
 
+    def objects(self, model: Model) -> Iterable[ObjectKey]:
+        return self.subject.object, *read_or([], _gateway_users, model, self.subject.port)
+
+
+def _gateway_users(model: Model, name: str) -> list[ObjectKey]:
+    """Return the Vpc of a gateway port, and the objects whose addresses its node translates. Raises KoError."""
+    port = binding(model, name)
+    routers = (each for each in datapaths(model.cluster).value if port and each.uuid == port.datapath)
+    external = {rule.external for rule in gateway_translations(model, name.removeprefix("cr-"))}
+    items = (item for kind in _GATEWAY_USERS if external for item in read_or((), model.objects, kind))
+    return [
+        *((Vpc.kind, router.name) for router in routers),
+        *((item.kind, item.key) for item in items if external.intersection(item.addresses)),
+    ]
+
+
+class GatewayPort(Port, frozen=True):
+    """An unbound gateway port, for a question about an object that needs it."""
+
+    object_kinds = (Vpc.kind, *(kind.kind for kind in _GATEWAY_USERS))
+
+    @classmethod
+    def all(cls, model: Model) -> Iterable[Self]:
+        return ()  # Port has them
+
+    @classmethod
+    def of_objects(cls, model: Model, keys: Collection[ObjectKey], cost: Cost) -> Iterable[Self]:
+        names = (port.name for port in all_bindings(model).unbound() if port.type in _GATEWAY_TYPES)
+        return [cls.named(name) for name in names if not set(keys).isdisjoint(_gateway_users(model, name))]
+
 
 class Misplaced(PortProblem, frozen=True):
     """Its own node may take the port back at any time."""
@@ -219,7 +256,7 @@ def check_bound(model: Model, subject: Port) -> Iterator[Problem]:
         return
     if isinstance(subject, Nic):
         yield _why_unbound(model, subject, port)
-    elif port.type in ("chassisredirect", "l3gateway"):
+    elif port.type in _GATEWAY_TYPES:
         router_port = port.name.removeprefix("cr-")
         yield GatewayUnbound(subject, router_port, read_or((), gateway_translations, model, router_port))
 
