@@ -195,8 +195,11 @@ def test_failed_attempts_in_the_other_ip_family_are_noted(lab: PingedLab) -> Non
 
 
 def test_attempts_that_end_early_and_pass_no_conntrack(lab: PingedLab) -> None:
-    with wire_drops(lab), running(lab, "vpc2/tenant-a", "retry", "10.16.0.11", 7070, 0.3, 0.9) as client:
-        client.wait_for(2, "failed")
+    """The socket of an earlier success is still there."""
+    with running(lab, "vpc2/tenant-a", "retry", "10.16.0.11", 7070, 0.3, 0.9) as client, ExitStack() as undo:
+        undo.enter_context(running(lab, "vpc2/tenant-a", "poll", "10.16.0.11", 7070))
+        undo.enter_context(wire_drops(lab))
+        client.wait_for(8, "failed")
         assert run_json(lab, "trace", "vpc2/tenant-a", "vpc2/tenant-b", "tcp", "7070").status == 1
 
 

@@ -103,7 +103,7 @@ def _label(random: Random, pod: Pod) -> Bystander:
         edited(kind, name, "", lambda item: item["metadata"].update(managedFields=[write])).apply(lab, stack)
 
     kind, name = random.choice(
-        (("Subnet", "external"), ("Vpc", "vpc2"), ("Vlan", "vlan100"), ("Vpc", DEFAULT_VPC))
+        (("Subnet", "ovn-external"), ("Vpc", "vpc2"), ("Vlan", "vlan100"), ("Vpc", DEFAULT_VPC))
     )
     return Bystander(Change(f"label {kind} {name}", apply, ()), (), False)
 

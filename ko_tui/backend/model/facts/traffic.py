@@ -140,7 +140,7 @@ def _given_up(
     earlier: Iterable[SeenConnection], seen: Mapping[_Key, SeenConnection]
 ) -> Iterator[SeenConnection]:
     """Return the attempts that ended before their SYN was repeated, if all to their target were only seen waiting."""
-    settled = {each.target for each in seen.values() if each.state is not State.CONNECTING}
+    settled = _settled_targets(seen.values())
     gone = [each for each in earlier if each.key not in seen and each.target not in settled]
     attempts = Counter(each.target for each in (*gone, *seen.values()))
     return (each._replace(state=State.UNANSWERED, age=1) for each in gone if attempts[each.target] > 1)
@@ -158,8 +158,17 @@ def _opened(sockets: Iterable[Socket], listening: Container[tuple[str, int]]) ->
 
 def _is_unsettled(seen: Collection[SeenConnection], target: str) -> bool:
     """Return whether all attempts to a target, or to any, have only just begun."""
-    settled = {each.target for each in seen if each.state is not State.CONNECTING}
-    return any(each.target not in settled and target in ("", each.target) for each in seen)
+    waiting = {each.target for each in seen if each.state is State.CONNECTING} - _settled_targets(seen)
+    return target in waiting if target else bool(waiting)
+
+
+def _settled_targets(seen: Iterable[SeenConnection]) -> set[str]:
+    """Return the targets with a failed attempt, or with a connection that has just been active."""
+    return {
+        each.target
+        for each in seen
+        if each.state is State.UNANSWERED or (each.state is not State.CONNECTING and each.age < WAIT_SECONDS)
+    }
 
 
 def incoming_traffic(model: Model, nic: Endpoint) -> Traffic:
