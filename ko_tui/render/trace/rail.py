@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING
 from rich.cells import cell_len
 
 from ko_tui.backend.model.outcome import Outcome
-from ko_tui.ovn.effects import PASSING, STOPPING, Effect
+from ko_tui.ovn.effects import PASSING, STOPPING, Effect, Part
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import earlier_stages, values_first
 from ko_tui.ovn.explain.labels import port_label
-from ko_tui.ovn.explain.model import PathStep, Weight
+from ko_tui.ovn.explain.model import PathStep, Symptom, Weight
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace.symbolic_packet import RunningPacket
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
@@ -203,7 +203,12 @@ def _receiver(rail: Rail, index: int) -> tuple[Line, Piece]:
     if rail.effect in PASSING:
         return _reached_receiver(rail, stage, address)
     name = rail.ending.target or tr("receiver")
-    if rail.effect in STOPPING:
+    # Failed attempts alone do not show whether the request or its reply is lost.
+    is_only_seen = any(
+        step.part is Part.TRAFFIC and step.effect in STOPPING and not isinstance(step, Symptom)
+        for step in rail.trace.steps_after
+    )
+    if rail.effect in STOPPING and not is_only_seen:
         return _endpoint((glyphs().dashed, "dim"), name, address, "dim"), (tr("not reached"), "dim")
     return _endpoint((glyphs().unknown, "warn"), name, address, ""), (tr("not checked"), "warn")
 

@@ -330,7 +330,7 @@ class TraceScreen(VerdictScreen):
                     )
                 )
             else:
-                self.notices.show(tr("Traced again: same path."), "good")
+                self.notices.show(tr("Traced again: same path."))
 
         self.run_task("trace", trace, show, label=tr("tracing"))
 

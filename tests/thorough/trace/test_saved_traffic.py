@@ -16,6 +16,9 @@ from ko_tui.backend.model.facts.traffic import State, outgoing_traffic
 from ko_tui.backend.model.names.lookup import find_source
 from ko_tui.ovn import DEMO
 from ko_tui.ovn.linux.sockets import parse_sockets
+from ko_tui.render.lines import plain
+from ko_tui.render.page import Page
+from ko_tui.render.trace.command import render_trace
 from tests.support.changed_rows import ChangedCluster
 from tests.support.folders import FIXTURES
 
@@ -81,6 +84,15 @@ def test_failed_attempts_overrule_a_path_without_a_fault(demo: ChangedCluster) -
         if each.key == "connection.destination"
     ]
     assert [(each.facts["destination"], each.facts["port"]) for each in steps] == [("10.16.0.13", 8080)]
+
+
+def test_failed_attempts_do_not_show_that_the_server_was_not_reached(demo: ChangedCluster) -> None:
+    lost = "".join(line for line in KERNEL.splitlines(keepends=True) if "SYN_SENT" in line)
+    demo.edit_output(NODE, ZONE, lambda _: lost.replace("7072", "8080").replace("7073", "8080"))
+    query = TraceQuery(("server", "web-1", "tcp", "8080"), verbose=True)
+    blocks = render_trace(query.run(demo.session), query, Page(120))
+    lines = [plain(block) for block in blocks if isinstance(block, list)]
+    assert [line for line in lines if "default/web-1  10.16.0.13:8080" in line and "not checked" in line]
 
 
 def test_redaction_keeps_the_states_and_the_ages(tmp_path: Path) -> None:
