@@ -76,6 +76,7 @@ def test_failure(text: str, effect: Effect, count: int) -> None:
         "open:10 lost:20 lost:23",  # a client that has connected again, and stays connected
         "lost:9:gone lost:10:gone",  # a rollout
         "ok:0 lost:20 ok:21 lost:22",
+        "ok:0 lost:3 lost:3 ok:4 lost:4 lost:5",  # a short outage that has ended
         "ok:0 abandoned:9!",  # the client has replaced a connection that hung
         "queued:4 queued:3 ok:1",  # a busy server
     ],

@@ -100,10 +100,13 @@ def unaccepted(seen: Sequence[SeenConnection]) -> list[SeenConnection]:
 
 def has_stopped(successes: Sequence[SeenConnection]) -> bool:
     """Return whether the next of some regular successes is overdue. Not every failed attempt leaves a sign."""
-    if len(successes) < MIN_REGULAR:
-        return False
-    interval = (successes[-1].age - successes[0].age) / (len(successes) - 1)
-    return successes[0].age > ONGOING_SECONDS + 2 * interval
+    return len(successes) >= MIN_REGULAR and _is_overdue(successes, ONGOING_SECONDS)
+
+
+def _is_overdue(events: Sequence[SeenConnection], seconds: int) -> bool:
+    """Return whether the newest of some events is older than twice their mean interval, by more than ``seconds``."""
+    interval = (events[-1].age - events[0].age) / (len(events) - 1)
+    return events[0].age > seconds + 2 * interval
 
 
 def recent_successes(seen: Sequence[SeenConnection]) -> list[SeenConnection]:
@@ -123,10 +126,11 @@ def _newest(connections: Sequence[SeenConnection]) -> float:
 
 
 def _failed_attempts(failed: Sequence[SeenConnection], seen: Sequence[SeenConnection]) -> Failure | None:
-    """Return the attempts that fail between successes, or else those since the last success."""
+    """Return the attempts that keep failing between successes, or else those since the last success."""
     answered = in_state(seen, State.COMPLETED, State.RESET)
     recent = [each for each in failed if each.age <= RECENT_SECONDS]
-    if len(recent) > 1 and any(_is_among(success, recent) for success in answered):
+    is_partial = len(recent) > 1 and any(_is_among(success, recent) for success in answered)
+    if is_partial and not (_newest(answered) < recent[0].age and _is_overdue(recent, 1)):
         return Failure(Effect.STOPS_SOME, recent)
     latest = [each for each in failed if each.age < _newest(answered)]
     age = _newest(latest)
