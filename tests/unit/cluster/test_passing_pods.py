@@ -2,6 +2,8 @@
 
 import gc
 import sys
+from concurrent.futures import ProcessPoolExecutor
+from multiprocessing import get_context
 
 from ko_tui.util import sharing
 from tests.support.passing_pods import PassingPods
@@ -20,11 +22,17 @@ def live_objects() -> int:
     return sys.getallocatedblocks()
 
 
-def test_a_pod_that_has_passed_leaves_no_objects() -> None:
+def objects_left_per_pod() -> float:
     pods = PassingPods()
     for _ in range(3):
         pods.replace(30)
     before, passed = live_objects(), pods.passed
     for _ in range(6):
         pods.replace(30)
-    assert (live_objects() - before) / (pods.passed - passed) < 3
+    return (live_objects() - before) / (pods.passed - passed)
+
+
+def test_a_pod_that_has_passed_leaves_no_objects() -> None:
+    """The count is of the whole process, so a new one keeps out the threads of earlier tests."""
+    with ProcessPoolExecutor(1, get_context("spawn")) as process:
+        assert process.submit(objects_left_per_pod).result() < 3
