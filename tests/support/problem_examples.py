@@ -30,6 +30,7 @@ class Example(NamedTuple):
     pod: str = ""
     about: str = ""  # if that is not the subject
     variant: str = ""  # for the name of a second example with that problem and subject
+    is_allowed: bool = False  # the trace names the problem, but a reading shows that packets still pass
 
     def __str__(self) -> str:
         return f"{self.problem.__name__}-{self.subject}-{self.variant}".removesuffix("-")

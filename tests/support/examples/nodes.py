@@ -9,7 +9,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from ko_tui.backend.access.source import ExecResult, NotInSnapshotError
+from ko_tui.backend.access.source import ExecResult, ExecTimeoutError, NotInSnapshotError
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.network.messages import errors
 from ko_tui.backend.network.nodes import (
@@ -36,6 +36,7 @@ _HANGS = ExecResult(b"", b"terminating with signal 14 (Alarm clock)", 142, 0.0)
 _NO_DATABASE = ExecResult(
     b"", b"ovs-vsctl: unix:db.sock: database connection failed (Connection refused)", 1, 0.0
 )
+_OF_SWITCH = "connection-status|br-int|^ip "  # the commands that read the switch and the links of a node
 _NO_GATEWAY = "ping check to gateway ip 100.64.0.1 failed"
 _FULL_SWITCH = (
     "conntrack_full           336.2/sec   294.133/sec        7.2017/sec   total: 27611\n"
@@ -114,7 +115,15 @@ def _leave_out(cluster: ChangedCluster) -> None:
     def fail(_: str) -> str:
         raise NotInSnapshotError("Not saved.")
 
-    cluster.edit_output(NODE, "connection-status|br-int|^ip ", fail)
+    cluster.edit_output(NODE, _OF_SWITCH, fail)
+
+
+def _switch_off(cluster: ChangedCluster) -> None:
+    def fail(_: str) -> str:
+        raise ExecTimeoutError("No response.", begun=False)
+
+    _condition("Ready", "Unknown")(cluster)
+    cluster.edit_output(NODE, _OF_SWITCH, fail)
 
 
 def _fall_behind(cluster: ChangedCluster, applied_ms: int) -> None:
@@ -248,8 +257,9 @@ EXAMPLES = [
         NODE,
         lambda cluster: repeat_error(cluster, cluster.session.cni(NODE).name, "no route for subnet dhcp-net"),
     ),
-    Example(conditions.NotReady, NODE, _condition("Ready", "False"), *_TO_POD),
-    Example(conditions.NodeLost, NODE, _condition("Ready", "Unknown"), *_TO_POD),
+    Example(conditions.NodeLost, NODE, _switch_off, *_TO_POD, variant="down"),
+    Example(conditions.NotReady, NODE, _condition("Ready", "False"), *_TO_POD, is_allowed=True),
+    Example(conditions.NodeLost, NODE, _condition("Ready", "Unknown"), *_TO_POD, is_allowed=True),
     Example(conditions.UnderPressure, NODE, _condition("MemoryPressure", "True")),
     Example(conditions.NetworkUnavailable, NODE, _condition("NetworkUnavailable", "True")),
     Example(

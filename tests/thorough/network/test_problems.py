@@ -81,10 +81,9 @@ def test_commands_agree(cluster: ChangedCluster, example: Example) -> None:
         source, *words = example.connection.split()
         trace = TraceQuery((source, *words)).run(session)
         assert key in keys(trace.findings)
-        assert not trace.ok
         result = reach_from(session, source, *words)
-        assert result.reason == key
-        assert not result.works
+        assert bool(trace.ok) == bool(result.works) == example.is_allowed
+        assert result.reason == key or example.is_allowed
 
 
 @pytest.mark.sample(cases=1)
@@ -210,7 +209,7 @@ def test_failed_read_makes_no_command_pass(cluster: ChangedCluster, example: Exa
     example.change(cluster)
     if example.pod:
         assert not hiding_reads(cluster.session, Why(example.pod))
-    if example.connection:
+    if example.connection and not example.is_allowed:
         assert not hiding_reads(cluster.session, TraceQuery(tuple(example.connection.split())))
 
 
