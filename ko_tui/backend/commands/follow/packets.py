@@ -164,7 +164,8 @@ def _capture_probe(
     result = paths[0].result
     if unresolved_next_hop(result):  # the first packets only make the gateway resolve it
         CaptureRound(nodes, paths, options, probe_packets=_WARM_UP_PACKETS).run()
-        result = trace_one_path(nodes.evidence.cluster, result.plan, cancel=nodes.evidence.cancel)
+        plan = replace(result.plan, next_hop_replies=False)
+        result = trace_one_path(nodes.evidence.cluster, plan, cancel=nodes.evidence.cancel)
         for path in paths:
             path.result = result
             path.loss = None

@@ -130,7 +130,8 @@ def find_openflow_difference(cluster: Cluster, path: PathCapture, cancel: Cancel
 
 def unresolved_next_hop(result: Connection) -> str:
     """Return the next hop whose MAC address a gateway has yet to resolve; "" if there is none."""
-    return result.path.legs[-1].traced.unresolved_hop if result.explained.waits else ""
+    leg = result.path.legs[-1]
+    return leg.traced.unresolved_hop if result.explained.waits else leg.observed.assumed_hop
 
 
 def _check_destination_mac(cluster: Cluster, plan: TracePlan) -> Finding | None:

@@ -36,6 +36,7 @@ class Observations(Struct, frozen=True):
     unread: tuple[UnreadError, ...] = ()
     affinity: Finding | None = None  # on the endpoint that the sender's node has learned
     is_affinity_repeat: bool = False  # the first packet only selected an endpoint; this is its retransmission
+    assumed_hop: str = ""  # a next hop that the router has not resolved, and that is assumed to reply
 
 
 NO_OBSERVATIONS = Observations()

@@ -50,7 +50,8 @@ def past_physical_next_hop(leg: Leg, simulate: Callable[[TracePlan], Leg]) -> Le
         hop=hop,
         protocol=_protocol(hop),
     )
-    resumed = replace(resumed, commands=leg.commands, engine=leg.engine)
+    observed = replace(resumed.observed, assumed_hop=hop)
+    resumed = replace(resumed, commands=leg.commands, engine=leg.engine, observed=observed)
     return resumed.noting(first=[info_note(UNRESOLVED, text)])
 
 
