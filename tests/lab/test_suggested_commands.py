@@ -32,6 +32,7 @@ pytestmark = pytest.mark.lab
 NODE_TOOLS = ("appctl", "ofctl", "vsctl")
 # For the placeholders of a text that need more than any word.
 VALUES = {
+    "{condition}": "ip=10.16.0.1",
     "{port}": "80",
     "PORT": "80",
     "{protocol}": "tcp",

@@ -26,7 +26,7 @@ from tests.support.generated_faults.large_services import PingedLab
 from tests.support.generated_faults.scenarios import State, generate
 from tests.support.generated_faults.states import applied, require_health, run_json, set_up
 from tests.support.lab.applications import running
-from tests.support.lab.places import LabFailed
+from tests.support.lab.places import LabFailed, until
 from tests.support.lab.running import RunningLab
 
 MAX_MISSED = 0.05  # of the failing states
@@ -126,6 +126,16 @@ def _own_server(lab: RunningLab, connection: Connection, stack: ExitStack, *opti
     return replace(connection, port=OWN_PORT)
 
 
+def _slow_reader(lab: RunningLab, connection: Connection, stack: ExitStack) -> Connection:
+    """Send to a server that does not read, until its window is closed."""
+    place = connection.client.place
+    own = _own_server(lab, connection, stack, 1, 0)
+    stack.enter_context(running(lab, place, "stream", own.address, own.port, 2e5))
+    command = f"ss -tno state established dport = {own.port}"
+    until(lambda: "persist" in lab.shell(place, command).stdout, "a closed window", step=0.2)
+    return own
+
+
 def _to_service(connection: Connection) -> Connection:
     address = WEB.ips[":" in connection.address]
     return replace(
@@ -163,9 +173,7 @@ HEALTHY: dict[str, Healthy] = {
     "to a Service": lambda lab, each, stack: _client(lab, _to_service(each), stack, "retry", 0.1, 2),
     "one connection": lambda lab, each, stack: _client(lab, _own_server(lab, each, stack), stack, "stream"),
     "long poll": lambda lab, each, stack: _client(lab, _own_server(lab, each, stack), stack, "poll"),
-    "slow reader": lambda lab, each, stack: _client(
-        lab, _own_server(lab, each, stack, 1, 0), stack, "stream", 2e5
-    ),
+    "slow reader": _slow_reader,
     "resets": lambda lab, each, stack: _client(lab, each, stack, "reset"),
     "one-way UDP": lambda lab, each, stack: _client(lab, replace(each, protocol="udp"), stack, "datagrams"),
     "stateless replies": partial(_stateless, "tcp.src"),
