@@ -12,6 +12,7 @@ import pytest
 
 from tests.lab.command_line import CommandLine
 from tests.support.generated_faults.states import run_json
+from tests.support.lab.applications import running
 from tests.support.lab.cluster import Lab
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import WORKER, WORKER2
@@ -28,15 +29,16 @@ lr-add owner -- lrp-add owner owner-external 02:00:00:00:00:88 203.0.113.88/24 -
 
 
 @contextmanager
-def full_table(lab: Lab) -> Iterator[None]:
-    run = lab.node_place(WORKER).run
+def full_table(lab: RunningLab) -> Iterator[None]:
+    """Fill the table with an open connection of another pod. The entry of a closed one expires after 30 s."""
+    run = lab.cluster.node_place(WORKER).run
     limit = run("ovs-appctl", "dpctl/ct-get-maxconns").stdout.strip()
-    assert lab.confirms("default/server", "10.96.0.100", 80, works=True)
-    run("ovs-appctl", "dpctl/ct-set-maxconns", "1")
-    try:
-        yield
-    finally:
-        run("ovs-appctl", "dpctl/ct-set-maxconns", limit)
+    with running(lab, "default/client", "hold", "10.96.0.100", 80, 1):
+        run("ovs-appctl", "dpctl/ct-set-maxconns", "1")
+        try:
+            yield
+        finally:
+            run("ovs-appctl", "dpctl/ct-set-maxconns", limit)
 
 
 @contextmanager
@@ -56,7 +58,7 @@ def test_a_full_table_reaches_a_trace_and_is_saved(
     running_lab: RunningLab, line: CommandLine, tmp_path: Path
 ) -> None:
     saved = str(tmp_path / "full.kosnap")
-    with full_table(running_lab.cluster):
+    with full_table(running_lab):
         assert running_lab.cluster.confirms("default/server", "10.96.0.100", 80, works=False)
         trace = run_json(running_lab, "trace", *TO_SERVICE).document
         assert running_lab.cluster.confirms("default/server", "10.16.0.13", 8080, works=True)
