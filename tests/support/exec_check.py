@@ -35,7 +35,9 @@ def _expressions(profile: str) -> list[tuple[int, Any]]:
     """Return the expression of each known command, after the longest text that the policy compares with it."""
     text = (DEPLOY / f"rbac-{profile}.yaml").read_text().replace("''", "'")  # as YAML quotes it
     tests = re.findall(r"<= (\d+) && variables\.line\.matches\(r'([^']+\$)'\)", text)
-    return [(int(length), re2.compile(expression)) for length, expression in tests]
+    options = re2.Options()
+    options.max_mem = 64 << 20  # with the default, RE2 logs an error and uses a slower engine
+    return [(int(length), re2.compile(expression, options)) for length, expression in tests]
 
 
 def is_admitted(argv: Sequence[str]) -> bool:

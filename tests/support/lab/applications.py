@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import sys
+from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from tests.support.lab import application
-from tests.support.lab.places import until
+from tests.support.lab.places import LabFailed, until
 
 if TYPE_CHECKING:
     from tests.support.lab.kernel.host import KernelLab
@@ -36,7 +37,10 @@ class Application:
         def are_there() -> bool:
             return sum(not kinds or event in kinds for event in self.events()[start:]) >= count
 
-        until(are_there, f"{count} events of {self.place}", step=0.2)
+        try:
+            until(are_there, f"{count} events of {self.place}", step=0.2)
+        except LabFailed as error:
+            raise LabFailed(f"{error}; it reported {Counter(self.events()[start:])}") from None
         return self.events()[start:]
 
 
