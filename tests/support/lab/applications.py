@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import inspect
+import os
+import shlex
 import sys
 from collections import Counter
 from collections.abc import Iterator
@@ -47,9 +50,9 @@ class Application:
 @contextmanager
 def running(lab: RunningLab | KernelLab, place: str, *words: object) -> Iterator[Application]:
     """Run an application with its arguments during the block, which begins after the first event."""
-    command = (
-        f"timeout {_MAX_SECONDS} {sys.executable} -IS {application.__file__} {' '.join(map(str, words))}"
-    )
+    # A node has its own /tmp, where the checkout and its virtual environment may be.
+    python = shlex.join((os.path.realpath(sys.executable), "-ISc", inspect.getsource(application)))
+    command = f"timeout {_MAX_SECONDS} {python} {' '.join(map(str, words))}"
     start = f'log=$(mktemp); setsid {command} >"$log" 2>/dev/null </dev/null & echo $! "$log"'
     pid, log = lab.shell(place, start).stdout.split()
     started = Application(lab, place, log)
