@@ -99,7 +99,7 @@ async def test_the_logs_of_the_right_node_are_followed(
 async def test_the_view_of_an_object_leads_to_its_yaml_its_pods_and_other_objects(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         driven.app.screen.run_line("why prod/np1")
-        await driven.sees("should filter the traffic", "Events and logs")
+        await driven.sees("is to filter the traffic", "Events and logs")
         await driven.press("z")
         await driven.sees("Settings and actual state", "podSelector")
         await driven.press("o")
