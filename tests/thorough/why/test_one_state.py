@@ -63,9 +63,12 @@ def test_only_faults_count_against_a_service() -> None:
     assert Why("svc/default/web").run(ChangedCluster(DEMO).session).ok is False
 
 
-def test_a_service_without_pods_is_a_note() -> None:
-    first = Why("svc/empty").run(ChangedCluster(DEMO).session).findings[0]
-    assert (first.key, first.severity) == ("service.empty", Severity.INFO)
+def test_a_service_without_pods_is_a_warning_only_if_it_is_asked_for() -> None:
+    session = ChangedCluster(DEMO).session
+    first = Why("svc/empty").run(session).findings[0]
+    assert (first.key, first.severity) == ("service.empty", Severity.WARNING)
+    in_status = [each for each in read_overview(session).health.checked.problems if each.key == first.key]
+    assert {each.severity for each in in_status} == {Severity.INFO}
 
 
 @pytest.mark.parametrize(
