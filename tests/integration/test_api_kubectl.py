@@ -73,7 +73,9 @@ def test_exec_exit_codes(kubectl: Kubectl, code: int) -> None:
     done = kubectl("exec", "client", "--", "sh", "-c", f"echo out; echo err >&2; exit {code}")
     assert done.returncode == code
     assert done.stdout == "out\n"
-    assert done.stderr.startswith("err\n")
+    # kubectl logs the server's first, empty frame if it arrives before kubectl has set up its streams.
+    lines = [line for line in done.stderr.splitlines() if "Unknown stream id" not in line]
+    assert lines == ["err", *([f"command terminated with exit code {code}"] if code else [])]
 
 
 @pytest.mark.parametrize(

@@ -21,20 +21,22 @@ async def test_vim_keys_scroll_the_details(running: Running) -> None:
         await driven.press("enter", "tab")
         pane = driven.app.screen.query_one(SidePane)
         await driven.sees("scroll", "back to the list")
+        await driven.sees("selects it")  # the sections are read after a pause, and add names
+        await driven.settled()
         await driven.until(lambda: pane.max_scroll_y > 2, "more than fits")
-        await driven.settled()  # what still came would move the end
-        # In each direction, two steps select another name.
-        for key, where in (("j", 0), ("j", 0), ("j", 1), ("j", 2), ("k", 2), ("k", 2), ("k", 1), ("g", 0)):
-            await driven.press(key)
-            await driven.until(lambda at=where: round(pane.scroll_y) == at, f"{key} to {where}")
+        for keys, state in (  # a step selects the next visible name, and scrolls if there is none
+            ("jjjj", ("default/web", 0)),
+            ("jj", ("default/web", 2)),
+            ("kkkk", ("ovn-default", 2)),
+            ("k", ("ovn-default", 1)),
+            ("g", ("ovn-default", 0)),
+        ):
+            await driven.press(*keys)
+            await driven.until(lambda at=state: (pane.selected, pane.scroll_y) == at, f"{keys} to {state}")
         await driven.press("space")
         await driven.until(lambda: pane.scroll_y >= min(pane.max_scroll_y, pane.size.height - 1))
-        for _ in range(200):  # details that still come move the end
-            await driven.press("G")
-            await driven.handled()
-            if pane.scroll_y == pane.max_scroll_y:
-                break
-        assert pane.scroll_y == pane.max_scroll_y > 2
+        await driven.press("G")
+        await driven.until(lambda: pane.scroll_y == pane.max_scroll_y, "the end")
         await driven.press("question_mark")
         await driven.sees("Anywhere")
         assert "Switch between list and details" in (row.summary for row in driven.app.screen.rows)
