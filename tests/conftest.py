@@ -196,7 +196,7 @@ def no_earlier_connections(request: pytest.FixtureRequest) -> None:
 
     for value in request.node.funcargs.values():  # fixtures of a wider scope are set up before this one
         if isinstance(cluster := getattr(value, "cluster", value), Lab):
-            cluster.flush_conntrack()
+            cluster.flush_connections()
 
 
 @pytest.fixture(autouse=True)

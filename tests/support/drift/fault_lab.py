@@ -93,7 +93,7 @@ def connects(lab: ControllerLab, connection: str) -> bool:
     source, destination, protocol, *port = connection.split()
     address = _address(lab, destination)
     _in_pod(lab, source, "ip", "neigh", "flush", "all")
-    lab.cluster.flush_conntrack()
+    lab.cluster.flush_connections()
     if protocol == "icmp":
         return not _in_pod(lab, source, "ping", "-c1", "-w2", "-i0.3", address)
     return any(lab.cluster.ask(source, address, int(port[0]), protocol.upper(), 0.7) for _ in range(3))

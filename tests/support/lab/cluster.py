@@ -90,6 +90,7 @@ class Lab:
         self.places: dict[str, Place] = {}  # "central-0", "node-kube-ovn-worker"
         self._servers: Servers | None = None
         self.started_in = 0.0
+        self.unanswered_clients: set[str] = set()  # pods that may still retransmit a request of ``ask``
 
     # -- life -------------------------------------------------------------------------------------------------
 
@@ -158,8 +159,11 @@ class Lab:
         """Wait until every node has the flows of the northbound database as it is now."""
         self.nbctl("--wait=hv", "sync", seconds=seconds)
 
-    def flush_conntrack(self) -> None:
-        """Remove the tracked connections of every node that responds."""
+    def flush_connections(self) -> None:
+        """End the unanswered requests of ``ask``, and remove the tracked connections of every node that responds."""
+        while self.unanswered_clients:
+            namespace = self.netns(self.unanswered_clients.pop())
+            run("ss", "-N", namespace, "-Kt", "state", "fin-wait-1", "state", "last-ack", check=False)
         for each in NODES:
             self.node_place(each.name).run("ovs-appctl", "-T", "2", "dpctl/flush-conntrack", check=False)
 

@@ -64,6 +64,7 @@ def ask(lab: Lab, source: str, address: str, port: int, protocol: str = "TCP", s
             own.sendall(b"GET / HTTP/1.0\r\n\r\n")
             return own.recv(4096).decode(errors="replace")
         except OSError:
+            lab.unanswered_clients.add(source)
             return ""
 
 
