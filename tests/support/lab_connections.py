@@ -29,8 +29,12 @@ def changed(lab: RunningLab, change: str, undo: str) -> Iterator[None]:
 
 
 def connects(lab: RunningLab, target: str, attempts: int = 1) -> bool:
+    """Return whether the client gets a reply. If not, remove its attempts, which a trace would take as evidence."""
     address, protocol, port = target.split()
-    return any(ask(lab.cluster, CLIENT, address, int(port), protocol.upper(), 0.5) for _ in range(attempts))
+    if any(ask(lab.cluster, CLIENT, address, int(port), protocol.upper(), 0.5) for _ in range(attempts)):
+        return True
+    lab.cluster.flush_connections()
+    return False
 
 
 def read_outcome(document: Mapping[str, Any]) -> str:
