@@ -27,6 +27,7 @@ from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.render.follow import follow_lines
 from ko_tui.render.lines import plain
+from ko_tui.screens.frame.app.timing import Timing
 from tests.integration.screens.conftest import Driven
 from tests.lab.command_line import CommandLine
 from tests.lab.sessions import opened_session
@@ -351,7 +352,7 @@ async def test_on_the_trace_screen(
     monkeypatch.setenv("KO_TUI_STATE", str(tmp_path))
     options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin", mode="allow-write")
     messages: list[Message] = []
-    app = KoTuiApp(lambda: open_session(options))
+    app = KoTuiApp(lambda: open_session(options), timing=Timing(status_refresh=3600.0))
     async with app.run_test(size=(80, 24), message_hook=messages.append) as pilot:
         driven = Driven(app, pilot, messages)
         await driven.settled()

@@ -92,13 +92,18 @@ def test_loss_between_the_nodes_is_not_delivered(
     isolate = "for port in $(bridge link | awk -F'[ :@]+' '{print $2}'); do bridge link set dev $port isolated %s; done"
     with fault(changed_lab, isolate % "on", isolate % "off", "wire"):
         assert pingers.run_round()
-    trace = line(changed_lab, "trace", *PING, "--json")
-    assert trace.status == 3
-    assert "pinger.isolated" in [finding["key"] for finding in json.loads(trace.out)["findings"]]
-    changed_lab.wait_for_raft()  # stale databases would be another possible cause
-    until(
-        lambda: '"between_nodes"' in line(changed_lab, "trace", *PING, "--json").out, "the note on the tunnel"
-    )
+
+    def findings() -> set[str]:
+        trace = line(changed_lab, "trace", *PING, "--json")
+        assert trace.status == 3
+        return {finding["key"] for finding in json.loads(trace.out)["findings"]}
+
+    assert findings() & {
+        "pinger.isolated",
+        "chassis.disconnected",
+    }  # the fault has also cut off the databases
+    changed_lab.wait_for_raft()
+    until(lambda: findings() >= {"pinger.isolated", "between_nodes"}, "the note on the tunnel")
     until(lambda: not pingers.run_round(), "all pings to pass")
     assert line(changed_lab, "trace", *PING).status == 0
 

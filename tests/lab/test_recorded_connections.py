@@ -14,6 +14,7 @@ from ko_tui.app import KoTuiApp
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.trace.query import TraceQuery
+from ko_tui.screens.frame.app.timing import Timing
 from tests.integration.screens.conftest import Driven
 from tests.lab.command_line import CommandLine
 from tests.support.lab.running import RunningLab
@@ -70,7 +71,7 @@ async def test_the_trace_screen_saves_its_probe_and_counts(
     monkeypatch.setenv("KO_TUI_STATE", str(tmp_path))
     options = SessionOptions(kubeconfig=str(changed_lab.kubeconfig), context="admin", is_long_lived=True)
     messages: list[Message] = []
-    app = KoTuiApp(lambda: open_session(options))
+    app = KoTuiApp(lambda: open_session(options), timing=Timing(status_refresh=3600.0))
     async with app.run_test(size=(80, 24), message_hook=messages.append) as pilot:
         driven = Driven(app, pilot, messages)
         await driven.settled()
