@@ -98,10 +98,8 @@ def test_loss_between_the_nodes_is_not_delivered(
         assert trace.status == 3
         return {finding["key"] for finding in json.loads(trace.out)["findings"]}
 
-    assert findings() & {
-        "pinger.isolated",
-        "chassis.disconnected",
-    }  # the fault has also cut off the databases
+    # The fault has also cut off the databases, so ovn-controller may not have reconnected yet.
+    assert findings() & {"pinger.isolated", "chassis.disconnected"}
     changed_lab.wait_for_raft()
     until(lambda: findings() >= {"pinger.isolated", "between_nodes"}, "the note on the tunnel")
     until(lambda: not pingers.run_round(), "all pings to pass")
