@@ -24,7 +24,7 @@ PURPOSE = "object.purpose"
 PURPOSES = {
     "Node": N_("connect its pods to OVN"),
     "Vpc": N_("route between its subnets"),
-    "Subnet": N_("give its pods addresses and a network"),
+    "Subnet": N_("provide addresses and a network"),
     "Vlan": N_("connect its subnets to a physical network"),
     "ProviderNetwork": N_("connect the nodes to a physical network"),
     "NetworkAttachmentDefinition": N_("give pods a further interface"),
@@ -56,10 +56,8 @@ def purpose_finding(model: Model, item: TypedObject, view: ObjectView, *found: s
     in_effect = sum(setting.effect is FieldEffect.IN_EFFECT for setting in view.settings)
     sentences = [*found, *read_or([], list, _results(model, item, view))]
     if in_effect:
-        text = N_("Fields in effect: {count} of {total}.")
-        if in_effect < len(view.settings):
-            text = N_("Fields in effect: {count} of {total}; see below for the others.")
-        sentences.append(tr(text, count=in_effect, total=len(view.settings)))
+        total = len(view.settings)
+        sentences.append(tr("Fields confirmed in effect: {count} of {total}.", count=in_effect, total=total))
     severity = Severity.OK if 0 < in_effect == len(view.settings) else Severity.INFO
     if not sentences:
         severity = Severity.UNKNOWN
