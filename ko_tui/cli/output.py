@@ -73,11 +73,12 @@ def print_lines(lines: list[Line], *, fold: bool = True, max_rows: int = 0) -> N
         return
     from ko_tui.render.folding import folded
     from ko_tui.render.glyphs import plain_terminal
-    from ko_tui.render.lines import in_ascii, plain
+    from ko_tui.render.lines import in_ascii, plain, without_line_breaks
 
     is_utf = "utf" in (sys.stdout.encoding or "").lower()
     if not is_utf or (sys.stdout.isatty() and plain_terminal(os.environ)):
         lines = list(map(in_ascii, lines))
+    lines = list(map(without_line_breaks, lines))
     rows = folded(lines, terminal_size()[0] if fold else 0)
     as_text = _with_colours if _uses_colours() else plain
     sys.stdout.write("".join(f"{as_text(row).rstrip()}\n" for row in _limited(rows, max_rows)))

@@ -22,7 +22,9 @@ def tool_help(name: str) -> str:
             program=tool.program,
             word=name,
         ),
-        tr("Read-only commands; the others need --allow-write:") + "\n" + "\n\n".join(_command_lists(name)),
+        "\n".join(
+            (tr("Read-only commands; the others need --allow-write:"), "\n\n".join(_command_lists(name)))
+        ),
         tr("For their arguments, see man {program}", program=tool.program),
     ]
     return "\n\n".join(paragraphs)

@@ -12,7 +12,7 @@ from typing import Literal
 from rich.cells import cell_len, set_cell_size
 
 from ko_tui.render.glyphs import ASCII_SIGNS, adapt_glyphs, glyphs
-from ko_tui.texts.i18n import abbreviate, tr
+from ko_tui.texts.i18n import Phrase, abbreviate, tr
 from ko_tui.util.escaping import one_line, visible
 
 Tone = Literal[
@@ -34,12 +34,32 @@ def plain(line: Line) -> str:
     return "".join(text for text, _ in line)
 
 
+def without_line_breaks(line: Line) -> Line:
+    """Return a line with its line breaks escaped. They come from values, which must not start a line of their own."""
+    return [(text.replace("\n", "\\n") if "\n" in text else text, tone) for text, tone in line]
+
+
+def split_phrases(line: Line) -> list[Line]:
+    """Split a line at the line breaks of its phrases. Those are from a template, and never from a value."""
+    parts: list[list[Piece]] = [[]]
+    for text, tone in line:
+        first, *more = text_rows(text)
+        parts[-1].append((first, tone))
+        parts += [[(rest, tone)] for rest in more]
+    return [*parts]
+
+
+def text_rows(text: str) -> list[str]:
+    """Return the lines of a phrase, or any other text as one line."""
+    return text.split("\n") if "\n" in text and isinstance(text, Phrase) else [text]
+
+
 BLANK: Line = [("", "")]
 
 
 def text_lines(*texts: str, tone: Tone = "", indent: str = "") -> list[Line]:
     """Return a line for each text that is not empty."""
-    return [[(f"{indent}{visible(tr(text))}", tone)] for text in texts if text]
+    return [[(f"{indent}{visible(tr(row))}", tone)] for text in texts if text for row in text_rows(text)]
 
 
 def spaced(lines: Iterable[Line], *heading: Piece) -> list[Line]:

@@ -15,6 +15,9 @@ _PROGRAM = (
 )
 # A command runs to the end of its sentence or clause. A dot after a space is an argument.
 _OPEN_COMMAND = regex(rf"\b(?:{_PROGRAM}) (?>(?:(?!(?<! )[.:;)] |[。：；，）]).)*)$")
+_LINE_BREAKS = {
+    ord(each): ascii(each)[1:-1] for each in "\n\r\v\f\x1c\x1d\x1e\x85\u2028\u2029"
+}  # str.splitlines
 _WIDE_PUNCTUATION = (("\u3000", "\u303f"), ("\uff01", "\uff5e"), ("\u2018", "\u201d"))
 
 
@@ -23,7 +26,7 @@ def fill(template: str, values: Mapping[str, object]) -> str:
 
     A plain string inside a command, as in ``kubectl get pod {name}``, is quoted for a shell. The items of a list or
     tuple are separated by commas. A space of the template is dropped between two Chinese characters.
-    Raises KeyError if a value is missing.
+    Only a template can start a line: a line break in a plain value is escaped. Raises KeyError if a value is missing.
     """
     values = _prepare(template, values)
     if template.isascii() and (text := template.format_map(values)).isascii():
@@ -45,11 +48,14 @@ def placeholders(template: str) -> set[str]:
 
 
 def _prepare(template: str, values: Mapping[str, object]) -> dict[str, object]:
-    """Return the values with lists joined, and with strings quoted where they are part of a command."""
+    """Return the values with lists joined, line breaks escaped, and strings quoted where they are part of a command."""
     prepared = {
         name: ", ".join(map(str, value)) if isinstance(value, list | tuple) else value
         for name, value in values.items()
     }
+    for name, value in prepared.items():
+        if (type(value) is str or isinstance(value, Exception)) and not str(value).isprintable():
+            prepared[name] = str(value).translate(_LINE_BREAKS)
     for name, is_quoted in _command_placeholders(template).items():
         value = prepared[name]
         # A subclass of str is a finished text, such as a whole command.

@@ -11,8 +11,8 @@ from textual.widgets import Static
 
 from ko_tui.render.folding import fold, is_paragraph
 from ko_tui.render.glyphs import adapt_glyphs
-from ko_tui.render.lines import Line, Piece, Tone
-from ko_tui.util.escaping import visible
+from ko_tui.render.lines import Line, Tone, split_phrases, without_line_breaks
+from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
     from textual.css.styles import RulesMap
@@ -44,7 +44,10 @@ def content(lines: Sequence[Line]) -> Content:
     for number, line in enumerate(lines):
         if number:
             parts.append("\n")
-        parts += [(adapt_glyphs(text), STYLES[tone]) if tone else adapt_glyphs(text) for text, tone in line]
+        parts += [
+            (adapt_glyphs(text), STYLES[tone]) if tone else adapt_glyphs(text)
+            for text, tone in without_line_breaks(line)
+        ]
     return Content.assemble(*parts)
 
 
@@ -52,15 +55,17 @@ class FoldedText(Visual):
     """Lines for a ``Static``, escaped and folded to its width. A list item or table row gets a hanging indent."""
 
     def __init__(self, lines: Sequence[Line]) -> None:
-        self._lines = [[(visible(text), tone) for text, tone in line] for line in lines]
+        self._lines = [
+            [(one_line(text), tone) for text, tone in part] for line in lines for part in split_phrases(line)
+        ]
         self._folded: tuple[int, Content, int] = (0, Content(), 0)
 
     def within(self, width: int) -> tuple[Content, int]:
         """Return the text in rows of at most ``width`` cells, and the number of rows."""
         if self._folded[0] != width:
             rows: list[Line] = []
-            for part in (part for line in self._lines for part in _split_at_newlines(line)):
-                rows += fold(part, width, hanging=0 if is_paragraph(part) else None)
+            for line in self._lines:
+                rows += fold(line, width, hanging=0 if is_paragraph(line) else None)
             self._folded = (width, content(rows), len(rows))
         return self._folded[1:]
 
@@ -81,15 +86,3 @@ def show_folded(widget: Static, lines: Sequence[Line]) -> None:
     text = FoldedText(lines)
     width, height = widget.size
     widget.update(text, layout=not width or text.within(width)[1] != height)
-
-
-def _split_at_newlines(line: Line) -> list[Line]:
-    """Split a line at the line breaks in its text."""
-    if not any("\n" in text for text, _ in line):
-        return [line]
-    parts: list[list[Piece]] = [[]]
-    for text, tone in line:
-        first, *more = text.expandtabs(4).split("\n")
-        parts[-1].append((first, tone))
-        parts += [[(rest, tone)] for rest in more]
-    return [*parts]

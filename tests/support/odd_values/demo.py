@@ -20,7 +20,7 @@ from ko_tui.backend.commands.query import Query, Result, to_json
 from ko_tui.cli.command_parser import parse_command
 from ko_tui.command_line.queries import QUERIES
 from ko_tui.command_line.query_loader import load_renderer
-from ko_tui.render.page import Page
+from ko_tui.render.page import Block, Page
 from tests.support.odd_values.edits import Edit, FieldPath, object_edits, row_edits
 
 MAX_ROWS = 100  # that one edit changes
@@ -52,8 +52,8 @@ class EditableDemo:
         archive = self._source.archive
         assert archive is not None
         self._members = {kind.plural: kind.member for kind in archive.manifest.objects if kind.member}
-        self._objects = {plural: json.loads(archive.read(member)) for plural, member in self._members.items()}
-        self._items = {self._members[plural]: [*map(_raw, items)] for plural, items in self._objects.items()}
+        self.objects = {plural: json.loads(archive.read(member)) for plural, member in self._members.items()}
+        self._items = {self._members[plural]: [*map(_raw, items)] for plural, items in self.objects.items()}
         self.databases = {"nb": self._source.database("nb"), "sb": self._source.database("sb")}
 
     @cached_property
@@ -61,7 +61,7 @@ class EditableDemo:
         """States with many edits each, since most edits concern few checks."""
         edits = st.one_of(
             *(row_edits(name, self.databases[name]) for name in ("nb", "nb", "sb")),
-            object_edits(self._objects),
+            object_edits(self.objects),
         )
         repeated = st.builds(Edit._replace, edits, every=st.sampled_from([0, 0, 0, 1, 2, 3]))
         return st.lists(repeated, min_size=20, max_size=20)
@@ -71,9 +71,9 @@ class EditableDemo:
         place = str(edit.path[0])
         if not edit.every:
             return [edit.path]
-        if place in self._objects:
+        if place in self.objects:
             return [
-                (place, index, *edit.path[2:]) for index in range(0, len(self._objects[place]), edit.every)
+                (place, index, *edit.path[2:]) for index in range(0, len(self.objects[place]), edit.every)
             ]
         _, table, _, column = map(str, edit.path)
         database = self.databases[place]
@@ -123,9 +123,16 @@ def _parse(command: str) -> tuple[Query[Result], Any]:
 
 def run(session: Cluster, command: str) -> Result:
     """Return the result of a command, after rendering it as text and JSON. Raises what the command raises."""
+    result, _ = rendered(session, command)
+    to_json(result)
+    return result
+
+
+def rendered(session: Cluster, command: str, columns: int = 100) -> tuple[Result, list[Block]]:
+    """Return the result of a command, and its text. Raises what the command raises."""
     query, args = _parse(command)
     session.options = msgspec.structs.replace(session.options, namespace=args.namespace or "")
     result = query.run(session)
-    list(load_renderer(QUERIES[command.split()[0]])(result, query, Page(100, session.options)))
-    to_json(result)
-    return result
+    return result, list(
+        load_renderer(QUERIES[command.split()[0]])(result, query, Page(columns, session.options))
+    )

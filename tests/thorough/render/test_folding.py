@@ -9,6 +9,7 @@ from rich.cells import cell_len
 
 from ko_tui.render.folding import fold, folded
 from ko_tui.render.lines import Line, plain
+from ko_tui.texts.i18n import join
 from ko_tui.widgets.content import FoldedText
 
 WORDS = st.text(alphabet="ab [/]中文ש=…", max_size=60)
@@ -57,7 +58,11 @@ def test_what_a_static_shows_fits_and_has_the_height_it_says(lines: list[Line], 
 
 
 def test_a_paragraph_goes_on_at_the_edge_and_a_point_below_its_text() -> None:
-    lines: list[Line] = [[("Nobody knows the way", "")], [("  • the way is known", "")], [("a\nb", "bad")]]
+    lines: list[Line] = [
+        [("Nobody knows the way", "")],
+        [("  • the way is known", "")],
+        [(join("\n", "ab"), "bad")],
+    ]
     assert [row.rstrip() for row in FoldedText(lines).within(14)[0].plain.split("\n")] == [
         "Nobody knows",
         "the way",

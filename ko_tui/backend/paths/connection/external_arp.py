@@ -24,7 +24,7 @@ from ko_tui.backend.paths.trace.address_resolution import Resolution, resolve_ad
 from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.ovn.addresses import in_family, in_networks, split_addresses
 from ko_tui.ovn.effects import Effect, Part
-from ko_tui.ovn.packet import IP_PROTOCOLS, split_port
+from ko_tui.ovn.packet import IP_PROTOCOLS, is_address, split_port
 from ko_tui.texts.i18n import tr
 
 _ROUTER_MAC = "0a:00:00:00:00:02"  # any that OVN does not have
@@ -79,7 +79,7 @@ def _request_from_outside(cluster: Cluster, result: Leg, port: str, address: str
     gateways = (
         ip for subnet in subnets if subnet.name == switch for ip in split_addresses(subnet.spec.gateway)
     )
-    source = next(iter(in_family(tuple(gateways), result.plan.packet.family)), source)
+    source = next(iter(in_family(tuple(filter(is_address, gateways)), result.plan.packet.family)), source)
     router = Endpoint("address", source, ips=(source,), lsp=localnet, mac=_ROUTER_MAC)
     packet = replace(result.plan.packet, inport=localnet, datapath=switch, eth_src=_ROUTER_MAC, ip_src=source)
     return resolve_address(cluster, replace(result.plan, packet=packet, source=router), address)

@@ -17,7 +17,7 @@ from ko_tui.ovn.explain.logs.other_lines import OtherLines
 from ko_tui.ovn.explain.logs.waits import StartupWaits
 from ko_tui.ovn.explain.outputs.model import ExplainedState
 from ko_tui.ovn.explain.wording import first_names
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import join, tr
 
 _CLOCK_LENGTH = len("00:00:00")
 
@@ -153,7 +153,7 @@ def _summary(groups: Sequence[LogMessage], first: str, last: str) -> str:
 def _entry(group: LogMessage, *, with_date: bool) -> str:
     times = [time if with_date else time[-_CLOCK_LENGTH:] for time in (group.first, group.last)]
     where = f"{'-'.join(dict.fromkeys(times))} {group.module}".strip()
-    text = "\n".join(group.explained())
+    text = join("\n", group.explained())
     if not where:
         return tr("{count}x {text}", count=group.count, text=text)
     return tr("{count}x {where}, {text}", count=group.count, where=where, text=text)

@@ -67,7 +67,7 @@ class ProbePlan(Struct, frozen=True):
                 )
             )
         lines.append(tr("Kube-OVN's pingers then test them. Everything is removed at the end."))
-        return "\n".join(lines)
+        return join("\n", lines)
 
 
 def plan_probe(cluster: Cluster, scope: DiagnoseScope, argument: str = "") -> ProbePlan:

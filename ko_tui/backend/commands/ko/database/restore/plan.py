@@ -195,7 +195,7 @@ def result_text(journal: RestoreJournal) -> str:
                     namespace=journal.namespace,
                 )
             )
-    return "\n".join(lines)
+    return join("\n", lines)
 
 
 def _read_given(file: Path) -> tuple[bytes, MemberFile]:
