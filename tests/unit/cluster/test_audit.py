@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.access.cluster.audit import AuditLog, audit_path
+from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.kube.client import LiveSource
 from ko_tui.backend.access.kube.kubeconfig import ContextConfig
@@ -147,3 +148,15 @@ def test_a_typed_ipsec_key_is_not_logged(tmp_path: Path) -> None:
     audit = AuditLog(SourceInfo("live", "x"), tmp_path / "audit.jsonl")
     audit(CommandRun(("ovs-vsctl", "set", "Interface", "t", "options:psk=example"), RUN.pod), True, "")
     assert json.loads(audit.path.read_text())["argv"][-1] == "options:psk=***"
+
+
+def test_a_failure_of_both_files_is_reported_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    reported: list[str] = []
+    monkeypatch.setattr(AuditLog, "on_problem", staticmethod(reported.append))
+    (tmp_path / "file").touch()
+    audit = log(tmp_path / "file" / "audit.jsonl")
+    for _ in range(2):
+        audit(RUN, True, "")
+        with background_work():
+            audit(RUN, True, "")
+    assert reported == [audit.problem]

@@ -1,6 +1,7 @@
 """The audit log: one line of JSON for every command that was run or refused.
 
-The file is in the state directory of this machine, has mode 0600, and is rotated by size.
+The files are in the state directory of this machine, have mode 0600, and are rotated by size. The reads of background
+work have a file of their own: an open screen would push everything else out of the log within hours.
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ from typing import ClassVar
 
 from msgspec import Struct, field
 
+from ko_tui.backend.access.cluster.background import is_background_work
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.ipsec_keys import hide_typed_key
 from ko_tui.backend.access.source import SourceInfo
@@ -23,6 +25,7 @@ from ko_tui.texts.i18n import tr
 from ko_tui.util.files import locked, state_path
 
 AUDIT_FILE = "audit.jsonl"
+AUTOMATIC_FILE = "audit-automatic.jsonl"
 MAX_BYTES = 5 * 1024 * 1024
 KEPT = 4  # rotated files
 
@@ -47,15 +50,18 @@ class AuditLog(Struct, eq=False):
     kept: int = KEPT
     clock: Callable[[], datetime] = lambda: datetime.now(UTC)
     problem: str = ""
+    _problems: dict[Path, str] = {}
     _lock: threading.Lock = field(default_factory=threading.Lock)
 
     def __call__(self, run: CommandRun, allowed: bool, reason: str) -> None:
         """Append the line for a run. ``reason`` is why it was refused."""
         line = self._format(run, allowed, reason)
+        path = self.path.with_name(AUTOMATIC_FILE) if allowed and is_background_work() else self.path
         with self._lock:
             previous_problem = self.problem
-            problem = self.problem = self._append(line)
-        if problem and problem != previous_problem:
+            self._problems[path] = self._append(path, line)
+            problem = self.problem = next(filter(None, self._problems.values()), "")
+        if problem and not previous_problem:
             AuditLog.on_problem(problem)
 
     def _format(self, run: CommandRun, allowed: bool, reason: str) -> bytes:
@@ -79,31 +85,31 @@ class AuditLog(Struct, eq=False):
         # Only ASCII, so that a hostile name appears as escapes when the log is read in a terminal.
         return (json.dumps(entry, ensure_ascii=True) + "\n").encode()
 
-    def _append(self, line: bytes) -> str:
+    def _append(self, path: Path, line: bytes) -> str:
         """Append a line. Return why that failed, or ""."""
         try:
-            with locked(self.path, wait=True) as has_lock:
+            with locked(path, wait=True) as has_lock:
                 # Without the lock, another process may be rotating the file.
-                if has_lock and self.path.exists() and self.path.stat().st_size + len(line) > self.max_bytes:
-                    self._rotate()
-                self._write(line)
+                if has_lock and path.exists() and path.stat().st_size + len(line) > self.max_bytes:
+                    self._rotate(path)
+                self._write(path, line)
         except OSError as error:
             return tr(
                 "The audit log {path} cannot be written: {reason}. Set XDG_STATE_HOME to store it elsewhere.",
-                path=self.path,
+                path=path,
                 reason=error.strerror,
             )
         return ""
 
-    def _rotate(self) -> None:
+    def _rotate(self, path: Path) -> None:
         """Rename the log to ``.1``, ``.1`` to ``.2``, and so on."""
-        paths = [self.path, *(Path(f"{self.path}.{number}") for number in range(1, self.kept + 1))]
+        paths = [path, *(Path(f"{path}.{number}") for number in range(1, self.kept + 1))]
         for index in reversed(range(self.kept)):
             if paths[index].exists():
                 paths[index].replace(paths[index + 1])
 
-    def _write(self, line: bytes) -> None:
-        descriptor = os.open(self.path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NOFOLLOW, 0o600)
+    def _write(self, path: Path, line: bytes) -> None:
+        descriptor = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NOFOLLOW, 0o600)
         try:
             os.fchmod(descriptor, 0o600)
             written = os.write(descriptor, line)
