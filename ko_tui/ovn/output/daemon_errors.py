@@ -15,6 +15,8 @@ _NOT_RUNNING = regex(
     r"|failed to open socket \((?:Connection refused|No such file or directory)\)"
     r"|is not a bridge or a socket"
 )
+# Clients that have timed out fill the listen queue of a stuck daemon. Open vSwitch 3.1 and 4.0 report that as EPROTO.
+_QUEUE_FULL = regex(r"(?:cannot connect to .*|open socket |unix:.*connection failed )\(Protocol error\)")
 NOT_RUNNING = tr("not running")
 STUCK = tr("it is running, but stuck or very busy")
 ALARM = "Alarm clock"  # printed by the tools of OVN and Open vSwitch when their --timeout ends them
@@ -34,7 +36,7 @@ def tool_timed_out(stderr: str) -> bool:
 def silence_kind(stdout: str, stderr: str) -> Literal["", "not_running", "stuck"]:
     """Return why a daemon did not respond, as a key; "" for any other reason."""
     output = stderr.strip() or stdout.strip()
-    if tool_timed_out(output):
+    if tool_timed_out(output) or _QUEUE_FULL.search(_last_message(output)):
         return "stuck"
     return "not_running" if _NOT_RUNNING.search(_last_message(output)) else ""
 
@@ -46,7 +48,10 @@ def why_silent(stdout: str, stderr: str) -> str:
         return tr("no response")
     if tool_timed_out(output):
         return tr("no response in time: {why}", why=STUCK)
-    if silence_kind(stdout, stderr) == "not_running":
+    kind = silence_kind(stdout, stderr)
+    if kind == "stuck":
+        return tr("too many waiting clients: {why}", why=STUCK)
+    if kind == "not_running":
         return tr("{state}: {words}", state=NOT_RUNNING, words=_last_message(output))
     return _last_message(output)
 

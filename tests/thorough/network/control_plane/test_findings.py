@@ -389,6 +389,14 @@ def test_northd(stdout: str, stderr: str, state: str, problem: str) -> None:
             "ovs-ofctl: /var/run/openvswitch/br-int.mgmt: failed to open socket (Connection refused)\n",
             "not running: /var/run/openvswitch/br-int.mgmt: failed to open socket (Connection refused)",
         ),
+        *(
+            (f"{start} (Protocol error)\n", "too many waiting clients: it is running, but stuck or very busy")
+            for start in (
+                'ovn-appctl: cannot connect to "/var/run/ovn/ovnsb_db.ctl"',
+                "ovs-vsctl: unix:/var/run/openvswitch/db.sock: database connection failed",
+                "ovs-ofctl: /var/run/openvswitch/br-int.mgmt: failed to open socket",
+            )
+        ),
         ('2026-11-22T21:34:26Z|00001|daemon_unix|WARN|odd\novn-appctl: "x" is odd\n', '"x" is odd'),
         ("\n", "no response"),
     ],
