@@ -5,8 +5,8 @@ from __future__ import annotations
 import codecs
 import sys
 import threading
-from collections.abc import Iterable, Sequence
-from contextlib import AbstractContextManager, suppress
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager, suppress
 from typing import TextIO
 
 from ko_tui.backend.access.cluster.options import SessionOptions
@@ -23,7 +23,7 @@ from ko_tui.render.page import Page
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import visible
 
-MAX_EARLY = 8  # problems that are printed before the result
+MAX_EARLY = 8  # lines that are shown before the result
 
 
 class MessageFrontend(Frontend):
@@ -57,28 +57,45 @@ class TerminalFrontend(MessageFrontend):
         self._stderr = _ByteWriter(sys.stderr)
         self._printing = threading.Lock()
         self._reads_terminal = False  # a line of progress would then overwrite what the user types
-        self._early = _EarlyProblems()
+        self._early: Sequence[str] = ()
+        self._progress_text = ""
 
-    def tracking(self) -> AbstractContextManager[None]:
-        """Return a context in which long work shows its progress. Between the parts of a stream, only steps do."""
+    @contextmanager
+    def tracking(self) -> Iterator[None]:
+        """Show the progress of long work. Between the parts of a stream, only steps do.
+
+        The result replaces what was shown early. If the work ends without one, that stays on the terminal.
+        """
         is_plain = sys.stderr.isatty() and not self._query.streams and self._query.uses_cluster(self.options)
-        default = N_("Working for {seconds} s") if is_plain else ""
-        return tracking(self.cancel, self._show_progress, default=default)
+        try:
+            with tracking(
+                self.cancel, self._show_progress, default=N_("Working for {seconds} s") if is_plain else ""
+            ):
+                yield
+        except BaseException:
+            for line in self._early:
+                messages.detail(line)
+            raise
 
     def _show_progress(self, text: str) -> None:
+        self._progress_text = text
         with suppress(OSError):  # the terminal may be gone
-            if text:
-                self._early.print_new()
-            self.progress("" if self._reads_terminal else text and text + tr(" (ctrl+c stops)"))
+            messages.progress(
+                "" if self._reads_terminal else text and text + tr(" (ctrl+c stops)"), self._early
+            )
 
     @property
     def shows_early(self) -> bool:
         is_for_person = self.is_terminal and sys.stderr.isatty() and not self._query.prints_json
         return is_for_person and not self._query.streams
 
-    def show_early(self, titles: Iterable[str]) -> None:
-        if self.shows_early:
-            self._early.add(titles)
+    def show_early(self, lines: Iterable[str]) -> None:
+        if self.shows_early and (shown := list(lines)):
+            more = ["..."] if shown[MAX_EARLY:] else []
+            # The label is in the first line, which stays on the terminal if the user presses Enter meanwhile.
+            first = tr("Preliminary: {text}", text=shown[0])
+            self._early = [first, *(f"  {line}" for line in (*shown[1:MAX_EARLY], *more))]
+            self._show_progress(self._progress_text or tr("Working"))
 
     def confirm(self, effect: str, *, target: str, aliases: Sequence[str] = ()) -> None:
         given = target if self._yes and self._yes in aliases else self._yes
@@ -121,8 +138,6 @@ class TerminalFrontend(MessageFrontend):
     def show(self, value: object, *, json_indent: int | None = None, max_rows: int = 0) -> None:
         """Print a result or an item of a stream, in the format of ``-o`` or by the command's renderer."""
         self.progress()
-        if self._early.printed:
-            messages.detail("")
         with self._printing:
             if self._query.prints_json:
                 print(structured_text(value, self._query, json_indent=json_indent))
@@ -135,29 +150,6 @@ class TerminalFrontend(MessageFrontend):
                     max_rows=max_rows,
                 )
             sys.stdout.flush()
-
-
-class _EarlyProblems:
-    """The problems that precede a result. They are printed with the progress, so a quick command has none."""
-
-    def __init__(self) -> None:
-        self.printed = 0  # lines
-        self._titles: list[str] = []
-
-    def add(self, titles: Iterable[str]) -> None:
-        self._titles = list(dict.fromkeys((*self._titles, *titles)))
-
-    def print_new(self) -> None:
-        titles = self._titles
-        if not titles:
-            return
-        lines = [tr("Found so far (preliminary; the result names the causes):")]
-        lines += (f"  {title}" for title in titles[:MAX_EARLY])
-        if len(titles) > MAX_EARLY:
-            lines.append("  ...")
-        for line in lines[self.printed :]:
-            messages.detail(line)
-        self.printed = len(lines)
 
 
 class _ByteWriter:

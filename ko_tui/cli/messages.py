@@ -6,7 +6,7 @@ import errno
 import os
 import sys
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 
 from ko_tui.errors import KoError, NotConfirmed
@@ -15,11 +15,12 @@ from ko_tui.util.escaping import visible
 
 
 class _ProgressLine:
-    """The state of the line of progress, which another thread draws."""
+    """The state of the line of progress, which another thread draws, and of the rows ``above`` it."""
 
     def __init__(self) -> None:
         self.lock = threading.RLock()
         self.is_shown = False
+        self.above: Sequence[str] = ()
 
 
 _line = _ProgressLine()
@@ -49,13 +50,36 @@ def report(error: KoError) -> None:
         detail(f"  {tr(error.next_step)}")
 
 
-def progress(text: str = "") -> None:
-    """Replace the line of progress on a terminal; "" removes it. It is cut, since only one row can be replaced."""
-    if sys.stderr.isatty():
-        with _line.lock:
-            if text or _line.is_shown:
-                print(f"\r\x1b[K{_cut_to_row(visible(tr(text)))}", end="", file=sys.stderr, flush=True)
-            _line.is_shown = bool(text)
+def progress(text: str = "", above: Sequence[str] = ()) -> None:
+    """Replace the line of progress on a terminal, and the lines ``above`` it; "" removes them all.
+
+    The line is cut, and the others are wrapped, since only whole rows can be replaced.
+    """
+    if not sys.stderr.isatty():
+        return
+    rows = _wrapped_rows(above) if text and above else ()
+    with _line.lock:
+        if text or _line.is_shown:
+            row = f"\r\x1b[K{_cut_to_row(visible(tr(text)))}"
+            print(_replacing_rows(_line.above, rows), row, sep="", end="", file=sys.stderr, flush=True)
+        _line.is_shown = bool(text)
+        _line.above = rows
+
+
+def _wrapped_rows(lines: Sequence[str]) -> Sequence[str]:
+    """Return the rows of some lines, as far as the cursor can return to the first."""
+    from ko_tui.render.folding import wrapped  # Rich is slow to import.
+
+    rows = [row for line in lines for row in wrapped(visible(line), _columns() - 1)]
+    return tuple(rows[: (os.get_terminal_size(sys.stderr.fileno()).lines or 24) - 1])
+
+
+def _replacing_rows(old: Sequence[str], new: Sequence[str]) -> str:
+    """Return the output that replaces the rows above the cursor (ECMA-48: CUU, ED and EL)."""
+    if old == new:
+        return ""
+    erase = f"\r\x1b[{len(old)}A\x1b[J" if old else "\r\x1b[K"
+    return erase + "".join(f"{row}\n" for row in new)
 
 
 def _columns() -> int:

@@ -55,3 +55,9 @@ def line(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.Capture
 def short_waits(monkeypatch: pytest.MonkeyPatch) -> None:
     """The lab is faster than a cluster: rollouts need not be waited for as long."""
     monkeypatch.setitem(Waiter.until.__kwdefaults__, "poll", 0.1)
+
+
+@pytest.fixture(autouse=True)
+def followers_by_name(monkeypatch: pytest.MonkeyPatch) -> None:
+    """All sessions of a test prefer the same follower. With this seed, it is the first by name."""
+    monkeypatch.setattr("ko_tui.backend.access.cluster.connection.random", lambda: 5)

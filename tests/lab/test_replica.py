@@ -6,7 +6,7 @@ import random
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any
 
@@ -17,7 +17,8 @@ from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.access.cluster.cache import Cached
 from ko_tui.backend.access.cluster.options import SessionTiming
 from ko_tui.backend.access.cluster.runner import CommandRun
-from ko_tui.backend.access.replicas import replicator
+from ko_tui.backend.access.guard.modes import STRICT
+from ko_tui.backend.access.replicas import database_size, replicator
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
 from ko_tui.backend.access.replicas.followers import find_reader
 from ko_tui.backend.access.replicas.replica_cache import cache_path, save_replica
@@ -28,9 +29,11 @@ from ko_tui.backend.model.simulator import load_simulator
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.ovsdb.rows import parse_table
+from tests.lab.command_line import CommandLine
 from tests.support.lab.places import until
 from tests.support.lab.round_trips import PATIENT
 from tests.support.lab.running import RunningLab
+from tests.support.moved_clock import MovedClock
 from tests.support.replicas import Program, control, program
 
 pytestmark = pytest.mark.lab
@@ -149,6 +152,55 @@ def test_a_screen_limits_its_downloads_and_says_so(lab: RunningLab, monkeypatch:
             assert run.rows("nb", "NB_Global").value[0]["external_ids"]["mark"] == "after"
         assert run.sent()["gzip"] == 1
         assert run.mark() == "after"
+
+
+def test_screens_download_at_different_times_after_a_compaction(
+    lab: RunningLab, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    clock = MovedClock(monkeypatch)
+    monkeypatch.setattr(replicator, "MAX_SLEEP_SECONDS", 0.0)
+    with ExitStack() as stack:
+        waiting = [stack.enter_context(program(lab, is_long_lived=True, no_cache=True)) for _ in range(10)]
+        size = max(run.replica("nb").value.size for run in waiting)
+        monkeypatch.setattr(replicator, "SPREAD_BYTES_PER_SECOND", size / 1000)  # within 1,000 s
+        write_mark(lab, "before")
+        for run in waiting:
+            assert run.mark() == "before"
+        for member in range(3):
+            control(lab.cluster.central_place(member), "ovsdb-server/compact")
+        write_mark(lab, "after")
+        counts = []
+        with background_work():
+            for _ in range(8):
+                waiting = [run for run in waiting if run.replica("nb", max_age=0.0).value.doubt]
+                counts.append(len(waiting))
+                clock.advance(200)
+    assert counts[-1] == 0 and len(set(counts)) > 2
+
+
+def test_sessions_share_the_followers(lab: RunningLab) -> None:
+    readers = set()
+    for seed in range(8):
+        with program(lab) as run:
+            run.seed = seed
+            readers.add(run.member(find_reader(run, "sb")))
+    assert readers == {0, 1, 2} - {lab.cluster.leader("sb")}
+
+
+def test_a_large_database_is_not_read_through_its_server(
+    lab: RunningLab, monkeypatch: pytest.MonkeyPatch, line: CommandLine, tmp_path: Path
+) -> None:
+    monkeypatch.setattr(database_size, "SECONDS_PER_CELL", 1.0)
+    with program(lab, mode=STRICT) as run:
+        with pytest.raises(database_size.DatabaseTooLargeError) as refusal:
+            run.database("sb")
+        assert "--read-only-strict" in refusal.value.what and not run.sent()["backup"]
+    before = len(lab.audit)
+    saved = tmp_path / "nb.db"
+    assert line(lab, "nb", "backup", str(saved)).status == 0
+    assert not any("command=backup" in request.query for request in list(lab.audit)[before:])
+    with program(lab) as run:
+        assert contents(loads(saved.read_bytes(), "nb")) == contents(run.database("nb"))
 
 
 def test_a_command_never_puts_off_a_download(lab: RunningLab, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -311,7 +363,8 @@ def test_no_cache_and_strict_mode_write_no_file(
 ) -> None:
     with program(lab, **options) as run:
         assert run.database("nb") is run.database("nb", max_age=0.0)
-        assert run.sent() == {"cluster/status": 3 + (kind == "gzip"), kind: 1}
+        others = {"cluster/status": 4} if kind == "gzip" else {"cluster/status": 3, "memory/show": 1}
+        assert run.sent() == {kind: 1, **others}
         write_mark(lab, kind)
         assert run.mark() == kind
     assert not (cache_home / "ko-tui" / "databases").exists()

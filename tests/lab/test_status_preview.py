@@ -1,13 +1,15 @@
-"""What a status shows before its result."""
+"""What a command shows before its result."""
 
 from __future__ import annotations
 
+import os
 import sys
 import threading
 from collections.abc import Iterator
 from functools import partial
 from typing import Any
 
+import pyte
 import pytest
 
 from ko_tui.backend.access.kube import lists
@@ -71,10 +73,32 @@ def test_only_a_person_gets_problems_before_the_result(
 
     monkeypatch.setattr(sys.stdout, "isatty", lambda: is_terminal)
     monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
-    monkeypatch.setattr(messages, "progress", lambda text="": "slow" in text and drawn.set())
+    monkeypatch.setattr(messages, "progress", lambda text="", above=(): "slow" in text and drawn.set())
     monkeypatch.setattr(frontend, "tracking", partial(tracking, delay=0))
     monkeypatch.setattr(query, "collect_health", stop_after_progress)
     assert main(["status", "--kubeconfig", str(lab.kubeconfig), "--context", "admin", *options]) == 3
     printed = capsys.readouterr()
-    assert printed.err.count("No response") == printed.err.count("preliminary") == count
+    assert printed.err.count("No response") == printed.err.count("Preliminary") == count
     assert "No response" not in printed.out
+
+
+@pytest.mark.parametrize(
+    "command",
+    ["trace default/server prod/api tcp 80", "trace default/client default/web-1 tcp 8080", "why web-0"],
+)
+def test_the_result_replaces_the_preliminary_one(
+    running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], command: str
+) -> None:
+    size = os.terminal_size((80, 200))
+    monkeypatch.setattr(os, "get_terminal_size", lambda *_: size)
+    monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
+    monkeypatch.setattr(sys.stdout, "fileno", lambda: 1)
+    monkeypatch.setattr(sys, "stderr", sys.stdout)
+    main([*command.split(), "--kubeconfig", str(running_lab.kubeconfig), "--context", "admin"])
+    written = capsys.readouterr().out
+    terminal = pyte.Screen(*size)
+    pyte.Stream(terminal).feed(f"$ ko-tui\n{written}".replace("\n", "\r\n"))
+    rows = [row.rstrip() for row in terminal.display]
+    assert "Preliminary: " in written
+    assert rows[0] == "$ ko-tui" and rows[1]
+    assert not any("Preliminary" in row or "ctrl+c" in row for row in rows)

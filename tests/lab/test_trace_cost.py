@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
+from typing import Any
 
 import pytest
 from msgspec.structs import replace
@@ -12,15 +14,16 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kube.client import open_live
-from ko_tui.backend.access.source import PODS, SERVICES, PodRef
-from ko_tui.backend.commands.trace import recent_changes
+from ko_tui.backend.access.source import PODS, SERVICES, Listing, PodRef, Resource
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.trace.reports import TraceReport
 from ko_tui.backend.commands.why.query import Why
+from ko_tui.backend.model.database_log import changes
 from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.paths.connection import service
 from ko_tui.backend.paths.trace import engine, ovn_trace
 from ko_tui.ovn.effects import Effect
+from tests.lab.command_line import CommandLine
 from tests.support.folders import FIXTURES
 from tests.support.lab.pingers import UNKNOWN_WITHOUT_PINGERS
 from tests.support.lab.round_trips import PATIENT, DelayedSource
@@ -28,6 +31,7 @@ from tests.support.lab.running import RunningLab
 
 pytestmark = pytest.mark.lab
 DROPPED = "default/server prod/api-6b9f7 tcp 80"
+WORKING = "default/client default/web-1 tcp 8080"
 TO_SERVICE = "default/server svc/default/web tcp 80"
 
 
@@ -57,7 +61,7 @@ def command(lab: RunningLab) -> Iterator[Command]:
 @pytest.fixture
 def large(monkeypatch: pytest.MonkeyPatch) -> None:
     """Make ovn-trace and the database's log as costly in the lab as in a large cluster."""
-    monkeypatch.setattr(recent_changes, "SMALL_MB", 0.001)
+    monkeypatch.setattr(changes, "SMALL_MB", 0.001)
     monkeypatch.setattr(engine, "SECONDS_PER_CELL", 1.0)
 
 
@@ -70,8 +74,8 @@ def test_a_dropped_trace_takes_few_round_trips_and_asks_only_its_nodes(running_l
         with command(running_lab) as session:
             report = session.report(DROPPED)
             assert report.ok is False and "network_policy" in keys(report)
-            # Six confirm the drop in the OpenFlow of both nodes. Eleven read the dependencies and the changes.
-            assert session.delayed.round_trips <= 32, session.delayed.timeline()
+            # Usually 10. An exec that finds no idle connection needs two more.
+            assert session.delayed.round_trips <= 18, session.delayed.timeline()
             (witness,) = session.pods_that_ran("ovn-trace")
             assert witness != session.leader("sb").pod
             nodes = {pod.name: Pod(pod).node for pod in session.app_pods("ovs")}
@@ -83,7 +87,7 @@ def test_a_dropped_trace_takes_few_round_trips_and_asks_only_its_nodes(running_l
 
 def test_a_trace_between_pods_reads_the_kernel_of_each_node_once(running_lab: RunningLab) -> None:
     with command(running_lab) as session:
-        assert session.report("default/client default/web-1 tcp 8080").ok
+        assert session.report(WORKING).ok
         assert len(session.pods_that_ran("nsenter")) == 2
         assert len(session.pods_that_ran("query")) == 1
 
@@ -105,9 +109,9 @@ def test_why_takes_few_round_trips(running_lab: RunningLab) -> None:
     with command(running_lab) as session:
         findings = session.delayed.run(lambda: Why("default/client").run(session)).findings
         assert {item.key for item in findings if item.severity != "info"} == UNKNOWN_WITHOUT_PINGERS
-        # Usually 35, of which 20 are for its connections.
+        # Usually 16.
         # It depends on which threads get the idle connections; the others need two more each time.
-        assert session.delayed.round_trips <= 48, session.delayed.timeline()
+        assert session.delayed.round_trips <= 28, session.delayed.timeline()
 
 
 @pytest.mark.sample(cases=1)
@@ -181,3 +185,30 @@ def test_a_trace_to_one_endpoint_does_not_enter_the_others(running_lab: RunningL
             word for _, method, given, _ in session.delayed.calls if method == "exec" for word in given[1]
         )
         assert len({word for word in words if word.startswith("--net=")}) == 2
+
+
+@pytest.mark.parametrize("kind", ["deployments", "vpcs"])
+def test_a_trace_does_not_wait_for_a_list_that_it_can_do_without(
+    session: Cluster, monkeypatch: pytest.MonkeyPatch, kind: str
+) -> None:
+    has_answered = threading.Event()
+    has_timed_out = threading.Event()
+    request = session.source.uncached.list
+
+    def slow_list(resource: Resource, **options: Any) -> Listing:
+        if resource.plural == kind and not has_answered.wait(60):
+            has_timed_out.set()
+        return request(resource, **options)
+
+    monkeypatch.setattr(session.source.uncached, "list", slow_list)
+    session.options = replace(session.options, timing=replace(PATIENT, opening=0.1))
+    report = TraceQuery(words=(WORKING,)).run(session)
+    has_answered.set()
+    assert report.ok and not has_timed_out.is_set()
+
+
+def test_why_keeps_its_steps_if_the_nodes_cannot_be_listed(
+    running_lab: RunningLab, line: CommandLine
+) -> None:
+    with running_lab.faults.active("http_status", path="/nodes$", code=500):
+        assert "✔ Setup" in line(running_lab, "why", "default/client").out

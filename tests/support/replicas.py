@@ -18,7 +18,7 @@ from tests.support.lab.round_trips import PATIENT
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NODES
 
-KINDS = ("cluster/status", "gzip", "tail", "head", "query", "backup")
+KINDS = ("cluster/status", "gzip", "tail", "head", "query", "backup", "memory/show")
 
 
 class Program(Cluster):

@@ -182,8 +182,8 @@ class Frontend:
         """Whether :meth:`show_early` can have an effect."""
         return False
 
-    def show_early(self, titles: Iterable[str]) -> None:
-        """Show the problems that were found so far, each once, if the result takes long."""
+    def show_early(self, lines: Iterable[str]) -> None:
+        """Show what is known so far, until the next call or the result replaces it."""
 
     def confirm(self, effect: str, *, target: str, aliases: Sequence[str] = ()) -> None:
         """Show the effect of a change, and have the user type ``target``. Raises NotConfirmed.

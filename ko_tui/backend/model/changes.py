@@ -45,7 +45,7 @@ class ObjectStore(Generic[ObjectT]):
             removed, added = ([], []) if items is self._items else _replaced(self._items, items)
             decoded = decode_all(self.kind, added)
         except UnreadError as error:
-            self.failure = error
+            self.failure = error.detached()
             return []
         self.failure = None
         self._items = items

@@ -131,7 +131,7 @@ def _find_all(model: Model, types: Sequence[type[Subject]], named: Iterable[Subj
     try:
         subjects.extend(named)
     except UnreadError as error:  # the subjects so far are checked
-        errors.append(error)
+        errors.append(error.detached())
     for subject_type in counted(types, N_("Reading the objects")):
         check_cancelled()
         try:
@@ -169,7 +169,7 @@ def _check_group(model: Model, subjects: Sequence[Subject]) -> CheckResult:
     try:
         members = [member for subject in subjects for member in subject.members(model)]
     except UnreadError as error:
-        return CheckResult(unread={subjects[0]: [error.with_traceback(None)]})
+        return CheckResult(unread={subjects[0]: [error.detached()]})
     for function in members[0].checks():
         check_cancelled()
         remaining = iter(members)
@@ -185,7 +185,7 @@ def _apply(model: Model, function: Check[Subject], subjects: Iterator[Subject], 
         except SkippedError:
             continue
         except UnreadError as error:
-            result.unread.setdefault(subject, []).append(error.with_traceback(None))
+            result.unread.setdefault(subject, []).append(error.detached())
         except KoError as error:  # such as a field that does not decode
             result.unread.setdefault(subject, []).append(UnreadError.of(error, subject.name))
 

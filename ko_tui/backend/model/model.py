@@ -195,7 +195,7 @@ class Model:
         if self._northbound is None:
             self._northbound = self._read_northbound(self.max_age(ROWS_AGE))
         if isinstance(self._northbound, UnreadError):
-            raise self._northbound.with_traceback(None)
+            raise self._northbound.detached()
         return self._northbound
 
     def _read_northbound(self, max_age: float) -> Database | UnreadError:
@@ -242,7 +242,7 @@ class Model:
         self._reads.add(hash(call))
         value: T | UnreadError = self._facts[call] if call in self._facts else self._fetch(call)
         if isinstance(value, UnreadError):
-            raise value.with_traceback(None)
+            raise value.detached()
         return value
 
     def entry(self, fact: Callable[[Model], Mapping[str, T]], key: str) -> T | None:
@@ -254,7 +254,7 @@ class Model:
             self._facts[call] if call in self._facts else self._fetch(call)
         )
         if isinstance(entries, UnreadError):
-            raise entries.with_traceback(None)
+            raise entries.detached()
         return entries.get(key)
 
     def _fetch(self, call: _Call) -> Any:
@@ -263,7 +263,7 @@ class Model:
             with self.recording():  # only its result decides about the caller
                 value = fact(self, *arguments)
         except UnreadError as error:
-            value = error
+            value = error.detached()
         return self._facts.setdefault(call, value)
 
     def read_ahead(self, reads: Iterable[SlowRead]) -> None:
@@ -524,7 +524,7 @@ class Model:
             store.update(self.cluster)
             store = self._stores.setdefault(kind, store)
         if store.failure is not None:
-            raise store.failure.with_traceback(None)
+            raise store.failure.detached()
         return store
 
 

@@ -64,7 +64,7 @@ def update_simulator(cluster: Cluster, cancel: Cancel | None) -> KoError | None:
         except (ExecCancelledError, RequestCancelledError):
             raise
         except KoError as error:
-            return error
+            return error.detached()
         return None
 
     return cluster.cache.get("simulator error", update, max_age=TRACE_AGE).value

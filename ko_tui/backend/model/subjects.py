@@ -70,4 +70,4 @@ class _UnreadSubjects(Subject, frozen=True, eq=False):
 
 @_UnreadSubjects.check
 def _report_error(model: Model, subject: _UnreadSubjects) -> Iterable[Problem]:
-    raise subject.error.with_traceback(None)
+    raise subject.error.detached()

@@ -48,14 +48,14 @@ class UnreadError(ClusterError):
 
     @classmethod
     def of(cls, error: KoError, source: str, node: str = "") -> UnreadError:
-        """Return the error for a failed read of ``source``. Raises ``error`` itself if it is a cancellation."""
+        """Return the error for a failed read of ``source``, without a traceback. Raises a cancellation itself."""
         if isinstance(error, (RequestCancelledError, ExecCancelledError)):
             raise error
         if isinstance(error, UnreadError):
-            return error
+            return error.detached()
         is_error = not isinstance(error, (ForbiddenError, PolicyRefusal, NotInSnapshotError))
         is_error |= isinstance(error, ForbiddenError) and source in KINDS
-        return cls(error.what, is_error=is_error, source=source, node=node, cause=error)
+        return cls(error.what, is_error=is_error, source=source, node=node, cause=error.detached())
 
     @property
     def advice(self) -> str:

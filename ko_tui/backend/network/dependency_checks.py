@@ -9,12 +9,12 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.pods import CENTRAL
-from ko_tui.backend.model.checks import CheckResult, check_subjects
+from ko_tui.backend.model.checks import CheckResult, check_subjects, prefetch, with_dependencies
 from ko_tui.backend.model.dependencies import SHARED_COMPONENTS, dependencies
 from ko_tui.backend.model.finding import Finding, Severity, causes_first
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import COMPONENT, Cost, LogProblem, ObjectKey, Problem
+from ko_tui.backend.model.problem import COMPONENT, Cost, LogProblem, ObjectKey, Problem, Subject
 from ko_tui.backend.model.subjects import subjects_of
 from ko_tui.backend.model.unread import UnreadError
 
@@ -51,12 +51,7 @@ def related_problems(
     needed = dependencies(model, keys)
 
     def check(further: Iterable[ObjectKey] = ()) -> CheckResult:
-        subjects = chain(
-            subjects_of(model, [*needed, (COMPONENT, CENTRAL)], cost),
-            subjects_of(model, further, Cost.PATH),
-            subjects_of(model, own, Cost.WHOLE_KIND),
-        )
-        return check_subjects(model, subjects)
+        return check_subjects(model, _subjects(model, needed, cost, own, further))
 
     result = check()
     problems = [
@@ -78,6 +73,27 @@ def related_problems(
         subject: each for subject, each in result.unread.items() if not subject or subject.object in keys
     }
     return RelatedProblems(list(dict.fromkeys(ordered)), result, CheckResult(unread=errors).errors)
+
+
+def read_related(
+    model: Model, keys: Collection[ObjectKey], cost: Cost, *, own: Collection[ObjectKey] = ()
+) -> None:
+    """Read the facts for :func:`related_problems` without checking them. Raises KoError."""
+    prefetch(model, with_dependencies(model, _subjects(model, dependencies(model, keys), cost, own)))
+
+
+def _subjects(
+    model: Model,
+    needed: Sequence[ObjectKey],
+    cost: Cost,
+    own: Collection[ObjectKey],
+    further: Iterable[ObjectKey] = (),
+) -> Iterable[Subject]:
+    return chain(
+        subjects_of(model, [*needed, (COMPONENT, CENTRAL)], cost),
+        subjects_of(model, further, Cost.PATH),
+        subjects_of(model, own, Cost.WHOLE_KIND),
+    )
 
 
 def _concerns(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Collection, Hashable, Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 from ko_tui.backend.commands.status.consequences import CLUSTER_KEYS
@@ -17,9 +17,10 @@ from ko_tui.render.status.drops import drop_rows, drops_note, no_drops_line
 from ko_tui.render.status.observations import StatusObservations
 from ko_tui.render.status.signs import is_problem, sign, signed
 from ko_tui.render.status.summary import Figure, age_lines, figures
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import join, tr
 
 if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.responsiveness import Daemon
     from ko_tui.backend.commands.drops.counters import RuleDrops
     from ko_tui.backend.commands.status.overview import Overview, RecentChanges
     from ko_tui.ovn.explain.changes.northbound import ObjectChange
@@ -45,6 +46,7 @@ class StatusModel:
         self.assessment = problems.Assessment(overview, ())
         self.changes: RecentChanges | None = None  # None if the log was not read
         self.is_old = False  # the overview may no longer be true
+        self.unresponsive: Collection[Daemon] = frozenset()  # in reads since the overview began
 
     def add(self, overview: Overview, dns_age: str = "") -> None:
         """Add the result of a query. ``dns_age`` is "" unless its trace to DNS is old."""
@@ -57,7 +59,11 @@ class StatusModel:
 
     def headline(self) -> Headline:
         """Return the state and its reason."""
-        return problems.headline_of(self.assessment, old=self.is_old)
+        headline = problems.headline_of(self.assessment, old=self.is_old)
+        labels = [label for daemon, label in _labels().items() if daemon in self.unresponsive]
+        if headline.state in ("ok", "checking") and labels:
+            return Headline("unknown", tr("The last read has failed: {parts}", parts=join(", ", labels)))
+        return headline
 
     def tab_mark(self) -> str:
         """Return the sign of the state and the number of problems, for the tab; "" if it is healthy."""
@@ -66,10 +72,13 @@ class StatusModel:
         return f"{sign(state)[0]}{count}" if is_problem(state) or state == "checking" else ""
 
     def figures(self) -> list[Figure]:
-        """Return the figures of the control plane and the nodes. One that was not read is unknown."""
+        """Return the figures of the control plane and the nodes. One is unknown if its last read has failed."""
         read = {figure.label: figure for figure in figures(self.assessment.overview.health)}
         if "northd" in read and read["northd"].state == "ok":
             read["northd"] = Figure("northd", "", "ok")
+        for daemon, label in _labels().items():
+            if daemon in self.unresponsive and label in read and read[label].state in ("ok", "info"):
+                del read[label]
         labels = ("NB", "SB", "northd", tr("components"), tr("nodes"))
         return [read.get(label, Figure(label, "", "unknown")) for label in labels]
 
@@ -119,6 +128,10 @@ class StatusModel:
         )
         for change, row in zip(changes, change_rows(changes, overview.time), strict=True):
             yield StatusItem("changes", (change.time, change.object.path), change=change), row
+
+
+def _labels() -> dict[Daemon, str]:
+    return {"nb": "NB", "sb": "SB", "northd": "northd", "node": tr("nodes")}
 
 
 def _heading(title: str, remark: Line, note: str) -> Line:

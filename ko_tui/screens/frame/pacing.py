@@ -18,8 +18,8 @@ IDLE_AFTER_SECONDS = 30.0  # without a key
 
 
 def busy_seconds(screen: WorkerScreen) -> float:
-    """Return for how long refreshes pause because the API server has responded with 429."""
-    return screen.session.busy_for if screen.session is not None else 0.0
+    """Return for how long refreshes pause because the API server or a database is overloaded."""
+    return screen.session.paused_for if screen.session is not None else 0.0
 
 
 def seconds_until_due(screen: ContentScreen, loaded_at: float) -> float:

@@ -40,8 +40,8 @@ class TitleLine:
         optional: list[Piece] = []
         if session is not None:
             facts = [*self._problem_facts(session), *facts]
-            if session.busy_for:
-                facts.insert(0, (tr("API server busy"), "warn"))
+            if session.paused_for:
+                facts.insert(0, (tr("API server busy") if session.busy_for else tr("slow reads"), "warn"))
             if session.options.mode == "allow-write":
                 facts.append((tr("read-write"), "warn"))
             else:

@@ -10,8 +10,7 @@ from typing import TYPE_CHECKING
 from textual.widgets import Static
 
 from ko_tui.backend.access.recorded import RecordedPackets
-from ko_tui.backend.commands.trace.command import add_openflow, with_round_trip
-from ko_tui.backend.commands.trace.surroundings import with_surroundings
+from ko_tui.backend.commands.trace.command import add_openflow, start_host_reads, with_whole_answer
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.paths.connection.rows import WholePath
@@ -124,7 +123,8 @@ class VerdictScreen(BaseScreen):
 
         def check(session: Cluster, cancel: Cancel) -> Connection:
             frontend = TaskFrontend()
-            checked = with_surroundings(session, with_round_trip(session, result, cancel, frontend))
+            start_host_reads(session, result.plan)
+            checked = with_whole_answer(session, result, cancel, frontend)
             self.report_caveats(cancel, frontend.notes)
             return checked
 

@@ -47,16 +47,20 @@ class ScreenClock(MovedClock):
         monkeypatch.setattr(WorkerScreen, "set_timer", set_timer)
         monkeypatch.setattr(LiveSource, "clock_ahead", property(lambda _: -self.moved))
 
+    def step(self) -> None:
+        """Move the clock once, and start the timers that are due."""
+        self.advance(STEP_SECONDS)
+        due = [timer for timer in self._timers if timer.due_at <= now()]
+        self._timers = [timer for timer in self._timers if timer not in due]
+        for timer in due:
+            if not timer.is_stopped:
+                timer.screen.call_later(timer.callback)
+
     async def pass_time(self, driven: Driven, seconds: float, until: Callable[[], object] = bool) -> bool:
         """Move the clock in steps, and let the work of each step end. Return whether ``until`` came true."""
         end = now() + seconds
         while now() < end and not until():
-            self.advance(STEP_SECONDS)
-            due = [timer for timer in self._timers if timer.due_at <= now()]
-            self._timers = [timer for timer in self._timers if timer not in due]
-            for timer in due:
-                if not timer.is_stopped:
-                    timer.screen.call_later(timer.callback)
+            self.step()
             await driven.handled()
             await driven.settled()
         return bool(until())

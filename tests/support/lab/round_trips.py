@@ -22,7 +22,7 @@ CONNECT = 2  # TCP and TLS 1.3; one more where the server rejects the first key 
 REQUEST = 1  # also for an exec, whose output follows the response to its upgrade
 _QUIET_CHECKS = 3
 _CHECK_SECONDS = 0.003
-PATIENT = SessionTiming(head_start=600.0, probe=600.0)
+PATIENT = SessionTiming(head_start=600.0, opening=600.0, probe=600.0, slow=600.0)
 """For a test that counts commands. By default, a session queries other servers too when a response is late."""
 
 

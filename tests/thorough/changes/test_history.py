@@ -6,24 +6,29 @@ import hashlib
 import io
 import json
 from contextlib import closing
+from pathlib import Path
 from typing import Any
 
 import msgspec
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kube.decoding import read_object
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.model.database_log.changes import changes_since
-from ko_tui.backend.model.database_log.log import DatabaseLog
+from ko_tui.backend.model.database_log.log import DatabaseLog, read_database_log
 from ko_tui.backend.model.database_log.times import parse_time
 from ko_tui.errors import UsageError
-from ko_tui.ovn.explain.changes.northbound import find_changes
+from ko_tui.ovn.explain.changes.history_rows import no_rules
+from ko_tui.ovn.explain.changes.northbound import find_changes, find_changes_of
 from ko_tui.ovn.explain.changes.southbound import find_binding_changes, find_learned_macs
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.ovsdb.records import records
 from ko_tui.util.escaping import utc_time
 from tests.support.history import history, recorded, rewritten
+from tests.support.recordings import FOLDER
 from tests.support.saved import open_model
 
 SERVICES = {"10.96.0.100": ObjectRef("Service", "web", namespace="default")}
@@ -186,3 +191,42 @@ def test_an_earlier_snapshot_makes_the_history_longer(later_from: int) -> None:
 def test_the_number_of_a_change_is_the_same_for_all_members() -> None:
     indexes = [json.loads(body).get("index") for _, body in records(io.BytesIO(recorded("nb")), "nb")]
     assert history(recorded("nb")).transactions[-1].number == max(filter(None, indexes))
+
+
+def assert_same_for_each_object(known: History) -> None:
+    listed = find_changes(known, SERVICES).listed
+    assert listed
+    for key in {change.object.key for change in listed}:
+        expected = [change for change in listed if change.object.key == key]
+        assert find_changes_of(known, SERVICES, no_rules, {key}, {}) == expected
+
+
+def test_the_changes_of_one_object_are_those_among_all() -> None:
+    assert_same_for_each_object(history(recorded("nb")))
+
+
+@pytest.mark.sample(cases=2)
+@pytest.mark.parametrize(
+    "path",
+    [*FOLDER.rglob("causes.kosnap"), *sorted(FOLDER.rglob("real-*.kosnap"))],
+    ids=lambda path: path.stem,
+)
+def test_the_same_holds_for_the_logs_of_the_real_controller(path: Path) -> None:
+    with closing(open_session(SessionOptions(snapshot=str(path)))) as session:
+        assert_same_for_each_object(read_database_log(session, "nb").history)
+
+
+def test_the_policies_of_a_port_are_those_among_all_its_changes() -> None:
+    known = history(recorded("nb"))
+    found = 0
+    for port in (row["name"] for row in known.at(len(known.transactions)).find("Logical_Switch_Port")):
+        expected = [
+            each for each in find_changes(known, SERVICES, port=port).listed if is_policy(each.object)
+        ]
+        assert find_changes_of(known, SERVICES, no_rules, (), {port: is_policy}) == expected
+        found += len(expected)
+    assert found
+
+
+def is_policy(owner: ObjectRef) -> bool:
+    return owner.kind == "NetworkPolicy"

@@ -8,6 +8,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import cached_property, partial
 from math import inf
+from random import random
 from typing import Any, Unpack
 
 from ko_tui.backend.access.cluster.cache import Cached, TtlCache
@@ -38,7 +39,7 @@ from ko_tui.backend.access.cluster.trends import Trends
 from ko_tui.backend.access.guard.check import Guard
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.replicas.databases import DatabaseName
-from ko_tui.backend.access.replicas.heavy_reads import run_read, timed_out
+from ko_tui.backend.access.replicas.heavy_reads import run_read, timed_out, unless_just_failed
 from ko_tui.backend.access.replicas.leader import (
     LEADER_AGE,
     LEADER_ATTEMPTS,
@@ -101,8 +102,10 @@ class Cluster:
         if self.options.is_long_lived:
             self.source.keep_current()
         self.cache = TtlCache()
+        self.seed = random() if self.live else 0.0  # for choices that should differ between users
         self.trends = Trends()
         self.runner = CommandRunner(source, guard, audit, self.options.mode)
+        self.runner.responsiveness.slow_seconds = self.options.timing.slow if self.live else inf
         self.has_saved_databases = hasattr(source, "database")
         # A database file has none.
         self.has_node_outputs = not self.has_saved_databases or getattr(source, "archive", None) is not None
@@ -133,6 +136,11 @@ class Cluster:
     def busy_for(self) -> float:
         """Seconds for which automatic refreshes should pause, because the API server has responded with 429."""
         return getattr(self.source, "busy_for", 0.0)
+
+    @property
+    def paused_for(self) -> float:
+        """Seconds for which automatic refreshes should pause: :attr:`busy_for`, or because a database was slow."""
+        return max(self.busy_for, self.runner.responsiveness.paused_for)
 
     @property
     def default_namespace(self) -> str:
@@ -291,7 +299,10 @@ class Cluster:
             finally:
                 pool.shutdown(wait=False, cancel_futures=True)
 
-        leader = self.writes[database].get(self, ("leader", database), fetch, max_age).value
+        search = partial(
+            unless_just_failed, self.cache, self.runner.responsiveness, ("no leader", database), fetch
+        )
+        leader = self.writes[database].get(self, ("leader", database), search, max_age).value
         if not leader.certain:
             self.writes[database].keep_polling(("leader", database))
         return leader

@@ -46,7 +46,7 @@ class Gatherer(threading.local, Generic[R]):
             raise Deferred(read)
         outcome = self._outcomes[read]
         if isinstance(outcome, KoError):
-            raise outcome
+            raise outcome.detached()
         return outcome
 
     def gather(
@@ -77,7 +77,7 @@ def _call_unfinished(
         try:
             results[index] = function()
         except KoError as error:
-            results[index] = error
+            results[index] = error.detached()
         except Deferred as deferred:
             needed.append(deferred.read)
     return list(dict.fromkeys(needed))

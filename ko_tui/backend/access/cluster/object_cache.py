@@ -10,10 +10,11 @@ Outside of a question, and after a write, every read goes to the API server.
 from __future__ import annotations
 
 import threading
+import time
 from collections.abc import Callable
 from functools import partial
 from math import inf
-from typing import Any, Protocol, TypeVar, Unpack, cast
+from typing import Any, NamedTuple, Protocol, TypeVar, Unpack, cast
 
 from ko_tui.backend.access.cluster.background import is_background_work
 from ko_tui.backend.access.cluster.cache import TtlCache
@@ -24,6 +25,8 @@ from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import (
     CRDS,
     EVENTS,
+    PODS,
+    Cancel,
     ForbiddenError,
     Listing,
     ListOptions,
@@ -52,6 +55,10 @@ class CachedSource(Source, Protocol):
 
     def keep_current(self) -> None: ...
 
+    def expect(
+        self, resource: Resource, namespace: str | None, seconds: float, cancel: Cancel | None
+    ) -> Callable[[], object]: ...
+
     def has_listed(self, resource: Resource, namespace: str) -> bool: ...
 
     def watch_from(self, listed: ObjectList) -> ObjectWatch: ...
@@ -70,6 +77,16 @@ def whole_object(source: Source, resource: Resource, namespace: str, name: str) 
     """Return an object as it is now, with the fields that lists leave out. Raises NotFoundError."""
     with fresh_facts():
         return source.get(resource, namespace, name)
+
+
+class _ExpectedList(NamedTuple):
+    """A list that was requested. The ``deadline`` is by ``time.monotonic``."""
+
+    has_ended: threading.Event
+    deadline: float
+
+    def wait(self) -> None:
+        self.has_ended.wait(self.deadline - time.monotonic())
 
 
 class ObjectCache:
@@ -120,9 +137,30 @@ class ObjectCache:
             raise NotFoundError(tr('{kind} "{name}" not found', kind=kind, name=name))
         return _hold(held, ("get", scope), request)
 
+    def expect(
+        self, resource: Resource, namespace: str | None, seconds: float, cancel: Cancel | None
+    ) -> Callable[[], object]:
+        """Return the function that lists a kind. For ``seconds``, narrower reads of this question wait for that list.
+
+        Those of pods do not: their list can take minutes.
+        """
+        expected = _ExpectedList(threading.Event(), time.monotonic() + seconds)
+        if (held := self._held()) is not None and resource != PODS:
+            held.put(("expected", ObjectScope(resource, namespace)), expected)
+
+        def request() -> None:
+            try:
+                self.list(resource, namespace=namespace, cancel=cancel)
+            finally:
+                expected.has_ended.set()
+
+        return request
+
     def has_listed(self, resource: Resource, namespace: str) -> bool:
         """Return whether the objects of a namespace are in memory, so that :meth:`get` makes no request."""
         held = self._held()
+        if held is not None and (expected := held.peek(("expected", ObjectScope(resource)))):
+            expected.value.wait()
         return held is not None and self._covering(held, ObjectScope(resource, namespace or None)) is not None
 
     def create(self, *arguments: Any, **options: Any) -> KubeObject:
@@ -173,14 +211,19 @@ class ObjectCache:
         return None if asked is None else asked.facts.setdefault((self, "objects"), TtlCache())
 
     def _covering(self, held: TtlCache, scope: ObjectScope) -> ObjectList | None:
-        """Return a list that covers a scope without a request: one that the question holds, else a watched one."""
+        """Return a list that covers a scope: one that the question holds, a watched one, or an expected one."""
         scopes = scope.covering()
         for wider in scopes:
-            if (cached := held.peek(wider)) is not None and isinstance(cached.value, ObjectList):
-                return cached.value
+            if objects := _held_list(held, wider):
+                return objects
         for wider in scopes:
             if (watch := self._watches.get(wider)) is not None and watch.is_current:
                 return _hold(held, wider, watch.objects)
+        for wider in scopes:
+            if wider != scope and (expected := held.peek(("expected", wider))):
+                expected.value.wait()
+                if objects := _held_list(held, wider):  # otherwise a narrower request may still succeed
+                    return objects
         return None
 
     def _list_to_watch(self, held: TtlCache, scope: ObjectScope) -> ObjectList | None:
@@ -196,12 +239,12 @@ class ObjectCache:
         """List a scope, and watch it if it should be. Background work does not repeat a refused request."""
         refused_at, refusal = self._refusals.get(scope, (-inf, None))
         if refusal is not None and is_background_work() and now() - refused_at < REFUSAL_SECONDS:
-            raise refusal.with_traceback(None)
+            raise refusal.detached()
         try:
             listing = self._requests.share(scope, partial(self.uncached.list, scope.resource, **options))
         except (NotFoundError, ForbiddenError) as error:
             if self._keeps_current:
-                self._refusals[scope] = (now(), error)
+                self._refusals[scope] = (now(), error.detached())
             raise
         objects = ObjectList(scope, listing)
         if listing.complete and self._should_watch(scope):
@@ -233,6 +276,11 @@ def _is_kept(watch: ObjectWatch) -> bool:
     return state.kind != "ended" or (state.error is not None and now() - watch.started_at < REFUSAL_SECONDS)
 
 
+def _held_list(held: TtlCache, scope: ObjectScope) -> ObjectList | None:
+    cached = held.peek(scope)
+    return cached.value if cached is not None and isinstance(cached.value, ObjectList) else None
+
+
 def _hold(held: TtlCache, key: Any, request: Callable[[], T]) -> T:
     """Return the result of a request that a question makes only once. A refusal is raised each time."""
 
@@ -240,11 +288,11 @@ def _hold(held: TtlCache, key: Any, request: Callable[[], T]) -> T:
         try:
             return request()
         except (NotFoundError, ForbiddenError) as refusal:
-            return refusal
+            return refusal.detached()
 
     result = held.get(key, result_or_refusal, max_age=inf).value
     if isinstance(result, KoError):
-        raise result.with_traceback(None)
+        raise result.detached()
     return result
 
 

@@ -94,7 +94,7 @@ class ObjectWatch:
             while self._watch_until_expired():
                 self._relist()
         except KoError as error:
-            failure = error
+            failure = error.detached()
         except Exception as error:  # an uncaught error of a thread would only be printed to the terminal
             failure = ClusterError(tr("{name}: {error}", name=type(error).__name__, error=error))
         self._set_state(WatchState("ended", None if self._cancel.cancelled else failure))

@@ -42,7 +42,9 @@ class SessionTiming(Struct, frozen=True):
     """The seconds for which a session waits: for one database server before it queries others, and for changes."""
 
     head_start: float = 1.0  # only the labelled leader is queried
+    opening: float = 1.5  # a single object is requested only then, if the list of its kind is on its way
     probe: float = 2.0  # how much longer than the leader a follower may take to respond
+    slow: float = 2.0  # after a read from a database server that takes this long, automatic refreshes pause
     settle: float = 3.0  # before a new fault is read again, since the controller may just be writing
 
 

@@ -29,6 +29,8 @@ CNI = "kube-ovn-cni"
 CONTROLLER = "kube-ovn-controller"
 PINGER = "kube-ovn-pinger"
 
+SERVICE_PROXIES = "k8s-app in (cilium,kube-proxy)"  # selects their DaemonSets
+
 LEADER_SERVICES = ("ovn-nb", "ovn-sb", "ovn-northd")
 CONTAINERS = {
     "ovn-central": "ovn-central",

@@ -12,6 +12,7 @@ from msgspec import Struct
 from ko_tui.backend.access.cluster.batch_output import BatchOutput
 from ko_tui.backend.access.cluster.context_pool import ContextPool
 from ko_tui.backend.access.cluster.gathering import Gatherer, SmallRead
+from ko_tui.backend.access.cluster.responsiveness import Responsiveness
 from ko_tui.backend.access.guard.batch import MAX_COMMANDS, batch_argv, fits_in_url, is_small_read
 from ko_tui.backend.access.guard.check import Guard, guard_for
 from ko_tui.backend.access.guard.modes import ALLOW_WRITE, READ_ONLY, STRICT, Mode
@@ -107,6 +108,7 @@ class CommandRunner:
         self._mode = mode
         self._audit = audit
         self._gatherer: Gatherer[CommandRun] = Gatherer()
+        self.responsiveness = Responsiveness()
         self.allows_batches = mode != STRICT and bool(getattr(source, "runs_batches", False))
         # False from the first batch that the cluster refuses, as the admission policy of an older ko-tui does.
         self.runs_batches = self.allows_batches
@@ -131,9 +133,11 @@ class CommandRunner:
 
     def read_only(self) -> CommandRunner:
         """Return a runner with the same audit log that cannot write, whatever the mode of this one."""
-        return (
-            CommandRunner(self._source, None, self._audit, READ_ONLY) if self._mode == ALLOW_WRITE else self
-        )
+        if self._mode != ALLOW_WRITE:
+            return self
+        runner = CommandRunner(self._source, None, self._audit, READ_ONLY)
+        runner.responsiveness = self.responsiveness
+        return runner
 
     @property
     def audit_problem(self) -> str:
@@ -219,11 +223,13 @@ class CommandRunner:
             duration_ms = (time.monotonic() - started) * 1000
             problem = f"{result.title}: {result.what}"
             self._record(CommandRun(argv, pod, _decode(stdout), _decode(stderr), None, duration_ms, problem))
+            self.responsiveness.observe(pod, argv, result, duration_ms / 1000)
             return result
         run = CommandRun(
             argv, pod, _decode(result.stdout), _decode(result.stderr), result.exit_code, result.duration_ms
         )
         self._record(run)
+        self.responsiveness.observe(pod, argv, run.stderr if run.exit_code else "", run.duration_ms / 1000)
         return run
 
     def _check(self, pod: PodRef, argv: tuple[str, ...]) -> None:

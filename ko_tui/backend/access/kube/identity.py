@@ -26,7 +26,7 @@ from ko_tui.errors import reason_of, register_secrets
 from ko_tui.texts.i18n import tr
 
 USER_AGENT = f"ko-tui/{__version__}"
-MAX_IDLE_CONNECTIONS = 16
+MAX_IDLE_CONNECTIONS = 48  # those of an opening round
 MEMORY_FOLDER = "/dev/shm"  # also writable if the disk is full or read-only
 _LOOPBACK = "localhost,127.0.0.0/8,::1"
 _loading = threading.Lock()  # the package shares its temporary files between threads

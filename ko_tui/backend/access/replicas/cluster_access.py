@@ -19,6 +19,7 @@ class ClusterAccess(CachingRunner, Protocol):
 
     options: SessionOptions
     runner: CommandRunner
+    seed: float
 
     @property
     def info(self) -> SourceInfo: ...

@@ -7,11 +7,13 @@ own status gives its server ID, and shows that it responds.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from concurrent.futures import ThreadPoolExecutor, wait
+from concurrent.futures import wait
 from contextlib import AbstractContextManager, nullcontext
 from functools import partial
+from random import Random
 from typing import Unpack
 
+from ko_tui.backend.access.cluster.context_pool import ContextPool
 from ko_tui.backend.access.cluster.pods import CENTRAL, tool_container
 from ko_tui.backend.access.cluster.runner import CommandRun, RunOptions
 from ko_tui.backend.access.cluster.tool_errors import lost_server
@@ -33,7 +35,7 @@ _DATABASES: tuple[DatabaseName, ...] = ("nb", "sb")
 def find_reader(cluster: ClusterAccess, database: DatabaseName, max_age: float = LEADER_AGE) -> PodRef:
     """Return the pod to read a database in. ``max_age`` is for the leader's status. Raises as ``Cluster.leader``."""
     candidates = _candidates(cluster, database)
-    pool = ThreadPoolExecutor(4, thread_name_prefix="ko-follower")
+    pool = ContextPool(4, thread_name_prefix="ko-follower")
     try:
         # The first candidate is queried at the same time as the leader.
         probes = {pod: pool.submit(_own_status, cluster, database, pod) for pod in list(candidates)[:1]}
@@ -109,13 +111,18 @@ def is_avoided(cluster: ClusterAccess, database: DatabaseName, pod: PodRef) -> b
 
 
 def _candidates(cluster: ClusterAccess, database: DatabaseName) -> dict[PodRef, str]:
-    """Return the ready pods with their IP addresses, a labelled leader last; none if there is only one pod."""
-    pods = [Pod(pod) for pod in cluster.app_pods(CENTRAL)]
-    pods.sort(key=lambda pod: (pod.labels.get(f"ovn-{database}-leader") == "true", pod.name))
+    """Return the ready pods with their IP addresses; none if there is only one pod.
+
+    A labelled leader is last. Each session has its own order of the others, so that several users share the followers.
+    """
+    pods = sorted(map(Pod, cluster.app_pods(CENTRAL)), key=lambda pod: pod.name)
+    Random(cluster.seed).shuffle(pods)
+    pods.sort(key=lambda pod: pod.labels.get(f"ovn-{database}-leader") == "true")
     ready = {tool_container(pod.raw): pod.ip for pod in pods if pod.is_ready and len(pods) > 1}
     return {pod: address for pod, address in ready.items() if not is_avoided(cluster, database, pod)}
 
 
+@waiting_longer(None)
 def _own_status(cluster: ClusterAccess, database: DatabaseName, pod: PodRef) -> RaftStatus | None:
     """Return what a member reports about itself; None if it is not a working member."""
     key = ("member", database, pod)

@@ -6,19 +6,31 @@ and the same read on the new leader another one.
 
 from __future__ import annotations
 
-from typing import Protocol, Unpack
+from collections.abc import Callable, Hashable
+from typing import Protocol, TypeVar, Unpack
 
 from ko_tui.backend.access.cluster.background import is_background_work
 from ko_tui.backend.access.cluster.cache import TtlCache
+from ko_tui.backend.access.cluster.pods import ComponentNotFoundError
+from ko_tui.backend.access.cluster.responsiveness import Responsiveness
 from ko_tui.backend.access.cluster.runner import CommandRun, RunOptions
-from ko_tui.backend.access.source import ExecInterruptedError, ExecTimeoutError, PodRef, program_name
+from ko_tui.backend.access.source import (
+    ExecInterruptedError,
+    ExecTimeoutError,
+    PodRef,
+    PodUnreachableError,
+    program_name,
+)
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.output.daemon_errors import tool_timed_out
 from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import now
 
+T = TypeVar("T")
+
 HEAVY_SECONDS = 3.0  # with Kube-OVN's election timer of 5 s, a shorter read cannot cause an election
 PAUSE_SECONDS = 60.0  # before background work may repeat a heavy read that failed
+SEARCH_PAUSE_SECONDS = 25.0  # less than a screen's pause after a timeout, so each refresh searches once
 
 
 class ReadPausedError(ClusterError):
@@ -41,6 +53,22 @@ def is_heavy(run: CommandRun) -> bool:
 def timed_out(cluster: CachingRunner, argv: tuple[str, ...]) -> bool:
     """Return whether the last run of a read was heavy and failed, within PAUSE_SECONDS and since the last refresh."""
     return cluster.cache.recent(("timed out", argv), PAUSE_SECONDS) is not None
+
+
+def unless_just_failed(cache: TtlCache, servers: Responsiveness, key: Hashable, search: Callable[[], T]) -> T:
+    """Return the result of a search for a server. If all hang, background work gets that error for a while.
+
+    Otherwise each of its readers would query all servers again, and wait for their time limits.
+    """
+    if is_background_work() and (failure := cache.recent(key, SEARCH_PAUSE_SECONDS)):
+        raise failure.value.detached()
+    started = now()
+    try:
+        return search()
+    except (ComponentNotFoundError, PodUnreachableError) as error:
+        if servers.paused_for or now() - started >= HEAVY_SECONDS:
+            cache.put(key, error.detached(), max_age=SEARCH_PAUSE_SECONDS)
+        raise
 
 
 def run_read(

@@ -14,7 +14,7 @@ from functools import partial
 from math import inf
 from typing import Any, TypeVar
 
-from ko_tui.backend.access.cluster.background import is_background_work
+from ko_tui.backend.access.cluster.background import background_work, is_background_work
 from ko_tui.backend.access.cluster.cache import RENEWED_AGE, Cached
 from ko_tui.backend.access.cluster.long_running import long_command, run_long
 from ko_tui.backend.access.cluster.pods import CENTRAL, tool_container
@@ -54,6 +54,7 @@ class _Streams:
         for thread in self.threads:
             thread.start()
 
+    @background_work()
     def _follow(self, cluster: ClusterAccess, database: DatabaseName, pod: PodRef) -> None:
         # The last byte shows that tail has started. Its stderr reports a compaction, after which it prints the file.
         command = long_command(("tail", "-c", "1", "-F", database_path(database)), WATCH_SECONDS)

@@ -13,6 +13,7 @@ from ko_tui.backend.access.cluster.cache import Cached
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.inventory import Inventory
+from ko_tui.backend.access.cluster.opening import FOR_PODS, start_opening
 from ko_tui.backend.access.source import Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.backend.commands.pod_states.cells import PodCells, pod_cells
 from ko_tui.backend.commands.pod_states.missing_steps import missing_steps
@@ -23,7 +24,6 @@ from ko_tui.backend.commands.pod_states.port_states import (
     EndpointTraces,
     NetworkStates,
 )
-from ko_tui.backend.commands.pod_states.prefetch import prefetch_for_pods
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.connection_cache import (
     PAUSE_FACTOR,
@@ -115,8 +115,7 @@ class PodSurvey:
     def _read_few(
         self, cluster: Cluster, selected: Sequence[Endpoint], inventory: Inventory, cancel: Cancel | None
     ) -> None:
-        if cluster.live:
-            prefetch_for_pods(cluster, cancel)
+        start_opening(cluster, FOR_PODS, cancel)
         few = FewEndpoints(cluster, selected, inventory)
         self._endpoints = selected
         self.checks = few.check()

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.opening import FOR_PODS, start_opening
 from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.progress import raise_if_cancelled
 from ko_tui.backend.access.source import Cancel
@@ -16,7 +17,6 @@ from ko_tui.backend.commands.pod_states.cells import PodCells, pod_cells
 from ko_tui.backend.commands.pod_states.pod_checks import FewEndpoints
 from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
 from ko_tui.backend.commands.pod_states.port_states import EndpointChecks, EndpointTraces
-from ko_tui.backend.commands.pod_states.prefetch import prefetch_for_pods
 from ko_tui.backend.commands.status.connection_cache import are_outdated
 from ko_tui.backend.commands.status.tracing import MAX_FEW
 from ko_tui.backend.model.node_limit import MAX_NODES
@@ -97,8 +97,7 @@ class VisibleRows:
         inventory = self._cluster.inventory(cancel=cancel)
         if len(inventory.endpoints) <= SMALL_CLUSTER:
             return None
-        if self._cluster.live:
-            prefetch_for_pods(self._cluster, cancel)
+        start_opening(self._cluster, FOR_PODS, cancel)
         cpu_before = time.thread_time()
         few = FewEndpoints(self._cluster, endpoints, inventory, max_nodes=MAX_NODES, enters_pods=False)
         checks = self._survey.checks

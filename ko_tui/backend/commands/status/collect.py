@@ -40,7 +40,13 @@ from ko_tui.backend.commands.status.subjects import (
     check_scope,
     unread_parts,
 )
-from ko_tui.backend.commands.status.suspects import faulty_nodes, node_versions, pod_versions, suspect_nodes
+from ko_tui.backend.commands.status.suspects import (
+    failed_nodes,
+    faulty_nodes,
+    node_versions,
+    pod_versions,
+    suspect_nodes,
+)
 from ko_tui.backend.model.budget import MAX_GATEWAYS, Budget, choose_pods
 from ko_tui.backend.model.crashes import (
     Crash,
@@ -70,7 +76,7 @@ def collect_health(
     is_repeated = cluster.live and not scope.nodes and (scope.is_watched or cluster.options.is_long_lived)
     schedule = session_schedule(cluster) if is_repeated and scope.queried == "some" else Schedule()
     started = now()
-    health = Health(time.time(), cluster.namespace)
+    health = Health(time.time(), cluster.namespace, started_at=started)
     if is_repeated:
         health = replace(health, doubt=update_databases(cluster))
     elif cluster.live:  # the comparison needs the copy, so rows need no queries
@@ -85,6 +91,7 @@ def collect_health(
         outcome = replace(health, unread=dict.fromkeys((CHASSIS, PORTS), outcome.title), crashes=[outcome])
     _rule_out_outage(cluster, outcome, started)
     health = _with_findings(cluster, outcome)
+    schedule.started_at = started
     schedule.record_trouble(_troubled_nodes(health), central=_central_is_troubled(health))
     if not scope.nodes:
         cluster.trends.add(health.plane.counts())
@@ -150,7 +157,9 @@ def _choose_nodes(model: Model, scope: StatusScope, schedule: Schedule) -> NodeC
         if len(names) > MAX_NODES or schedule.node_count:
             suspects += suspect_nodes(cluster, check_scope(model, scope).without_explained_losses)
             suspects += nodes_losing_pings(cluster, schedule.choose_pingers(names))
-        return schedule.choose_nodes(node_versions(cluster), suspects)
+        return schedule.choose_nodes(
+            node_versions(cluster), suspects, failed_nodes(cluster, schedule.started_at)
+        )
     return NodeChoice()
 
 
@@ -158,7 +167,9 @@ def _central_budget(cluster: Cluster, schedule: Schedule, scope: StatusScope) ->
     """Return the reads in ovn-central and in gateways whose turn has come. Raises KoError."""
     pods = cluster.current_pods(CENTRAL)
     version = (pod_versions(map(Pod, pods)), raft_version(cluster, "nb"), raft_version(cluster, "sb"))
-    due = schedule.central_parts({"daemons": CENTRAL_COMMANDS * len(pods), "size": 1}, version)
+    failed = cluster.runner.responsiveness.failed_since(schedule.started_at)
+    costs = {"daemons": CENTRAL_COMMANDS * len(pods), "size": 1}
+    due = schedule.central_parts(costs, version, has_failed=any(read.daemon != "node" for read in failed))
     if scope.nodes or scope.queried == "none":
         return Budget(due=due)
     return Budget(due=due, gateways=MAX_GATEWAYS if scope.queried == "some" and cluster.live else None)

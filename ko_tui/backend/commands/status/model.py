@@ -98,6 +98,7 @@ class Health(Struct, frozen=True):
     )
     pings: Mapping[ProbeKind, PingCount] = {}
     drop_counters: Mapping[str, NodeCounters] = {}  # of the nodes that have any reading
+    started_at: float = 0.0  # by ``clock.now``
     databases_unknown: bool = False
     connections: PodConnections | None = None  # once they are traced
 

@@ -77,11 +77,17 @@ class Schedule:
         self._troubled_nodes: list[str] = []
         self._dropping_nodes: list[str] = []
         self._central_is_troubled = False
+        self.started_at = now()  # of the last status
 
-    def central_parts(self, costs: Mapping[str, int], version: Hashable) -> Collection[str]:
-        """Return the parts of ovn-central to query now: all if its pods have another ``version``, or had a problem."""
+    def central_parts(
+        self, costs: Mapping[str, int], version: Hashable, *, has_failed: bool = False
+    ) -> Collection[str]:
+        """Return the parts of ovn-central to query now.
+
+        All are due if its pods have another ``version``, had a problem, or if a read there ``has_failed``.
+        """
         with self._lock:
-            is_urgent = self._central_is_troubled or version != self._central_version
+            is_urgent = has_failed or self._central_is_troubled or version != self._central_version
             least, per_node, most = _CENTRAL_RATE
             rate = min(most, least + per_node * self.node_count)
             due = list(costs) if is_urgent else self._central.take(costs, rate)
@@ -97,12 +103,19 @@ class Schedule:
             self._pinger_turn += SAMPLED_PINGERS
             return [nodes[(self._pinger_turn + step) % len(nodes)] for step in range(SAMPLED_PINGERS)]
 
-    def choose_nodes(self, versions: Mapping[str, object], suspects: Sequence[str]) -> NodeChoice:
-        """Return the nodes to query. A new suspect, or a node with another value in ``versions``, is due at once."""
+    def choose_nodes(
+        self, versions: Mapping[str, object], suspects: Sequence[str], failed: Collection[str] = ()
+    ) -> NodeChoice:
+        """Return the nodes to query.
+
+        A node is due at once if it is a new suspect, has another value in ``versions``, or seemed healthy and has
+        ``failed`` a read.
+        """
         with self._lock:
             read_at = self._nodes.read_at
             suspects = [node for node in dict.fromkeys(suspects) if node in versions]
             due = self._urgent_nodes(versions, suspects)
+            due += sorted((versions.keys() & failed).difference(due, self._troubled_nodes))
             for node in list(read_at):  # an urgent node that is not queried now has no valid result
                 if node in due or node not in versions or now() - read_at[node] > KEPT_SECONDS:
                     del read_at[node]

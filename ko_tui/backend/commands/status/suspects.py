@@ -72,6 +72,14 @@ def suspect_nodes(cluster: Cluster, problems: Sequence[Problem]) -> list[str]:
     return list(dict.fromkeys(suspects))
 
 
+def failed_nodes(cluster: Cluster, since: float) -> set[str]:
+    """Return the nodes whose daemons have failed to respond since a time of ``clock.now``."""
+    pods = {
+        read.pod.name for read in cluster.runner.responsiveness.failed_since(since) if read.daemon == "node"
+    }
+    return {pod.node for pod in (_node_pods(cluster, *OVS_LABELS) if pods else ()) if pod.name in pods}
+
+
 def faulty_nodes(health: Health) -> set[str]:
     """Return the nodes that a problem of a node or a port concerns, or that keep logging an error."""
     return {

@@ -30,8 +30,10 @@ class TraceQuery(TraceOptions, frozen=True):
 
 
 def _start_reading(cluster: Cluster, cancel: Cancel) -> None:
-    """Begin to fetch the southbound database."""
+    """Begin the opening round."""
     import_module(
         "ko_tui.backend.access.kube.lists"
     )  # the first request would otherwise wait behind the other imports
-    cluster.prefetch_database("sb", cancel=cancel)
+    from ko_tui.backend.access.cluster.opening import FOR_PATHS, start_opening
+
+    start_opening(cluster, FOR_PATHS, cancel)

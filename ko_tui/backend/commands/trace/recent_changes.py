@@ -7,8 +7,8 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.opening import start_reads
 from ko_tui.backend.access.kinds.pods import Pod
-from ko_tui.backend.access.replicas.database_size import SMALL_MB
 from ko_tui.backend.commands.trace.path_objects import deciding_objects, is_filtered, stated_objects
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.dependencies import RECENT_SECONDS, recent_edit
@@ -17,6 +17,7 @@ from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import info_note
 from ko_tui.backend.model.problem import ObjectKey
+from ko_tui.backend.model.shared_facts import question_fact
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS
 from ko_tui.backend.paths.connection.model import Connection
@@ -25,6 +26,7 @@ from ko_tui.texts.i18n import format_duration, join, tr
 
 if TYPE_CHECKING:
     from ko_tui.ovn.explain.changes.northbound import ObjectChange
+    from ko_tui.ovn.object_ref import ObjectRef
 
 MAX_CHANGES = 2
 CHANGES_UNREAD = "path.changes_unread"
@@ -42,6 +44,16 @@ def with_changes(cluster: Cluster, result: Connection) -> Connection:
     return result.noting(*notes, replacing=(CHANGE_NOTE, CHANGES_UNREAD))
 
 
+def start_changes(cluster: Cluster, logical: Connection) -> None:
+    """Begin the reads of :func:`with_changes` for a loss in the logical flows, before the hosts are read."""
+    model = current_model(cluster)
+    if cluster.live and logical.works is False and (keys := deciding_objects(model, logical)):
+        reads = [partial(recent_edit, model, key) for key in keys]
+        start_reads(
+            cluster, [*reads, partial(_logged_changes, cluster, frozenset(keys), is_filtered(logical))]
+        )
+
+
 def change_notes(
     model: Model, keys: Collection[ObjectKey], stated: Collection[ObjectKey], *, with_policies: bool = False
 ) -> list[Finding]:
@@ -51,7 +63,7 @@ def change_notes(
     """
     edits = ((key, recent_edit(model, key)) for key in sorted(keys))
     changes = {key: edit for key, edit in edits if edit}
-    logged = read_or(None, _logged_changes, model.cluster, keys, with_policies)
+    logged = read_or(None, _logged_changes, model.cluster, frozenset(keys), with_policies)
     for change in logged or ():
         age = cluster_now(model.cluster) - change.time
         text = join("; ", (*change.parts[:1], *change.commands[:1]))
@@ -80,20 +92,17 @@ def change_notes(
     return notes
 
 
-def _logged_changes(cluster: Cluster, keys: Collection[ObjectKey], with_policies: bool) -> list[ObjectChange]:
-    """Return the changes in OVN, oldest first. A policy of another namespace selects no pod here. Raises KoError."""
-    from ko_tui.backend.model.database_log.changes import changes_since  # few traces need the history
+@question_fact
+def _logged_changes(cluster: Cluster, keys: frozenset[ObjectKey], with_policies: bool) -> list[ObjectChange]:
+    """Return the changes in OVN, oldest first. Raises KoError."""
+    from ko_tui.backend.model.database_log.changes import changes_of  # few traces need the history
 
-    read = partial(changes_since, cluster, f"{RECENT_SECONDS}s", limit=SMALL_MB)
-    pods = sorted(name for kind, name in keys if kind == Pod.kind)
-    changes = [change for change in read()[0].listed if change.object.key in keys]
-    for pod in pods:
-        namespaces = ("", pod.partition("/")[0]) if with_policies else ()
-        changes += (
-            change
-            for change in read(pod)[0].listed
-            if change.object.key in keys
-            or (change.object.kind in POLICY_KINDS and change.object.namespace in namespaces)
-        )
+    pods = {name: partial(_may_select, name, with_policies) for kind, name in keys if kind == Pod.kind}
+    changes = changes_of(cluster, RECENT_SECONDS, keys, pods)
     edits = (change for change in changes if change.object.kind != Pod.kind or not change.existence)
     return sorted(edits, key=lambda change: change.time)
+
+
+def _may_select(pod: str, with_policies: bool, other: ObjectRef) -> bool:
+    """Return whether an object is a policy that may select a pod. One of another namespace does not."""
+    return with_policies and other.kind in POLICY_KINDS and other.namespace in ("", pod.partition("/")[0])

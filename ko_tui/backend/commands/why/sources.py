@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.opening import FOR_PODS, start_opening
 from ko_tui.backend.access.progress import step
 from ko_tui.backend.access.source import Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.backend.commands.ping_note import note_ping
@@ -121,11 +122,9 @@ def _trace_all(
     cluster: Cluster, request: TraceRequest, nodes: NodeLimit, cancel: Cancel, frontend: Frontend
 ) -> tuple[list[SourceRow], bool]:
     """Return the result of each source, and whether all were traced, and the nodes of all receivers queried."""
+    start_opening(cluster, FOR_PODS, cancel)
     request = with_chosen_pods(cluster, request, frontend)
     destination = find_destination(cluster, request.destination, request.namespace)
-    if cluster.live:  # the note then reads the copies, and needs no queries of its own
-        cluster.prefetch_database("sb", cancel=cancel)
-        cluster.prefetch_database("nb", cancel=cancel)
     note_ping(cluster, request, destination, frontend)
     if cluster.options.namespace not in ("", destination.namespace):
         frontend.note(tr("-n does not limit the sources."))

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from functools import partial
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.context_pool import ContextPool
 from ko_tui.backend.access.cluster.pods import CONTAINERS, CONTROLLER, tool_container
 from ko_tui.backend.access.cluster.tool_errors import lacks_file, require_success
 from ko_tui.backend.access.kinds.pods import Pod
@@ -78,7 +80,9 @@ def _named_pods(pods: Sequence[Pod], names: Sequence[str], node: str) -> list[Po
 
 def read_daemon_logs(cluster: Cluster, subject: str) -> dict[str, list[LogLine]]:
     """Return the last TAIL lines of each container of :func:`daemon_pods`. Raises a ClusterError."""
-    return {daemon: read_log(cluster, pod, daemon) for daemon, pod in daemon_pods(cluster, subject).items()}
+    pods = daemon_pods(cluster, subject)
+    with ContextPool(MAX_PODS, thread_name_prefix="ko-logs") as pool:
+        return dict(zip(pods, pool.map(partial(read_log, cluster), pods.values(), pods), strict=True))
 
 
 def read_log(

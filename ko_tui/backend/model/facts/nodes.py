@@ -92,7 +92,7 @@ def node_fact(function: Callable[[Cluster, str, *Ts], T]) -> Callable[[Model, st
         except KoError as error:
             if isinstance(error, ComponentNotFoundError) and not _has_ovs_pods(cluster):
                 return SkippedError()
-            return UnreadError.of(error, OPEN_VSWITCH, node).detached()
+            return UnreadError.of(error, OPEN_VSWITCH, node)
 
     def read(model: Model, node: str, *arguments: *Ts) -> T:
         if not model.may_query(node):

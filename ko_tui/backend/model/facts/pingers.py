@@ -96,7 +96,7 @@ def _read_tests(cluster: Cluster, node: str, max_age: float) -> tuple[str, list[
         return "", []
     tests = cluster.cache.get((PINGER, node), lambda: _last_tests(cluster, pod), max_age=max_age).value
     if isinstance(tests, UnreadError):
-        raise tests.with_traceback(None)
+        raise tests.detached()
     return pod.key, list(_current(cluster, tests, pod, pingers.by_name))
 
 

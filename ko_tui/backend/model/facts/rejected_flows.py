@@ -42,7 +42,7 @@ def rejected_flow(cluster: Cluster, node: str) -> RejectedFlow | None:
     read = partial(_last_error, cluster, container)
     error = cluster.cache.get(("rejected flow", container.name), read, max_age=MAX_AGE).value
     if isinstance(error, KoError):
-        raise error
+        raise error.detached()
     return RejectedFlow(error, ", ".join(sorted(own)), ", ".join(sorted(others))) if error else None
 
 
@@ -67,7 +67,7 @@ def _last_error(cluster: Cluster, container: PodRef) -> str | KoError:
     except (ForbiddenError, NotInSnapshotError):
         return ""  # the different releases have their own finding
     except KoError as error:
-        return error
+        return error.detached()
     for message in filter(None, (line.message() for line in reversed(log) if "|lflow|" in line.text)):
         if message.key == "bad_actions" or (message.key == "bad_match" and _UNKNOWN_FIELD in message.text):
             return message.text.rpartition('": ')[2].rstrip(".")[:MAX_QUOTED]

@@ -194,7 +194,7 @@ def _noting(unread: list[UnreadError], read: partial[Sequence[T]]) -> Sequence[T
         return read()
     except UnreadError as error:
         if not (isinstance(error, SkippedError) or error.is_not_saved):
-            unread.append(error)
+            unread.append(error.detached())
         return ()
 
 

@@ -283,7 +283,11 @@ def find_endpoint(cluster: Cluster, text: str, namespace: str, *, prefer_service
     try:
         if given == "node" and (node := _get(cluster, NODES, "", name)):  # else it can be a namespace
             return node_endpoint(node)
-        pod = None if "/" in given else pod_by_name(cluster, given or namespace, name)
+        pod = (
+            None
+            if "/" in given
+            else pod_by_name(cluster, given or namespace, name, may_be_service=bool(namespace))
+        )
     except NotInSnapshotError:
         return _bound_endpoint(cluster, text.removeprefix("pod/"), namespace)
     return pod or _by_other_name(cluster, text, namespace, prefer_service)

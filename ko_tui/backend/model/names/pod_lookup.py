@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from typing import TypeVar
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint, pod_endpoints, workload_of
+from ko_tui.backend.access.cluster.opening import start_reads
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.vms import VirtualMachine
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.backend.access.source import PODS, VMIS, NotFoundError, UnknownNameError
+from ko_tui.backend.access.source import PODS, SERVICES, VMIS, NotFoundError, UnknownNameError
 from ko_tui.backend.model.names.name_suggestions import suggest_pod
 from ko_tui.backend.model.names.syntax import WORKLOADS, ResourceName, is_abbreviation, parse_resource
 from ko_tui.backend.model.unread import read_or
@@ -22,12 +24,20 @@ _MAX_LISTED = 5
 _PodT = TypeVar("_PodT", KubeObject, Endpoint)
 
 
-def pod_by_name(cluster: Cluster, namespace: str, text: str) -> Endpoint | None:
-    """Return the NIC for ``NAME[@PROVIDER]``, where NAME is that of a pod or a VM; None if there is neither."""
+def pod_by_name(
+    cluster: Cluster, namespace: str, text: str, *, may_be_service: bool = False
+) -> Endpoint | None:
+    """Return the NIC for ``NAME[@PROVIDER]``, where NAME is that of a pod or a VM; None if there is neither.
+
+    If the name ``may_be_service``, that is requested at the same time as the VM.
+    """
     name, _, provider = text.partition("@")
     try:
         nics = pod_endpoints(cluster.source.get(PODS, namespace, name))
     except NotFoundError:
+        start_reads(
+            cluster, [partial(cluster.source.get, SERVICES, namespace, name)] if may_be_service else ()
+        )
         nics = _pod_of_vm(cluster, namespace, name)
     return _select_nic(nics, provider) if nics else None
 

@@ -17,7 +17,7 @@ from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
-from ko_tui.backend.access.source import PODS
+from ko_tui.backend.access.source import PODS, PodRef
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.facts.daemon_logs import MAX_PODS, LogLine, read_log
 from ko_tui.backend.model.facts.events import events_of
@@ -26,6 +26,7 @@ from ko_tui.backend.model.facts.nodes import unready_nodes
 from ko_tui.backend.model.facts.pod_failures import failed_pod, with_details
 from ko_tui.backend.model.facts.pod_messages import LOG_LINES
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.shared_facts import question_fact
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.messages.entries import LogEntry, count_repeats, log_entries
 from ko_tui.backend.network.messages.mentions import is_about_namesake, mention_pattern
@@ -168,8 +169,24 @@ def _daemons(cluster: Cluster, nodes: Sequence[str]) -> Iterator[tuple[str, Pod]
         yield from ((name, pod) for pod in pods if pod.node in (nodes or [pods[0].node]))
 
 
+def log_reads(cluster: Cluster, node: str) -> list[Callable[[], object]]:
+    """Return the reads of the logs that :func:`collect_messages` needs for a pod on a node. Raises KoError."""
+    pods = (pod for _, pod in _daemons(cluster, [node]) if pod.is_running)
+    return [partial(_log_lines, cluster, tool_container(pod.raw)) for pod in pods]
+
+
+@question_fact
+def _log_lines(cluster: Cluster, container: PodRef) -> list[LogLine] | KoError:
+    try:
+        return read_log(cluster, container, tail=LOG_LINES, timeout=LOG_SECONDS)
+    except KoError as error:
+        return error.detached()
+
+
 def _log_messages(model: Model, daemon: str, pod: Pod, items: Sequence[TypedObject]) -> _Read:
-    lines = read_log(model.cluster, tool_container(pod.raw), tail=LOG_LINES, timeout=LOG_SECONDS)
+    lines = _log_lines(model.cluster, tool_container(pod.raw))
+    if isinstance(lines, KoError):
+        raise lines.detached()
     is_own_daemon = items[0].key == pod.key or (isinstance(items[0], Node) and daemon != CONTROLLER)
     entries = count_repeats(_entries_about(items, lines, is_own_daemon))
     names = [mention_pattern(item, by_address=False) for item in items]

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint, logical_port, service_endpoint
+from ko_tui.backend.access.cluster.pods import SERVICE_PROXIES
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.access.source import DAEMONSETS, SERVICES, NotFoundError, NotInSnapshotError
@@ -73,9 +74,10 @@ def installed_proxy(cluster: Cluster) -> ServiceProxy:
 
     Raises ClusterError.
     """
-    selector = f"k8s-app in ({ServiceProxy.CILIUM},{ServiceProxy.KUBE_PROXY})"
     try:
-        apps = {item.labels["k8s-app"] for item in cluster.all_objects(DAEMONSETS, label_selector=selector)}
+        apps = {
+            item.labels["k8s-app"] for item in cluster.all_objects(DAEMONSETS, label_selector=SERVICE_PROXIES)
+        }
     except NotInSnapshotError:  # only OVN's answer is given then
         return ServiceProxy.OTHER
     return next((proxy for proxy in ServiceProxy if proxy in apps), ServiceProxy.OTHER)

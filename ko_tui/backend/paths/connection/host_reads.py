@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from functools import partial
 
 from msgspec.structs import replace
@@ -20,7 +20,7 @@ from ko_tui.backend.model.flows.groups import node_groups
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import pods_of
 from ko_tui.backend.model.packet_findings import verdict_finding, warning_note
-from ko_tui.backend.model.slow_reads import SlowRead, start_reading
+from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.pinger import Isolated, PodUnreached
 from ko_tui.backend.network.ports.subject import Nic, needs_port
@@ -55,22 +55,14 @@ def can_read_path(cluster: Cluster, plan: TracePlan) -> bool:
     return cluster.options.mode != STRICT and plan.is_from_socket
 
 
-def prefetch_connections(
-    cluster: Cluster, plans: Sequence[TracePlan], others: Iterable[SlowRead] = ()
-) -> None:
-    """Begin to read all that the checks and the walks need from inside the ends of some connections, and ``others``."""
+def plan_reads(cluster: Cluster, plan: TracePlan) -> list[SlowRead]:
+    """Return all that the checks and the walks read inside the ends of a connection. It requests their objects."""
+    if not can_read_path(cluster, plan):
+        return []
+    target = plan.service if plan.service.kind == "service" else plan.destination
+    receiver = None if plan.request.backend else target
     model = current_model(cluster)
-    reads = list(others)
-    for plan in (plan for plan in plans if can_read_path(cluster, plan)):
-        target = plan.service if plan.service.kind == "service" else plan.destination
-        reads += connection_reads(
-            model,
-            plan.source,
-            None if plan.request.backend else target,
-            plan.packet.family,
-            plan.packet.protocol,
-        )
-    start_reading(cluster, reads)
+    return list(connection_reads(model, plan.source, receiver, plan.packet.family, plan.packet.protocol))
 
 
 def connection_reads(

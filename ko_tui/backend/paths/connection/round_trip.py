@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 from functools import partial
+from itertools import chain
 
 from msgspec.structs import replace
 
@@ -13,6 +14,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.progress import check_cancelled
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.names.lookup import NotResolvedError, find_source
+from ko_tui.backend.model.slow_reads import start_reading
 from ko_tui.backend.paths.connection.external_arp import check_external_arp
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.recording import checked_replay
@@ -81,11 +83,14 @@ def follow_connections(
     follow = partial(_follow, cluster, cancel)
     if not cluster.live:
         return [follow(make(request)) for request in requests]
-    from ko_tui.backend.paths.connection.host_reads import prefetch_connections  # loads many parsers
+    from ko_tui.backend.paths.connection.host_reads import plan_reads  # loads many parsers
 
     with ContextPool(_PARALLEL, thread_name_prefix="ko-connection") as pool:  # a trace waits for cluster.pool
         plans = list(pool.map(make, requests))
-        prefetch_connections(cluster, [plan for plan in plans if isinstance(plan, TracePlan)])
+        reads = pool.map(
+            partial(plan_reads, cluster), (plan for plan in plans if isinstance(plan, TracePlan))
+        )
+        start_reading(cluster, chain.from_iterable(reads))
         return list(pool.map(follow, plans))
 
 

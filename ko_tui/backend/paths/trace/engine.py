@@ -5,15 +5,13 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.replicas.database_size import CELLS_PER_FLOW, max_flows
+from ko_tui.backend.access.replicas.database_size import SECONDS_PER_CELL, cell_count
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.trace.request import Engine
 from ko_tui.texts.i18n import tr
 
 MAX_BUSY_SECONDS = 0.5
 """How long ovn-trace may keep a database server from other work, unless it is requested by name."""
-SECONDS_PER_CELL = 2.5e-6
-"""The CPU time of ovsdb-server 3.1 for ovn-trace, which reads the whole database. Measured at 500 to 20,000 pods."""
 _IMPLICIT_COLUMNS = 2  # _uuid and _version
 
 
@@ -43,5 +41,4 @@ def _count_cells(cluster: Cluster) -> int | None:
     if (replica := cluster.replicators["sb"].replica) is not None:
         tables = replica.database.tables.values()
         return sum(len(table) * (len(table.columns) + _IMPLICIT_COLUMNS) for table in tables)
-    flows = read_or(None, max_flows, cluster)
-    return None if flows is None else flows * CELLS_PER_FLOW
+    return read_or(None, cell_count, cluster, "sb")

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import ENDED_PHASES, Endpoint, format_port
-from ko_tui.backend.access.cluster.pods import OVS_LABELS
+from ko_tui.backend.access.cluster.opening import FOR_PATHS, start_opening
 from ko_tui.backend.access.replicas.followers import find_reader
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.checks import prefetch, with_dependencies
@@ -79,12 +79,11 @@ _ALL_DHCP_SERVERS = {67: "255.255.255.255", 547: "ff02::1:2"}
 
 def prepare_trace(cluster: Cluster, request: TraceRequest, cancel: Cancel | None = None) -> TracePlan:
     """Return :func:`make_plan`, and begin to read what its trace needs: the databases and the nodes."""
+    start_opening(cluster, FOR_PATHS, cancel)
     request = check_request(with_named_target(cluster, request))
     if cluster.live:
-        cluster.prefetch_database("sb", cancel=cancel)
         cluster.pool.submit(find_reader, cluster, "sb")
         cluster.pool.submit(unused_routes, cluster)
-        cluster.pool.submit(cluster.app_pods, *OVS_LABELS)
     source, destination = _find_endpoints(cluster, request)
     prefetch_path(cluster, source, destination, enters_pods=False)  # the plan decides what to read in them
     return plan_between(cluster, request, source, destination)

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
+from itertools import chain
 from math import inf
 from typing import NamedTuple, TypeVar
 
@@ -15,6 +16,7 @@ from ko_tui.ovn.explain.changes.deltas import NBCTL, Delta, merge
 from ko_tui.ovn.explain.changes.history_rows import HistoryRows, RuleLookup, no_rules
 from ko_tui.ovn.explain.changes.row_details import DetailReader
 from ko_tui.ovn.explain.changes.row_facts import STATUS_COLUMNS, FactReader, RowFact, existence
+from ko_tui.ovn.explain.changes.row_filter import RowFilter
 from ko_tui.ovn.explain.northbound import HINT_LENGTH, NbRow
 from ko_tui.ovn.explain.objects import describe_object
 from ko_tui.ovn.object_ref import ObjectRef
@@ -109,10 +111,15 @@ class _Log:
                     for identifier in _identifiers([port]):
                         times[identifier] = times.get(identifier, ()) + time
 
-    def deltas(self, is_kept: Callable[[RowFact], bool]) -> Iterator[Delta]:
-        """Yield the effect of each transaction on each object. Routine facts are left out, unless they are kept."""
+    def deltas(
+        self, is_kept: Callable[[RowFact], bool], is_read: Callable[[NbRow], bool] = bool
+    ) -> Iterator[Delta]:
+        """Yield the effect of each transaction on each object. Routine facts are left out, unless they are kept.
+
+        An update counts only if a version of its row ``is_read``.
+        """
         for transaction, updates in self.steps:
-            for delta in self._all_deltas(transaction, updates):
+            for delta in self._all_deltas(transaction, updates, is_read):
                 changed = {fact: count for fact, count in delta.balance.items() if count}
                 delta.balance.clear()
                 for fact, count in changed.items():
@@ -133,7 +140,9 @@ class _Log:
             }
         )
 
-    def _all_deltas(self, transaction: Transaction, updates: Sequence[_RowUpdate]) -> Iterable[Delta]:
+    def _all_deltas(
+        self, transaction: Transaction, updates: Sequence[_RowUpdate], is_read: Callable[[NbRow], bool]
+    ) -> Iterable[Delta]:
         """Return the effect of a transaction on each object whose rows it writes."""
         deltas: dict[tuple[str, str], Delta] = {}
 
@@ -145,7 +154,7 @@ class _Log:
 
         created_or_deleted = {row.uuid for row, other, _ in _versions(updates) if other is None}
         reader = DetailReader(self.rows, self._schema, created_or_deleted, bool(_nbctl_command(transaction)))
-        for row, other, sign in _versions(updates):
+        for row, other, sign in _versions(each for each in updates if any(map(is_read, filter(None, each)))):
             for owner, fact in self.reader.facts(row, other):
                 delta_of(owner).balance[fact] += sign
                 delta_of(owner).rows.update(_row_keys(row, fact))
@@ -201,6 +210,30 @@ def find_changes(
     )
     quiet = sum(not updates for _, updates in log.steps)
     return ChangeSet(_newest_first(map(_to_change, deltas)), len(added), len(removed), quiet)
+
+
+def find_changes_of(
+    history: History,
+    services: Mapping[str, ObjectRef],
+    rules: RuleLookup,
+    keys: Collection[tuple[str, str]],
+    ports: Mapping[str, Callable[[ObjectRef], bool]],
+) -> list[ObjectChange]:
+    """Return the changes of the objects with some ``keys``, newest first, as :func:`find_changes` does.
+
+    ``ports`` has a filter for each of some logical ports. An object that passes it counts if its change is about that
+    port. Only the returned changes are explained.
+    """
+    log = _Log(history, services, rules)
+    rows = {port: log.rows.by_text("Logical_Switch_Port", "name", port) for port in ports}
+    kept = _identifiers(chain.from_iterable(rows.values()))
+    is_read = RowFilter(log.rows, keys, kept, ports.values()).may_concern
+    deltas = list(merge(log.deltas(lambda fact: fact.form != "placement" and fact.port in kept, is_read)))
+    selected = {id(delta): delta for delta in deltas if delta.object.key in keys}
+    for port, is_wanted in ports.items():
+        about = _about_port((delta for delta in deltas if is_wanted(delta.object)), rows[port], log)
+        selected |= {id(delta): delta for delta in about}
+    return _newest_first(map(_to_change, selected.values()))
 
 
 def _newest_first(changes: Iterable[ChangeT]) -> list[ChangeT]:

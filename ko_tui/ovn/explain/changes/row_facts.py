@@ -49,6 +49,7 @@ _UUID_LENGTH = 36
 _MAX_LISTED = {"address": 8, "member": 8, "distributed": 3}  # values, by form
 _FORM_RANKS = {"object": -2, "private": -1, "security_group": -1, "address": 1}  # the order of phrases
 _DENY_ALL_GROUP = "ovn.sg.kubeovn_deny_all"
+_OVERLAY_SET = ".u2o_overlay_cidrs."
 _SECURITY_GROUP_BASE_PRIORITY = "2005"  # of the ACLs for ARP, ND, DHCP and VRRP that every group has
 _PRIVATE_DROP_PRIORITY = "1000"
 _GATEWAY_PRIORITY = "29000"  # of the router policies that send a subnet's traffic to its gateway nodes
@@ -187,7 +188,7 @@ class FactReader(Struct, frozen=True):
         about = tr("the exception list of {rule}", rule=rule) if rule and ".except." in name else rule or name
         is_implied = owner.kind == "SecurityGroup"  # its sets have the addresses of its members
         for address in _not_shared(address_set, other, "addresses"):
-            if ".u2o_overlay_cidrs." in name:
+            if _OVERLAY_SET in name:
                 yield (
                     self.rows.subnet_with(address) or owner,
                     RowFact("overlay", name, address, is_implied=True),
@@ -251,6 +252,12 @@ class FactReader(Struct, frozen=True):
         if peer:
             yield from (RowFact("link", peer, network) for network in port.references("networks"))
         yield from _generic_facts(port, owner, is_implied=bool(peer), without=("networks",) if peer else ())
+
+
+def has_facts_of_others(row: NbRow) -> bool:
+    """Return whether a row that is not a load balancer has facts of other objects than its owner."""
+    name = row.text("name")
+    return row.table == "Logical_Switch" or name == _DENY_ALL_GROUP or _OVERLAY_SET in name
 
 
 def _not_shared(row: NbRow, other: NbRow | None, column: str) -> set[str]:

@@ -17,6 +17,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.runner import MAX_FILE_OUTPUT
+from ko_tui.backend.access.replicas.database_size import is_too_large_for_backup
 from ko_tui.backend.access.replicas.databases import SCHEMA, SOCKETS, DatabaseName
 from ko_tui.backend.access.replicas.heavy_reads import is_heavy
 from ko_tui.backend.access.replicas.leader import DatabaseLeader
@@ -115,6 +116,12 @@ def _stream(
         committed, _ = read_start(content, SCHEMA[database])
         write(b"".join(standalone_file(committed)))
         return leader, False
+    if is_too_large_for_backup(cluster, database):
+        cluster.refresh()
+        replica = cluster.replica(database, cancel=cancel).value
+        for part in standalone_file(replica.database):
+            write(part)
+        return replace(leader, certain=False, why=replica.doubt) if replica.doubt else leader, False
     for _ in range(ATTEMPTS):
         run, leader = cluster.run_on_leader(
             database,
