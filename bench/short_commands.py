@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+import json
 import os
 import statistics
+import subprocess
 import sys
+import tempfile
+import time
+from collections.abc import Sequence
+from pathlib import Path
 
-from bench.trace import floor, process
 from tests.support.lab.cluster import why_unavailable
 from tests.support.lab.running import RunningLab
 
@@ -17,6 +22,26 @@ COMMANDS = {
     "nbctl_show": ("nbctl", "show"),
     "vsctl_show": ("vsctl", "kube-ovn-worker", "show"),
 }
+
+
+def process(lab: RunningLab, words: Sequence[str]) -> tuple[float, float]:
+    """Return how many seconds a whole process takes, and how many of a processor."""
+    env = {name: value for name, value in lab.environment().items() if name != "PYTHONDONTWRITEBYTECODE"}
+    began = time.perf_counter()
+    started = subprocess.Popen(words, env=env, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    _, status, used = os.wait4(started.pid, 0)
+    assert status == 0, words
+    return time.perf_counter() - began, used.ru_utime + used.ru_stime
+
+
+def floor(lab: RunningLab, words: Sequence[str]) -> tuple[str, ...]:
+    """Return a program that only sends the commands which ko-tui sends for these words; see ``_floor``."""
+    with tempfile.TemporaryDirectory() as state:
+        env = lab.environment() | {"KO_TUI_STATE": state}
+        subprocess.run([sys.executable, "-m", "ko_tui", *words], env=env, check=True, capture_output=True)
+        entries = [json.loads(line) for line in Path(state, "audit.jsonl").read_text().splitlines()]
+    sent = [[one[name] for name in ("namespace", "pod", "container", "argv")] for one in entries]
+    return sys.executable, "-m", "bench._floor", json.dumps(sent)
 
 
 def main() -> None:

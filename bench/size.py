@@ -79,6 +79,7 @@ COMMANDS = {
     "trace": Command(TRACE, round_trip_time=REMOTE),
     "trace_again": Command(TRACE, round_trip_time=REMOTE, keeps_cache=True),
     "trace_ovn_only": Command(f"{TRACE} --ovn-only", round_trip_time=REMOTE, keeps_cache=True),
+    "trace_blocked": Command("trace default/server prod/api tcp 80", 1, REMOTE),
     "trace_service": Command("trace default/client {service} tcp 80 --ovn-only", round_trip_time=REMOTE),
     # A source route of the small lab keeps default/web-0 from DNS. In a large cluster, that is not traced.
     "status": Command("status", exit_code=2, other_exit_code=0),
@@ -87,7 +88,7 @@ COMMANDS = {
     "why": Command("why default/client", exit_code=3, other_exit_code=0),
     "why_blocked": Command("why {blocked}", exit_code=3, other_exit_code=0),
     "why_workload": Command("why {workload} -n {namespace}", exit_code=3, other_exit_code=0),
-    "pods_namespace": Command("pods -n {namespace}"),
+    "pods_namespace": Command("pods -n {namespace}", exit_code=3, other_exit_code=0),
     "why_port": Command("why {blocked} tcp 8080", 1, REMOTE),
     "pods": Command("pods", exit_code=1),
     "changes": Command("changes --since 2h --large", exit_code=1),
