@@ -105,6 +105,7 @@ class Loader:
         retry_login()
         if self._screen.session is not None:
             self._screen.session.refresh()
+            self._screen.session.runner.responsiveness.end_pause()
             self._screen.session.source.forget()
         self._screen.load(fresh=True)
 

@@ -18,6 +18,7 @@ from ko_tui.backend.access.cluster.audit import AUDIT_FILE, AUTOMATIC_FILE
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.responsiveness import STUCK_SECONDS
+from ko_tui.backend.access.replicas.leader import role_command
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.status.overview import read_changes, read_overview, trace_overview
 from ko_tui.backend.model.model import Model
@@ -120,6 +121,19 @@ def test_refreshes_pause_while_stuck_servers_refuse_clients_at_once(own_lab: Run
             members = read_overview(session).health.plane.members["sb"]
         assert [STUCK in member.status.problem for member in members] == [True] * 3
         assert session.paused_for
+
+
+async def test_a_refresh_by_the_user_ends_the_pause(running: Running, running_lab: RunningLab) -> None:
+    async with running(
+        open_session=lambda: open_session(options_for(running_lab)), settings=Settings(start="status")
+    ) as driven:
+        await driven.sees("✔ SB")
+        session = driven.app.screen.session
+        session.runner.responsiveness.observe(session.leader("sb").pod, role_command("sb"), "", PATIENT.slow)
+        assert session.paused_for
+        await driven.press("r")
+        await driven.until(lambda: driven.app.screen.tasks or not session.paused_for, "the refresh")
+        assert not session.paused_for
 
 
 def fill_listen_queue(stack: ExitStack, path: str) -> None:

@@ -69,6 +69,10 @@ class Responsiveness:
             pause = min(MAX_PAUSE_SECONDS, PAUSE_FACTOR * seconds)
             self._paused_until = max(self._paused_until, now() + pause)
 
+    def end_pause(self) -> None:
+        """End the pause, as a refresh by the user does. If its reads are still slow, they start another."""
+        self._paused_until = 0.0
+
     def failed_since(self, time: float) -> list[FailedRead]:
         """Return the daemons that have failed to respond at or after a time."""
         return [read for read, at in self._failed_at.items() if at >= time]
