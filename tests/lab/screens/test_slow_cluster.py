@@ -22,7 +22,7 @@ NODE = "/pods/ovs-ovn-.*/exec"
     ("slow", "keys"),
     [
         pytest.param({"seconds": 10, "path": "/exec", "times": 12}, (), id="every pod"),
-        pytest.param({"seconds": 17, "path": NODE, "times": 1}, (), id="node"),
+        pytest.param({"seconds": 100, "path": NODE, "times": 1}, (), id="node"),
         pytest.param({"seconds": 100, "path": NODE, "times": 1}, ("escape",), id="stopped"),
         pytest.param({"seconds": 100, "path": NODE, "times": 1}, ("2", "3"), id="left"),
     ],
@@ -37,13 +37,15 @@ async def test_a_trace_outlasts_the_limit_of_its_reads(
         settings=Settings(start="status" if slow["path"] == "/exec" else "trace"),
         timing=timing,
     )
-    with running_lab.faults.active("latency", **slow):
+    with running_lab.faults.active("latency", **slow) as fault:
         async with app.run_test(size=(80, 24)) as pilot:
             driven = Driven(app, pilot, [])
             await driven.until(lambda: app.screen.load_started)
             app.call_later(app.screen.run_line, "trace client server tcp 8080")
             await driven.sees("waiting for", SLOW_POD)
             await driven.press(*keys)
+            if fault.path == NODE and not keys:
+                fault.seconds = 0  # the node responds, after the usual limit
             await driven.until(lambda: hasattr(app.screen, "result"))
             await driven.settled()
             assert (app.screen.result.outcome is Outcome.NOT_CHECKED) is bool(keys), driven.text()

@@ -5,8 +5,10 @@ Each fault names its kind, narrows what it meets, and is used up after ``times``
 
 from __future__ import annotations
 
+import asyncio
 import re
 import threading
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass, field, fields
@@ -52,6 +54,12 @@ class Fault:
     seconds: float = 0.0
     hits: int = 0
     id: int = field(default=0)
+
+    async def delay(self) -> None:
+        """Wait for ``seconds``. A test can lower them meanwhile, to release the requests that wait."""
+        started = time.monotonic()
+        while (remaining := started + self.seconds - time.monotonic()) > 0:
+            await asyncio.sleep(min(remaining, 0.5))
 
 
 class Faults:

@@ -182,7 +182,7 @@ class ApiServer:
         command = " ".join(request.query.getall("command", []))
         about = {"path": where.path, "verb": where.verb, "user": user.name, "command": command}
         if fault := self.faults.take("latency", **about):
-            await asyncio.sleep(fault.seconds)
+            await fault.delay()
         if self.faults.take("hang", **about):
             await asyncio.Event().wait()
         if fault := self.faults.take("http_status", **about):
