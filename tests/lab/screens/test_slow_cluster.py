@@ -21,7 +21,7 @@ NODE = "/pods/ovs-ovn-.*/exec"
 @pytest.mark.parametrize(
     ("slow", "keys"),
     [
-        pytest.param({"seconds": 10, "path": "/exec", "times": 12}, (), id="every pod"),
+        pytest.param({"seconds": 100, "path": "/exec"}, (), id="every pod"),
         pytest.param({"seconds": 100, "path": NODE, "times": 1}, (), id="node"),
         pytest.param({"seconds": 100, "path": NODE, "times": 1}, ("escape",), id="stopped"),
         pytest.param({"seconds": 100, "path": NODE, "times": 1}, ("2", "3"), id="left"),
@@ -44,8 +44,8 @@ async def test_a_trace_outlasts_the_limit_of_its_reads(
             app.call_later(app.screen.run_line, "trace client server tcp 8080")
             await driven.sees("waiting for", SLOW_POD)
             await driven.press(*keys)
-            if fault.path == NODE and not keys:
-                fault.seconds = 0  # the node responds, after the usual limit
+            if not keys:
+                fault.seconds = 0  # the pods respond, after the usual limit
             await driven.until(lambda: hasattr(app.screen, "result"))
             await driven.settled()
             assert (app.screen.result.outcome is Outcome.NOT_CHECKED) is bool(keys), driven.text()
