@@ -19,6 +19,7 @@ from ko_tui.util.escaping import one_line
 from ko_tui.widgets.commands import BY_MODE, EVERYWHERE, SCREEN_MODES
 from ko_tui.widgets.content import content
 
+MIN_WARNING_WIDTH = 24  # of one that is cut
 MIN_CRUMBS_WIDTH = 14
 MIN_CLUSTER_WIDTH = 12
 
@@ -141,9 +142,15 @@ def _shorten(crumbs: list[str], facts: list[Piece], spare: list[Piece], width: i
 
 
 def _drop_facts(facts: list[Piece], width: int) -> None:
-    """Remove facts from the end until they fit. Warnings go last, and one fact always stays."""
-    while len(facts) > 1 and cell_len(plain(_with_dots(facts))) > width:
-        facts.remove(next((fact for fact in reversed(facts) if fact[1] not in ("warn", "bad")), facts[-1]))
+    """Remove facts from the end until they fit. Warnings go last, a long one is cut, and one fact always stays."""
+    while len(facts) > 1 and (excess := cell_len(plain(_with_dots(facts))) - width) > 0:
+        text, tone = last = next(
+            (fact for fact in reversed(facts) if fact[1] not in ("warn", "bad")), facts[-1]
+        )
+        if tone == "warn" and cell_len(text) - excess >= MIN_WARNING_WIDTH:
+            facts[-1] = (_cut(text, cell_len(text) - excess), tone)
+            return
+        facts.remove(last)
 
 
 def _crumb_separator() -> str:

@@ -8,10 +8,11 @@ import pytest
 
 from ko_tui.backend.model.crashes import run_check
 from ko_tui.config import Settings
+from ko_tui.render.lines import plain
 from ko_tui.screens.frame.tasks import CheckCrashed
 from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.util.crash_log import crash_log_path
-from ko_tui.widgets.bars import age_text
+from ko_tui.widgets.bars import CrumbBar, age_text
 from tests.integration.screens.conftest import Running, open_demo
 from tests.support.crash_check import recording_crashes
 from tests.support.saved import open_model
@@ -149,3 +150,11 @@ async def test_shifting_to_the_right_stops_at_the_widest_line(running: Running) 
         await driven.press("G")
         shown = driven.text().splitlines()[3 : 3 + view.page]
         assert any(text.strip() for text in shown), "the end of the text has shorter lines"
+
+
+async def test_a_long_activity_is_cut_beside_a_warning_and_not_dropped(running: Running) -> None:
+    async with running((80, 24)) as driven:
+        bar = driven.app.screen.query_one(CrumbBar)
+        activity = "; ".join(f"waiting for ovn-central-{number}" for number in range(3))
+        bar.show(["lab", "Trace"], [("slow reads", "warn"), (activity, "warn")])
+        assert "slow reads · waiting for ovn-central-0" in plain(bar.shown)
