@@ -8,7 +8,7 @@ import json
 import re
 import shlex
 import subprocess
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import closing
 from pathlib import Path
 from typing import Any
@@ -29,7 +29,7 @@ from ko_tui.backend.commands.status.model import Health
 from ko_tui.backend.commands.status.overview import table_commands
 from ko_tui.backend.model.checks import check_all
 from ko_tui.backend.model.facts import clock as cluster_clock
-from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.control_plane import translation
@@ -227,22 +227,29 @@ def test_a_fault_is_reported_until_it_ends(
 
 
 def test_diagnose_and_a_snapshot_have_the_findings_of_status(tmp_path: Path) -> None:
+    def lasting(findings: Sequence[Finding]) -> list[Finding]:
+        """Leave out that the Service ovn-northd loses its endpoint, which happens some time after the pause."""
+        return [finding for finding in findings if finding.key != "northd.untranslated"]
+
     with RunningLab() as lab, opened_session(lab) as live:
         lab.cluster.sbctl("chassis-add", "11111111-2222-3333-4444-555555555555", "geneve", "172.18.0.99")
         at(lab, f"{WORKER}: ip link set eth1 down")
         for index in range(3):
             lab.cluster.pause_northd(index)
-        health = health_when(lab, lambda h: keys(h) == {"northd.paused", "chassis.stray", "node.interface"})
+        expected = {"northd.paused", "chassis.stray", "node.interface"}
+        health = health_when(lab, lambda h: {f.key for f in lasting(h.findings)} == expected)
         report = diagnose(live, probes=False)
         save_snapshot(live, tmp_path / "broken.kosnap")
     assert health.exit_code == 2
     problems = [check for check in report.checks if check.severity in ("critical", "warning")]
     # Only diagnose traces the pods, and a source route of the lab misroutes one.
-    assert [check for check in problems if check.key != "unreachable.dns"] == health.findings
+    assert [check for check in lasting(problems) if check.key != "unreachable.dns"] == lasting(
+        health.findings
+    )
     with closing(Cluster(open_snapshot(tmp_path / "broken.kosnap"))) as saved:
         again = collect_health(saved)
-    assert [(f.severity, f.title, f.evidence) for f in again.findings] == [
-        (f.severity, f.title, f.evidence) for f in health.findings
+    assert [(f.severity, f.title, f.evidence) for f in lasting(again.findings)] == [
+        (f.severity, f.title, f.evidence) for f in lasting(health.findings)
     ]
     assert not again.partial
 
