@@ -51,7 +51,9 @@ CASES = [
 SHARES = 6  # of the programs and files of a command; a case removes those of one share
 PROBLEMS = ("critical", "warning", "info")
 # A node or path that could not be checked, and a loss whose cause is unknown or known only by the counters of IP.
+# A loss without a cause also lists the recent changes of more objects, such as those that earlier tests have made.
 WITHOUT_CAUSE = {
+    "path.changed",
     "node.unreached",
     "pod.unverified",
     "traffic.unread",
