@@ -26,6 +26,7 @@ from ko_tui.ovn.effects import Effect
 from tests.integration.source_lab import opened
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
+from tests.support.moved_clock import MovedClock
 from tests.support.stored_flows import stored_flows
 
 pytestmark = pytest.mark.lab
@@ -190,6 +191,7 @@ def test_waiting_for_an_election_is_cancelled_at_once(
     others = set(threading.enumerate())
     plan = prepare_trace(session, parse_line(LINE))
     session.leader("sb")
+    MovedClock(monkeypatch).advance(-600)  # however long the next steps take, that leader stays cached
     dead = [cluster.leader("sb")]
     dead.append((dead[0] + 1) % 3)
     monkeypatch.setattr(leading, "ELECTION_SECONDS", 600.0)
