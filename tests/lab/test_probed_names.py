@@ -10,6 +10,12 @@ from threading import Thread
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.trace import probe_sources
+from ko_tui.backend.commands.trace.resolver import look_up
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.cli.entry import main
 from tests.support.generated_faults.connections import REMOTE_HOST
 from tests.support.generated_faults.network import ConnectedLab
@@ -20,6 +26,7 @@ from tests.support.lab.running import RunningLab
 from tests.support.lab.sockets import NETNS, inside
 from tests.support.lab.topology import pod
 from tests.support.lab_connections import CLIENT, SERVER, changed, read_outcome
+from tests.support.moved_clock import MovedClock
 
 pytestmark = pytest.mark.lab
 NAME_SERVER = pod(SERVER).ips[0]
@@ -32,13 +39,13 @@ RECORDS = {  # by the first label
     b"peers": PEERS[1].ips[0],
 }
 CNAME_AND_A = bytes.fromhex("c00c 0005 0001 0000001e 0004 0178c00c  0178c00c 0001 0001 0000001e 0004")
-queries: list[bytes] = []
+queries: set[tuple[bytes, object]] = set()  # a retransmission has the same ID and source port
 
 
 class NameServer(BaseRequestHandler):
     def handle(self) -> None:
         query, server = self.request
-        queries.append(query)
+        queries.add((query, self.client_address))
         address = RECORDS.get(query[13 : 13 + query[12]])
         header = bytes.fromhex("8180 0001 0002" if address else "8183 0001 0000")
         records = CNAME_AND_A + socket.inet_aton(address) if address else b""
@@ -82,8 +89,16 @@ def lab() -> Iterator[RunningLab]:
         ("web-1.web.default:7070", "fails"),
     ],
 )
-def test_name_is_looked_up_once_in_the_pod(lab: RunningLab, target: str, outcome: str) -> None:
+def test_name_is_looked_up_once_in_the_pod(
+    lab: RunningLab, monkeypatch: pytest.MonkeyPatch, target: str, outcome: str
+) -> None:
     queries.clear()
+
+    def after_slow_trace(cluster: Cluster, plan: TracePlan, cancel: Cancel) -> Finding:
+        MovedClock(monkeypatch).advance(120)
+        return look_up(cluster, plan, cancel)
+
+    monkeypatch.setattr(probe_sources, "look_up", after_slow_trace)
     answer = run_json(lab, "trace", CLIENT, target, "--probe").document
     assert (answer.get("outcome"), len(queries)) == (outcome, 1), answer["headline"]
 

@@ -28,6 +28,7 @@ POD_AGE = 10.0
 LOG_AGE = 30.0
 SURVEY_AGE = 30.0
 HISTORY_AGE = 300.0
+PROBE_AGE = 900.0
 SOUND_POD_AGE = 600.0
 FAULTY_POD_AGE = 120.0
 
@@ -66,6 +67,11 @@ def survey_fact(function: Callable[[Cluster, *Ts], T]) -> Callable[[Cluster, *Ts
 def history_fact(function: Callable[[Cluster, *Ts], T]) -> Callable[[Cluster, *Ts], T]:
     """Decorate a function that searches the log of a database."""
     return _shared(function, HISTORY_AGE)
+
+
+def probe_fact(function: Callable[[Cluster, *Ts], T]) -> Callable[[Cluster, *Ts], T]:
+    """Decorate a function that sends packets, which even a slow command must do once. Pass it the command's Cancel."""
+    return _shared(function, PROBE_AGE)
 
 
 def pod_fact(function: Callable[[Cluster, KubeObject, *Ts], T]) -> Callable[[Cluster, KubeObject, *Ts], T]:

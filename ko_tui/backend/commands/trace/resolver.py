@@ -28,7 +28,7 @@ from ko_tui.backend.model.names.lookup import (
     named_sender,
 )
 from ko_tui.backend.model.packet_findings import verdict_finding
-from ko_tui.backend.model.shared_facts import survey_fact
+from ko_tui.backend.model.shared_facts import probe_fact
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.services.endpoints import backend_addresses
 from ko_tui.backend.paths.trace.model import TracePlan
@@ -142,7 +142,7 @@ def look_up(cluster: Cluster, plan: TracePlan, cancel: Cancel) -> Finding:
     return verdict_finding(DNS_LOOKUP, Effect.MAY_STOP, title, finding.next_step)
 
 
-@survey_fact
+@probe_fact
 def _resolve(
     cluster: Cluster, sender: Endpoint, client: Endpoint, hostname: str, family: int, cancel: Cancel
 ) -> _Answer:
