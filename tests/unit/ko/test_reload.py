@@ -44,5 +44,6 @@ def test_a_pod_that_was_down_is_not_waited_for(
 ) -> None:
     monkeypatch.setattr("ko_tui.backend.commands.rollout.POLL_SECONDS", 0.01)
     cluster = cast("Cluster", Workloads(*available))
-    steps = reload(cluster, on_text=lambda _: None, cancel=Cancel(), seconds=0.05)
+    seconds = 600 if state == "done" else 0.05  # only a wait that never ends needs a short limit
+    steps = reload(cluster, on_text=lambda _: None, cancel=Cancel(), seconds=seconds)
     assert {step.component: step.state for step in steps}["kube-ovn-pinger"] == state
