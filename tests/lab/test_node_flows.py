@@ -12,6 +12,7 @@ from ko_tui.backend.model.flows import openflow as node_flows
 from ko_tui.backend.model.flows.openflow_tables import stage_of
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.explain.openflow.tables import table_keys
+from tests.lab.sessions import opened_session
 from tests.support.lab.places import until
 from tests.support.lab.release import RELEASE
 from tests.support.lab.running import RunningLab
@@ -57,18 +58,22 @@ def test_what_is_made_without_a_logical_flow_names_its_row(session: Cluster) -> 
     assert len(named) > 0.9 * len(own), [f.raw for f in own if f.cookie not in rows][:5]
 
 
-def test_a_pod_replaced_meanwhile_is_found_anew(session: Cluster, running_lab: RunningLab) -> None:
-    gone = session.ovs(NODE)
-    words = ("delete", "pod", "-n", gone.namespace, gone.name, "--force", "--wait=false")
-    subprocess.run(
-        ("kubectl", "--kubeconfig", str(running_lab.kubeconfig), *words), check=True, capture_output=True
-    )
+def test_a_pod_replaced_meanwhile_is_found_anew(changed_lab: RunningLab) -> None:
+    """Not in the shared lab, whose other tests know its pods by name."""
+    with opened_session(changed_lab) as session:
+        gone = session.ovs(NODE)
+        words = ("delete", "pod", "-n", gone.namespace, gone.name, "--force", "--wait=false")
+        subprocess.run(
+            ("kubectl", "--kubeconfig", str(changed_lab.kubeconfig), *words), check=True, capture_output=True
+        )
 
-    def replaced() -> bool:
-        # The label "ovs" alone is another question than the session's own: its list stays the old one.
-        pods = session.app_pods("ovs", max_age=0.0)
-        return any(p.spec.get("nodeName") == NODE and p.name != gone.name and Pod(p).is_ready for p in pods)
+        def replaced() -> bool:
+            # The session lists other labels too, so its own list stays the old one.
+            pods = session.app_pods("ovs", max_age=0.0)
+            return any(
+                p.spec.get("nodeName") == NODE and p.name != gone.name and Pod(p).is_ready for p in pods
+            )
 
-    until(replaced, "the new ovs pod")
-    assert session.ovs(NODE) == gone
-    assert node_flows.dump_flows(session, NODE).flows
+        until(replaced, "the new ovs pod")
+        assert session.ovs(NODE) == gone
+        assert node_flows.dump_flows(session, NODE).flows
