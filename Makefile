@@ -18,7 +18,8 @@ export PATH := $(KUBECTL)/usr/bin:$(PATH)
 unexport PYTHONDONTWRITEBYTECODE
 
 # A worker that crashes ends the run: pytest-xdist 3.8 gives its replacement finished files, and then waits forever.
-PYTEST := $(BIN)/python -m pytest --dist loadfile --no-loadscope-reorder --max-worker-restart 0
+# A sample of the cases leaves recordings unused. make record runs all, and deletes those that are.
+PYTEST := $(BIN)/python -m pytest --dist loadfile --no-loadscope-reorder --max-worker-restart 0 --snapshot-disable-unused
 
 # The given folders with ARGS; ARGS alone when it names tests.
 tests = $(if $(filter tests/%,$(ARGS)),,$(1)) $(ARGS)
@@ -142,8 +143,7 @@ packages: | $(DEMO)
 
 $(DEMO): pyproject.toml constraints.txt
 	@echo "Installing what ko-tui needs into $(VENV), once."
-	@if command -v uv >/dev/null 2>&1; then [ -x $(BIN)/python ] || uv venv -q $(VENV); \
-	else [ -x $(BIN)/pip ] || ./tests/make-venv $(PYTHON) $(VENV); fi
+	@./tests/make-venv $(PYTHON) $(VENV)
 	@$(BIN)/python -c 'import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["project"]["dependencies"], sep="\n")' \
 	  > $(VENV)/demo.txt
 	@$(PIP) -r $(VENV)/demo.txt babel

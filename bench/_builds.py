@@ -19,7 +19,6 @@ def export_baseline(directory: Path) -> Path | None:
         return None
     archive = subprocess.run(["git", "archive", commit, "ko_tui"], cwd=ROOT, check=True, capture_output=True)
     with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as files:
-        files.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
         files.extractall(directory)
     for build in (directory, ROOT):
         compileall.compile_dir(build / "ko_tui", quiet=1)

@@ -27,7 +27,7 @@ def unknown_names(text: str) -> Iterator[str]:
 def _is_defined(name: str) -> bool:
     try:
         return resolve_name(f"ko_tui.{name}") is not None
-    except (ImportError, AttributeError):
+    except ImportError, AttributeError:
         return False
 
 

@@ -39,8 +39,6 @@ BANNED: dict[str, str] = {
     r"\bwhat (is|was) wanted\b": "name the thing",
 }
 _PROSE = re.compile(r'""".*?"""|(?<=\s)# [^\n]*', re.DOTALL)
-# In Python 3.11.2 (Debian 12), a failed repetition of such a group keeps what it has consumed.
-_POSSESSIVE_GROUP = re.compile(r"\)[*+?]\+")
 
 
 def faults(text: str) -> list[str]:
@@ -53,15 +51,13 @@ def faults(text: str) -> list[str]:
 
 
 def violations(package: Path) -> Iterator[str]:
-    """Yield a message for each refused phrase, and for each module with a possessive group."""
+    """Yield a message for each refused phrase."""
     for message in read_catalog(po_path("zh")):
         yield from (f"{fault}: {message.id}" for fault in faults(str(message.id)))
     for path in sorted(package.rglob("*.py")):
         source = path.read_text("utf-8")
         prose = re.sub(r"(?i)there\s+is\s+no", "", " | ".join(_PROSE.findall(source)))
         yield from (f"{path.relative_to(package)}: {fault}" for fault in faults(prose))
-        if _POSSESSIVE_GROUP.search(source):
-            yield f"{path.relative_to(package)}: a group has a possessive quantifier. Use an atomic group."
 
 
 if __name__ == "__main__":

@@ -20,7 +20,8 @@ import yaml
 
 HERE = Path(__file__).resolve().parent
 PROJECT = HERE.parent
-PYTHON = "python3.12"
+PYTHON = "python3.15"
+WHEEL_TAGS = ("manylinux2014", "manylinux_2_24")  # the latter only for rapidfuzz, which has no older wheel
 MACHINES = {"x86_64": "amd64", "aarch64": "arm64"}
 HOMEPAGE = "https://github.com/kubeovn/kube-ovn"
 # The parts of Python and of the dependencies that ko-tui never loads.
@@ -29,7 +30,6 @@ LEFT_OUT = (
         "tkinter",
         "test",
         "pydoc_data",
-        "lib2to3",
         "idlelib",
         "ensurepip",
         "turtledemo",
@@ -54,11 +54,14 @@ def install(folder: Path) -> None:
     micromamba = shutil.which("micromamba")
     if micromamba is None:
         raise SystemExit("make binary needs micromamba, for a Python that runs with old C libraries too.")
-    # PyPI's cryptography may require this machine's C library.
-    packages = (f"python={PYTHON.removeprefix('python')}", "pip", "binutils", "cryptography")
+    packages = (f"python={PYTHON.removeprefix('python')}", "pip", "binutils")
     run(micromamba, "create", "-y", "-q", "-p", folder, "-c", "conda-forge", *packages)
     python = folder / "bin" / PYTHON
-    run(python, "-m", "pip", "install", "-q", "--no-compile", "-c", "constraints.txt", f"{PROJECT}[mcp]")
+    libraries = folder / "lib" / PYTHON / "site-packages"
+    # By default, pip takes wheels that may require this machine's C library.
+    wheels = ("--only-binary=:all:", *(f"--platform={tag}_{platform.machine()}" for tag in WHEEL_TAGS))
+    place = ("--target", libraries, "--upgrade", "--no-compile")
+    run(python, "-m", "pip", "install", "-q", *wheels, *place, "-c", "constraints.txt", f"{PROJECT}[mcp]")
 
 
 def choose(installed: Path, folder: Path) -> Path:

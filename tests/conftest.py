@@ -12,7 +12,7 @@ import pkgutil
 import shutil
 import signal
 import tempfile
-from collections.abc import Generator, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -104,17 +104,6 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 def pytest_sessionstart() -> None:
     """Collect no garbage while the tests are imported, which took a third of that time."""
     gc.set_threshold(0)
-
-
-@pytest.hookimpl(wrapper=True)
-def pytest_sessionfinish(session: pytest.Session) -> Generator[None, None, None]:
-    """Let syrupy search for unused recordings only among the test files that have any. With all, it takes 30 s."""
-    syrupy = session.config._syrupy
-    files = {item.path for item in syrupy._collected_items if "snapshot" in item.fixturenames}
-    for item in [item for item in syrupy._collected_items if item.path not in files]:
-        syrupy._collected_items.remove(item)
-        syrupy._selected_items.pop(item.nodeid, None)
-    yield
 
 
 def pytest_collection_finish() -> None:

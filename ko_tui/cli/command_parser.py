@@ -37,7 +37,7 @@ _SENTENCE_END = regex(r"(?<=\.) |(?<=。)")
 class CommandParser(CommandLineParser):
     """The parser of ``ko-tui NAME``. Its help starts with examples, and has only the command's own options."""
 
-    def format_help(self) -> str:
+    def format_help(self, formatter: object = None) -> str:
         examples = "\n  ".join([tr("examples:"), *example_lines(self.name)])
         body = tool_help(self.name) if self.name in TOOLS else help_parser(self.name).format_help().rstrip()
         return f"{examples}\n\n{body}\n\n{tr('Options of all commands, such as --context: ko-tui options')}\n"

@@ -107,7 +107,7 @@ def packed(address: str) -> bytes:
     """Return the bytes of an IP address; b"" if it is malformed."""
     try:
         return socket.inet_pton(socket.AF_INET6 if ":" in address else socket.AF_INET, address.strip())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return b""
 
 

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
 from itertools import count
-from os.path import commonprefix
-from typing import Generic, TypeVar
 
 from rich.cells import cell_len
 
@@ -14,11 +12,10 @@ from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, cut
 from ko_tui.util.escaping import one_line
+from ko_tui.util.prefixes import common_prefix
 
-T = TypeVar("T")
 
-
-class CellWriter(Generic[T]):
+class CellWriter[T]:
     """Writes rows in the layout that a ``sample`` of them needs in ``width`` cells."""
 
     def __init__(
@@ -122,11 +119,11 @@ def short_hosts(names: Collection[str], width: int) -> dict[str, str]:
         short = {name: name.partition(".")[0] for name in short}
     if max(map(cells, short.values()), default=0) <= width:
         return short
-    start = commonprefix(list(short.values())).rfind("-") + 1  # noqa: RUF071  # names, not paths
+    start = common_prefix(short.values()).rfind("-") + 1
     return {name: glyphs().ellipsis + text[start:] if start else text for name, text in short.items()}
 
 
-def _wrap(column: Column[T], text: str, width: int) -> list[str]:
+def _wrap[T](column: Column[T], text: str, width: int) -> list[str]:
     """Return the lines of a cell that may wrap. Only the answer is broken within a word: a name is cut instead."""
     if cells(text) <= width:
         return [text]

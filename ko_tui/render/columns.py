@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Generic, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 from rich.cells import cell_len
 
@@ -14,7 +14,6 @@ from ko_tui.texts.i18n import N_, tr
 if TYPE_CHECKING:
     from ko_tui.render.highlight import Syntax
 
-T = TypeVar("T")
 OPTIONAL_RANK = 6  # columns of this rank or higher are hidden before a column of rank 0 is cut
 ANSWER_SHARE = 0.38  # the share of the table width that an answer column gets before the others grow
 MIN_WIDTH = 4
@@ -22,7 +21,7 @@ FEW_ROWS = 6  # up to this many rows have room to wrap on any screen
 
 
 @dataclass(frozen=True, slots=True)
-class Column(Generic[T]):
+class Column[T]:
     """A column. ``text`` returns the cell of a row, and ``key`` its sort key (default: the text).
 
     ``least`` and ``most`` limit its width. When room is short, the column with the highest ``rank`` is hidden first."""
@@ -46,7 +45,7 @@ class Column(Generic[T]):
         return (self.shown or self.text)(row)
 
 
-def node_column(text: Callable[[T], str], rank: int) -> Column[T]:
+def node_column[T](text: Callable[[T], str], rank: int) -> Column[T]:
     """Return the column with the name of each row's node."""
     return Column(N_("NODE"), text, "dim", 14, 40, rank=rank, middle=True, is_host=True)
 
@@ -58,7 +57,7 @@ class TableLayout(NamedTuple):
     gap: int = 1
 
 
-def lay_out(columns: Sequence[Column[T]], rows: Sequence[T], width: int) -> TableLayout:
+def lay_out[T](columns: Sequence[Column[T]], rows: Sequence[T], width: int) -> TableLayout:
     """Return the layout of these rows in ``width`` cells.
 
     Columns are hidden by rank until the answer column has its share. The rest are narrowed to fit, and the answer
@@ -75,7 +74,7 @@ def lay_out(columns: Sequence[Column[T]], rows: Sequence[T], width: int) -> Tabl
     return TableLayout(tuple(widths.get(n, 0) for n in range(len(columns))), gap)
 
 
-def _longest(column: Column[T], rows: Sequence[T]) -> int:
+def _longest[T](column: Column[T], rows: Sequence[T]) -> int:
     """Return the width of the longest cell; 0 if all are empty."""
     if not rows:
         return column.least
@@ -85,13 +84,13 @@ def _longest(column: Column[T], rows: Sequence[T]) -> int:
     return max(lengths)
 
 
-def _full_width(column: Column[T], longest: int) -> int:
+def _full_width[T](column: Column[T], longest: int) -> int:
     """Return the width in which nothing is cut. An answer keeps room for rows outside the sample."""
     reserved = column.least if column.is_answer else 0
     return min(column.most, max(longest, reserved, cell_len(tr(column.title)) + 1))
 
 
-def _min_width(column: Column[T], width: int) -> int:
+def _min_width[T](column: Column[T], width: int) -> int:
     return max(column.least, int(width * ANSWER_SHARE)) if column.is_answer else column.least
 
 
@@ -99,7 +98,7 @@ def _free_cells(widths: dict[int, int], width: int) -> int:
     return width - sum(widths.values()) - len(widths)
 
 
-def _columns_that_fit(
+def _columns_that_fit[T](
     columns: Sequence[Column[T]], needs: dict[int, int], least: dict[int, int], width: int
 ) -> dict[int, int]:
     """Return the full width of each column that is not hidden, by its index."""
@@ -113,7 +112,7 @@ def _columns_that_fit(
     return widths
 
 
-def _shrink_limits(columns: Sequence[Column[T]], least: dict[int, int]) -> dict[int, int]:
+def _shrink_limits[T](columns: Sequence[Column[T]], least: dict[int, int]) -> dict[int, int]:
     """Return how narrow each column gets before an answer loses its share: names give up a sixth more."""
     if not any(column.is_answer for column in columns):
         return least
@@ -121,7 +120,9 @@ def _shrink_limits(columns: Sequence[Column[T]], least: dict[int, int]) -> dict[
     return least | names
 
 
-def _shrink(columns: Sequence[Column[T]], widths: dict[int, int], least: dict[int, int], width: int) -> None:
+def _shrink[T](
+    columns: Sequence[Column[T]], widths: dict[int, int], least: dict[int, int], width: int
+) -> None:
     """Narrow the columns until they fit: the answer to its share, those that can be hidden, then the widest."""
 
     def order(number: int) -> tuple[bool, bool, int]:
@@ -135,7 +136,7 @@ def _shrink(columns: Sequence[Column[T]], widths: dict[int, int], least: dict[in
         widths[max(wide, key=order)] -= 1
 
 
-def _widen_gaps(
+def _widen_gaps[T](
     columns: Sequence[Column[T]], widths: dict[int, int], least: dict[int, int], width: int, *, wraps: bool
 ) -> int:
     """Return the spaces between columns: two where there is room, which an answer that ``wraps`` makes."""

@@ -24,11 +24,5 @@ class HelpFormatter(argparse.RawDescriptionHelpFormatter):
     def add_usage(self, usage: str | None, actions: Any, groups: Any, prefix: str | None = None) -> None:
         super().add_usage(usage, actions, groups, str(tr("usage: ")) if prefix is None else prefix)
 
-    def _format_action_invocation(self, action: argparse.Action) -> str:
-        """Name the value of an option once, as Python 3.13 does: ``-n, --namespace NAMESPACE``."""
-        if not action.option_strings or action.nargs == 0:
-            return super()._format_action_invocation(action)
-        return f"{', '.join(action.option_strings)} {self._format_args(action, action.dest.upper())}"
-
     def _split_lines(self, text: str, width: int) -> list[str]:
         return fold_help(text, width)

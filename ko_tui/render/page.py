@@ -16,8 +16,6 @@ from ko_tui.backend.commands.query import TextResult
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
-    from typing import TypeAlias
-
     from ko_tui.render.lines import Line
 
 PIPE_TABLE_WIDTH = 160
@@ -61,7 +59,7 @@ class Note(Struct, frozen=True):
     bare: bool = False
 
 
-Block: TypeAlias = "Line | Unfolded | Verbatim | Note"
+type Block = Line | Unfolded | Verbatim | Note
 """A plain line is folded to the terminal."""
 
 

@@ -59,7 +59,7 @@ def _load_tmux(text: bytes, environment: Mapping[str, str]) -> bool:
             done = subprocess.run(
                 argv, input=text, env=dict(environment), capture_output=True, timeout=TMUX_SECONDS
             )
-        except (OSError, subprocess.TimeoutExpired):
+        except OSError, subprocess.TimeoutExpired:
             return False
         if done.returncode == 0:
             return True

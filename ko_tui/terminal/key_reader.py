@@ -129,6 +129,6 @@ class KeyReader:
             keys = self._parser.keys(sequence)
             for key in keys:
                 f"{key.key}{key.character}".encode()  # fails for a surrogate
-        except (ValueError, OverflowError):
+        except ValueError, OverflowError:
             return []
         return [key for key in keys if key.key != Keys.Ignore]

@@ -71,8 +71,8 @@ class ShownCells:
         shown += [None] * (end - len(shown))
         before = shown[column:end]
         shown[column:end] = cells
-        first = next(compress(count(), map(ne, before, cells)))
-        last = next(compress(count(len(cells), -1), map(ne, reversed(before), reversed(cells))))
+        first = next(compress(count(), map(ne, before, cells, strict=False)))
+        last = next(compress(count(len(cells), -1), map(ne, reversed(before), reversed(cells), strict=False)))
         # Include both cells of a wide character.
         while not cells[first][1]:
             first -= 1

@@ -17,7 +17,8 @@ class GroupedParser(argparse.ArgumentParser):
     """Add arguments through :meth:`group`, because argparse would translate its own two headings by the locale."""
 
     def __init__(self, prog: str, **settings: Any) -> None:
-        super().__init__(prog, add_help=False, **settings)
+        # argparse would colour only its part of the help, and its suggestions are not translated.
+        super().__init__(prog, add_help=False, color=False, suggest_on_error=False, **settings)
         self._groups_by_title: dict[str, argparse._ArgumentGroup] = {}
         self.group(ARGUMENTS)
         self.group().add_argument("-h", "--help", action="help", help=argparse.SUPPRESS)

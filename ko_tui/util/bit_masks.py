@@ -3,9 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Iterator, Sequence
-from typing import TypeVar
-
-K = TypeVar("K", bound=Hashable)
 
 
 def mask_of(numbers: Iterable[int]) -> int:
@@ -30,7 +27,7 @@ def set_bits(mask: int) -> Iterator[int]:
         number = digits.find("1", number + 1)
 
 
-def merge_masks(pairs: Iterable[tuple[K, int]]) -> dict[K, int]:
+def merge_masks[K: Hashable](pairs: Iterable[tuple[K, int]]) -> dict[K, int]:
     """Return the union of the masks of each key."""
     masks: dict[K, int] = {}
     for key, mask in pairs:
@@ -38,7 +35,7 @@ def merge_masks(pairs: Iterable[tuple[K, int]]) -> dict[K, int]:
     return masks
 
 
-def masks_by_key(keys: Iterable[K]) -> dict[K, int]:
+def masks_by_key[K: Hashable](keys: Iterable[K]) -> dict[K, int]:
     """Return the positions at which each key occurs."""
     return merge_masks((key, 1 << number) for number, key in enumerate(keys))
 
@@ -51,7 +48,7 @@ def refine(whole: int, masks: Iterable[int]) -> list[int]:
     return parts
 
 
-def overlay(labelled: Iterable[tuple[int, K]]) -> list[tuple[int, tuple[K, ...]]]:
+def overlay[K: Hashable](labelled: Iterable[tuple[int, K]]) -> list[tuple[int, tuple[K, ...]]]:
     """Cut overlapping sets into disjoint ones. Each has the labels of all the sets that contain it."""
     labels_by_set: dict[int, list[K]] = {}
     for mask, label in labelled:
@@ -67,7 +64,7 @@ def overlay(labelled: Iterable[tuple[int, K]]) -> list[tuple[int, tuple[K, ...]]
     return parts
 
 
-def _cut_parts(parts: list[tuple[int, tuple[K, ...]]], mask: int, labels: Sequence[K]) -> None:
+def _cut_parts[K: Hashable](parts: list[tuple[int, tuple[K, ...]]], mask: int, labels: Sequence[K]) -> None:
     for index in [index for index, (part, _) in enumerate(parts) if part & mask]:
         part, old_labels = parts[index]
         parts[index] = part & mask, (*old_labels, *labels)

@@ -7,18 +7,16 @@ meanwhile. So every type is prepared here, under one lock.
 from __future__ import annotations
 
 import threading
-from typing import Any, TypeVar, overload
+from typing import Any, TypeForm, overload
 
 import msgspec
-
-T = TypeVar("T")
 
 _decoders: dict[Any, msgspec.json.Decoder[Any]] = {}
 _preparing = threading.Lock()
 
 
 @overload
-def json_decoder(target: type[T]) -> msgspec.json.Decoder[T]: ...
+def json_decoder[T](target: type[T]) -> msgspec.json.Decoder[T]: ...
 @overload
 def json_decoder(target: Any) -> msgspec.json.Decoder[Any]: ...
 def json_decoder(target: Any) -> msgspec.json.Decoder[Any]:
@@ -29,14 +27,15 @@ def json_decoder(target: Any) -> msgspec.json.Decoder[Any]:
         return _decoders[target]
 
 
-def convert(value: Any, target: type[T]) -> T:
+def convert[T](value: Any, target: TypeForm[T]) -> T:
     """Return plain data as the given type. Raises msgspec.ValidationError if it does not fit."""
     if target not in _decoders:
         json_decoder(target)
-    return msgspec.convert(value, target)
+    converted: T = msgspec.convert(value, target)
+    return converted
 
 
-def convert_without_nulls(value: Any, target: type[T]) -> T:
+def convert_without_nulls[T](value: Any, target: type[T]) -> T:
     """Return :func:`convert` of data in which a null stands for an absent field or entry."""
     try:
         return convert(value, target)

@@ -6,11 +6,9 @@ import json
 import time
 import unicodedata
 from collections.abc import Iterable
-from typing import TypeVar
 
 from ko_tui.texts.i18n import english
 
-T = TypeVar("T")
 MAX_DEPTH = 100
 _KEEP = "\n\t"
 
@@ -34,7 +32,7 @@ def utc_time(seconds: float) -> str:
     return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(seconds))
 
 
-def check_nesting_depth(value: T) -> T:
+def check_nesting_depth[T](value: T) -> T:
     """Return a parsed value unchanged. Raises RecursionError if it is nested deeper than MAX_DEPTH."""
     level: list[object] = [value]
     for _ in range(MAX_DEPTH):

@@ -4,10 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable
 from functools import lru_cache
-from typing import Any, TypeVar
-
-S = TypeVar("S")
-T = TypeVar("T")
+from typing import Any
 
 
 class LastParsed:
@@ -16,7 +13,7 @@ class LastParsed:
     def __init__(self, max_sources: int) -> None:
         self._slot = lru_cache(max_sources)(_Slot)
 
-    def get(self, source: Hashable, parse: Callable[[S], T], content: S) -> T:
+    def get[S, T](self, source: Hashable, parse: Callable[[S], T], content: S) -> T:
         """Return ``parse(content)``, without calling it if the last content of the source was the same."""
         slot = self._slot(source, parse)
         last: tuple[S, T] | None = slot.last

@@ -2,19 +2,13 @@
 
 from __future__ import annotations
 
-import sys
-from collections.abc import Callable, Hashable, Mapping
+from collections.abc import Hashable, Mapping
 from functools import lru_cache
-from typing import Any, TypeVar, cast
-
-T = TypeVar("T", bound=Hashable)
-
-# Python 3.12.0 to 3.12.6 never free an interned string, so the names and flows of deleted pods would stay.
-_KEEPS_STRINGS = (3, 12) <= sys.version_info < (3, 12, 7)
-intern: Callable[[str], str] = lru_cache(1 << 14)(str) if _KEEPS_STRINGS else sys.intern  # noqa: TID251
+from sys import intern
+from typing import Any, cast
 
 
-def shared(value: T) -> T:
+def shared[T: Hashable](value: T) -> T:
     """Return an equal value that was passed recently, or else this one."""
     return cast(T, _first_equal(value))
 

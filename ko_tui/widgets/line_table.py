@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Any, ClassVar, Generic, TypeVar
+from typing import Any, ClassVar
 
 from ko_tui.render.cells import CellWriter, share_rows
 from ko_tui.render.columns import Column
@@ -16,7 +16,6 @@ from ko_tui.widgets.line_view import MOVES
 from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.wrapping_view import WrappingView
 
-T = TypeVar("T")
 SAMPLE_ROWS = 2000  # the first rows, which decide the column widths
 
 
@@ -26,7 +25,7 @@ SORTING: tuple[Command, ...] = (
 )
 
 
-class LineTable(WrappingView, Generic[T]):
+class LineTable[T](WrappingView):
     """Rows of any type in columns. :meth:`show` replaces all rows, and keeps the filter and the cursor.
 
     ``order`` and ``matching`` hold indexes into ``rows``. A line, such as the cursor, is a position in ``matching``.
@@ -268,7 +267,7 @@ class LineTable(WrappingView, Generic[T]):
         return "\n".join(lines) + "\n"
 
 
-def haystack_of(rows: Sequence[T], columns: Sequence[Column[T]]) -> list[str]:
+def haystack_of[T](rows: Sequence[T], columns: Sequence[Column[T]]) -> list[str]:
     """Return the searchable text of each row. This is slow for many rows, so call it in a thread."""
     readers = [c.text for c in columns if not c.is_id]
     return [" ".join([read(row) for read in readers]) for row in rows]

@@ -9,10 +9,10 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from ko_tui.render.columns import Column
-from ko_tui.widgets.line_table import LineTable, T, haystack_of
+from ko_tui.widgets.line_table import LineTable, haystack_of
 
 
-class LiveTable(LineTable[T]):
+class LiveTable[T](LineTable[T]):
     """A table that is updated one ``group`` of rows at a time. ``identity`` identifies a row within its group.
 
     A row keeps its index in ``rows``. The index of a deleted row leaves ``order``, and is reused for the next new row.

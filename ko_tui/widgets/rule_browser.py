@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Generic, TypeVar
 
 from textual.app import ComposeResult
 from textual.containers import Horizontal, Vertical
@@ -20,15 +19,13 @@ from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.rule_lists import NO_TABLE, PaneList, RuleList, TableList
 from ko_tui.widgets.sized_text import SizedText
 
-R = TypeVar("R")
-
 # In rows, with the borders.
 LIST_FRAME = 3  # the borders and the heading
 MAX_DETAILS = 13
 MAX_OPEN_DETAILS = 24
 
 
-class RuleBrowser(Vertical, Generic[R]):
+class RuleBrowser[R](Vertical):
     """The details are those of the selected rule while the rules have the focus, else those of the table."""
 
     def __init__(self, renderer: RuleRenderer[R]) -> None:

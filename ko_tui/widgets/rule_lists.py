@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import groupby
 from math import inf
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from msgspec.structs import replace
 from textual import events
@@ -26,8 +26,6 @@ from ko_tui.render.lines import Line
 from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.wrapping_view import WrappingView
-
-R = TypeVar("R")
 
 NEARBY_ROWS = 50  # on each side of the cursor: they decide the widths of the columns
 NO_TABLE = RuleTable[Any]("", 0, "", (), 0)
@@ -105,7 +103,7 @@ class TableList(PaneList):
         return counter_headings(self._counters, self.scrollable_content_region.width)
 
 
-class RuleList(PaneList, WrappingView, Generic[R]):
+class RuleList[R](PaneList, WrappingView):
     """The rules of a table in columns. What does not fit in ``room`` rows is folded, unless ``shows_all`` is set.
 
     Similar rules fold into their group. With ``folds_idle``, the rules without packets fold into one row.

@@ -5,7 +5,6 @@ from __future__ import annotations
 from bisect import bisect
 from collections.abc import Callable, Sequence
 from itertools import accumulate
-from typing import Generic, TypeVar
 
 from rich.segment import Segment
 from textual import events
@@ -16,8 +15,6 @@ from ko_tui.render.glyphs import adapt_glyphs
 from ko_tui.render.lines import Line
 from ko_tui.render.status.banner import STATE_LABELS, Headline, banner_rows
 from ko_tui.widgets.text_view import TextView
-
-T = TypeVar("T")
 
 
 class StatusBanner(Widget):
@@ -41,7 +38,7 @@ class StatusBanner(Widget):
         return Strip([Segment(text, self.rich_style)]).adjust_cell_length(width, self.rich_style)
 
 
-class BlockList(TextView, Generic[T]):
+class BlockList[T](TextView):
     """A block of lines for each item. ``draw`` is called for a new size or selection, which is kept in sight."""
 
     items: Sequence[T] = ()

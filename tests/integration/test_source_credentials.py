@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import json
-import os
-import select
 import sys
 import threading
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+import psutil
 import pytest
 
 from ko_tui.backend.access.kube.client import credentials_for
@@ -21,6 +20,7 @@ from ko_tui.backend.access.source import UnauthorizedError
 from ko_tui.errors import KoError
 from tests.integration.source_lab import lab, module_lab
 from tests.support.lab.api.certificates import Authority
+from tests.support.lab.places import until
 from tests.support.logins.servers import encoded
 
 __all__ = ["lab", "module_lab"]
@@ -166,8 +166,8 @@ def test_a_plugin_that_hangs_is_ended_with_its_children(tmp_path: Path) -> None:
     with pytest.raises(UnauthorizedError, match=r"within 0\.5 s"):
         plugin_of(target, timeout=0.5).identity()
     child = int((tmp_path / "child").read_text())
-    with suppress(ProcessLookupError), os.fdopen(os.pidfd_open(child), "rb", buffering=0) as process:
-        assert select.select([process], [], [], 60)[0], "the child has ended"
+    with suppress(psutil.NoSuchProcess):
+        until(lambda: psutil.Process(child).status() == psutil.STATUS_ZOMBIE, "the child to end")
 
 
 @pytest.mark.parametrize(("content", "sent"), [("file\n", "file"), ("", "static"), (None, "static")])

@@ -264,7 +264,7 @@ def process_of(lab: ApiOnlyLab) -> int | None:
     path = Path(lab.directory) / "pods" / "default" / "client" / "pid"
     try:
         return int(path.read_text())
-    except (FileNotFoundError, ValueError):
+    except FileNotFoundError, ValueError:
         return None
 
 

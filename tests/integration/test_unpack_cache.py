@@ -104,7 +104,7 @@ def test_the_own_group_and_a_sticky_folder_are_accepted(program: Path, unpacked:
 
 def test_files_that_the_program_writes_are_no_damage(program: Path, unpacked: Path) -> None:
     (unpacked / "lib/__pycache__").mkdir()
-    (unpacked / "lib/__pycache__/words.toml.cpython-312").write_text("parsed")
+    (unpacked / "lib/__pycache__/words.toml.cpython-315").write_text("parsed")
     assert start(program).stdout == "changed"
 
 

@@ -270,7 +270,7 @@ class _SavedObjects:
         """KubeVirt counts as installed, so that tests can add VMs."""
         try:
             return self._list(resource, **options)
-        except (NotFoundError, NotInSnapshotError):
+        except NotFoundError, NotInSnapshotError:
             if resource not in (VMS, VMIS):
                 raise
             return Listing([])

@@ -29,4 +29,4 @@ def holds_lines(trace: Trace, text: str) -> bool:
             kept += [node.match, *(line.text for line in node.lines)]
     kept = [part for part in kept if not is_underline(part)]
     printed = [line.strip() for line in text.split("\n") if line.strip() and not is_underline(line)]
-    return len(kept) == len(printed) and all(map(str.__contains__, printed, kept))
+    return len(kept) == len(printed) and all(map(str.__contains__, printed, kept, strict=False))

@@ -41,9 +41,7 @@ def _commit(config: pytest.Config) -> str:
 
 
 @pytest.hookimpl(wrapper=True, specname="pytest_collection_modifyitems")
-def pytest_collects_every_function(
-    config: pytest.Config, items: list[pytest.Item]
-) -> Generator[None, None, None]:
+def pytest_collects_every_function(config: pytest.Config, items: list[pytest.Item]) -> Generator[None]:
     """In CI, end the run if a test function in one of its folders was not collected, whatever the reason."""
     if _is_ci():
         collected = {(item.path, item.name.partition("[")[0]) for item in items}

@@ -46,7 +46,7 @@ class Watchdog:
         return (yield)
 
     @pytest.hookimpl(wrapper=True)
-    def pytest_runtest_teardown(self) -> Generator[None, None, None]:
+    def pytest_runtest_teardown(self) -> Generator[None]:
         yield
         killed, self._killed = self._killed, []
         if killed:

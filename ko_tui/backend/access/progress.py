@@ -18,13 +18,10 @@ import time
 from collections.abc import Callable, Collection, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from contextvars import ContextVar
-from typing import TypeVar
 
 from ko_tui.backend.access.priority import yield_to_foreground
 from ko_tui.backend.access.source import Cancel, RequestCancelledError
 from ko_tui.texts.i18n import N_, tr
-
-T = TypeVar("T")
 
 QUIET_SECONDS = 1.0  # shorter work shows no progress
 TICK_SECONDS = 0.2  # between updates; an inner step that is younger is not shown
@@ -147,7 +144,7 @@ def step(template: str, count: int = 0, **values: object) -> Iterator[ProgressSt
         work.steps.remove(opened)
 
 
-def counted(items: Collection[T], template: str, **values: object) -> Iterator[T]:
+def counted[T](items: Collection[T], template: str, **values: object) -> Iterator[T]:
     """Yield the items within a step that counts them. Raises RequestCancelledError if the work was cancelled."""
     with step(template, len(items), **values) as counter:
         for item in items:

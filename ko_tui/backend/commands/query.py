@@ -58,11 +58,9 @@ from typing import (
     TYPE_CHECKING,
     Any,
     ClassVar,
-    Generic,
     Literal,
     Self,
     TextIO,
-    TypeVar,
     get_args,
     get_type_hints,
 )
@@ -315,12 +313,10 @@ def _struct_to_json(struct: Struct) -> dict[str, Any]:
     }
 
 
-R = TypeVar("R", bound=Result)
-R_co = TypeVar("R_co", bound=Result, covariant=True)
 ClusterOption = Literal["--namespace", "--large"]
 
 
-class Query(Struct, Generic[R_co], frozen=True, kw_only=True):
+class Query[R: Result](Struct, frozen=True, kw_only=True):
     """A command with its arguments. A subclass implements :meth:`execute`; callers use :meth:`run`."""
 
     json: bool = False
@@ -402,11 +398,11 @@ class Query(Struct, Generic[R_co], frozen=True, kw_only=True):
                 words += value if isinstance(value, tuple) else [str(value)]
         return [*(" ".join((name, *words)) for name, entry in QUERIES.items() if entry.query == path), *flags]
 
-    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> R_co:
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> R:
         """Do the work. Pass ``cancel`` to every call that takes one: a thread cannot be killed."""
         raise NotImplementedError
 
-    def execute_offline(self, options: SessionOptions, cancel: Cancel, frontend: Frontend) -> R_co:
+    def execute_offline(self, options: SessionOptions, cancel: Cancel, frontend: Frontend) -> R:
         """Do the work without a cluster."""
         raise NotImplementedError
 
@@ -415,7 +411,7 @@ class Query(Struct, Generic[R_co], frozen=True, kw_only=True):
         cluster: Cluster | None = None,
         cancel: Cancel | None = None,
         frontend: Frontend | None = None,
-    ) -> R_co:
+    ) -> R:
         """Check the query and return its result. Raises KoError.
 
         ``cluster`` may be left out for a query that works offline.
@@ -433,7 +429,7 @@ class Query(Struct, Generic[R_co], frozen=True, kw_only=True):
         result = _with_file_warnings(result, cluster.info)
         return _with_crashes(result, crashes, frontend or Frontend()) if crashes else result
 
-    def _execute_without_own_commands(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> R_co:
+    def _execute_without_own_commands(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> R:
         """Execute the query, and remove itself from the advice of its error, or of each list of findings."""
         query = self.with_whole_names(cluster)
         try:
@@ -454,7 +450,7 @@ def _is_argument(mark: object) -> bool:
     return isinstance(mark, Parameter) and mark.is_positional
 
 
-def _with_doubts(result: R, cluster: Cluster, frontend: Frontend) -> R:
+def _with_doubts[R: Result](result: R, cluster: Cluster, frontend: Frontend) -> R:
     """Return a result that is not a yes if the databases may be stale. Doubts that it lacks are shown as notes."""
     from ko_tui.backend.model.doubts import doubts  # a refused command ends without the model
 
@@ -467,7 +463,7 @@ def _with_doubts(result: R, cluster: Cluster, frontend: Frontend) -> R:
     return replace(result, ok=None if result.ok else result.ok, findings=[*result.findings, *missing])
 
 
-def _with_crashes(result: R, crashes: Sequence[Crash], frontend: Frontend) -> R:
+def _with_crashes[R: Result](result: R, crashes: Sequence[Crash], frontend: Frontend) -> R:
     """Return a result that is not a yes. Crashes that it lacks are added, and shown as notes."""
     known = {finding.evidence for finding in result.findings if finding.key == CRASHED}
     missing = [crash for crash in crashes if crash.evidence not in known]
@@ -479,7 +475,7 @@ def _with_crashes(result: R, crashes: Sequence[Crash], frontend: Frontend) -> R:
     return replace(result, ok=None if result.ok else result.ok, findings=findings)
 
 
-def _with_file_warnings(result: R, info: SourceInfo) -> R:
+def _with_file_warnings[R: Result](result: R, info: SourceInfo) -> R:
     """Return a result with a finding for each warning about the database file that it comes from."""
     findings = [Finding(Severity.WARNING, warning.key, warning.text) for warning in info.warnings]
     return replace(result, findings=[*result.findings, *findings]) if findings else result

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Hashable, Mapping, Sequence
 from itertools import compress, count, filterfalse
 from operator import is_not
-from typing import Any, Generic, NamedTuple
+from typing import Any, NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.kinds.base import ObjectT, TypedObject, UndecodableError
+from ko_tui.backend.access.kinds.base import TypedObject, UndecodableError
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import NotFoundError
@@ -28,7 +28,7 @@ class Change(NamedTuple):
     new: Any
 
 
-class ObjectStore(Generic[ObjectT]):
+class ObjectStore[ObjectT: TypedObject]:
     """The objects of a kind at the last :meth:`update` that could read them. ``failure`` is why the last could not."""
 
     def __init__(self, kind: type[ObjectT]) -> None:
@@ -83,7 +83,7 @@ def _replaced(
 
 def _count_same(first: Sequence[KubeObject], second: Sequence[KubeObject]) -> int:
     """Return how many objects at the start of two lists are identical."""
-    return next(compress(count(), map(is_not, first, second)), min(len(first), len(second)))
+    return next(compress(count(), map(is_not, first, second, strict=False)), min(len(first), len(second)))
 
 
 def list_kind(
@@ -110,7 +110,7 @@ def changed_keys(old: Mapping[Hashable, Any], new: Mapping[Hashable, Any]) -> li
     return [*(old.keys() - new.keys()), *(key for key, value in new.items() if old.get(key) != value)]
 
 
-def decode_all(kind: type[ObjectT], items: Sequence[KubeObject]) -> list[ObjectT]:
+def decode_all[ObjectT: TypedObject](kind: type[ObjectT], items: Sequence[KubeObject]) -> list[ObjectT]:
     """Return objects with typed fields. Raises UnreadError if one of them does not decode."""
     try:
         return [kind(item) for item in items]

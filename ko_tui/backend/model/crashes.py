@@ -8,15 +8,11 @@ from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import CancelledError
 from contextlib import contextmanager
 from contextvars import ContextVar
-from typing import ParamSpec, TypeVar
 
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.errors import KoError
 from ko_tui.texts.i18n import tr
 from ko_tui.util.crash_log import append_traceback, crash_log_path
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 CRASHED = "check.crashed"
 _collectors: ContextVar[tuple[list[Crash], ...]] = ContextVar("crash collectors", default=())
@@ -34,20 +30,22 @@ class Crash(Finding, frozen=True):
     __hash__ = Finding.__hash__
 
 
-def run_check(check: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T | Crash:
+def run_check[**P, T](check: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T | Crash:
     """Return the result of a check, or a Crash. Its report is written once for each process.
 
     Raises what is not a defect: KoError, a cancellation, and errors of this machine such as a full disk.
     """
     try:
         return check(*args, **kwargs)
-    except (KoError, CancelledError, OSError, MemoryError):
+    except KoError, CancelledError, OSError, MemoryError:
         raise
     except Exception as error:
         return _record(error)
 
 
-def findings_of(check: Callable[P, Iterable[Finding]], /, *args: P.args, **kwargs: P.kwargs) -> list[Finding]:
+def findings_of[**P](
+    check: Callable[P, Iterable[Finding]], /, *args: P.args, **kwargs: P.kwargs
+) -> list[Finding]:
     """Return the findings that a check yields, followed by its Crash if it raises. See :func:`run_check`."""
     findings: list[Finding] = []
     crash = run_check(lambda: findings.extend(check(*args, **kwargs)))

@@ -4,20 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import wraps
-from typing import TypeVar, TypeVarTuple
 
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.errors import KoError
 
-T = TypeVar("T")
-Ts = TypeVarTuple("Ts")
-
 SOURCES: set[str] = set()
 """The sources of all facts that have been imported."""
 
 
-def fact(source: str) -> Callable[[Callable[[Model, *Ts], T]], Callable[[Model, *Ts], T]]:
+def fact[*Ts, T](source: str) -> Callable[[Callable[[Model, *Ts], T]], Callable[[Model, *Ts], T]]:
     """Decorate a function that reads ``source`` through ``model.cluster``; see :meth:`Model.read`.
 
     Its arguments must be hashable. A KoError becomes an UnreadError.
@@ -44,7 +40,7 @@ def fact(source: str) -> Callable[[Callable[[Model, *Ts], T]], Callable[[Model, 
     return decorate
 
 
-def derived(function: Callable[[Model, *Ts], T]) -> Callable[[Model, *Ts], T]:
+def derived[*Ts, T](function: Callable[[Model, *Ts], T]) -> Callable[[Model, *Ts], T]:
     """Decorate a function of the model alone. It is called again only after something that it has read changes."""
 
     @wraps(function)

@@ -8,7 +8,8 @@ from contextlib import contextmanager, nullcontext, suppress
 from functools import cached_property, partial
 from itertools import product
 from math import inf
-from typing import Any, Generic, TypeVar, cast
+from sys import intern
+from typing import Any, cast
 
 from msgspec.structs import replace
 
@@ -16,7 +17,7 @@ from ko_tui.backend.access.cluster.connection import ROWS_AGE, Cluster
 from ko_tui.backend.access.cluster.pods import DEFAULT_NAMESPACE
 from ko_tui.backend.access.cluster.question import THIS_QUESTION, fresh_facts
 from ko_tui.backend.access.guard.modes import STRICT
-from ko_tui.backend.access.kinds.base import ObjectT
+from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import NotFoundError
@@ -35,10 +36,6 @@ from ko_tui.ovn.ovsdb.database import Database, Table
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import now
-from ko_tui.util.sharing import intern
-
-T = TypeVar("T")
-V = TypeVar("V", bound=Hashable)
 
 MAX_GETS = 40  # single objects of a kind that a narrow model requests, before it lists the kind
 NORTHBOUND = "OVN_Northbound"
@@ -47,7 +44,7 @@ STRICT_AGE = 120.0  # seconds between the updates of that database in strict mod
 _Call = tuple[Any, ...]  # a function, followed by its arguments after the model
 
 
-class Index(Generic[V]):
+class Index[V: Hashable]:
     """Values by key, from the objects of a kind or the rows of a table. Define it once, at module level.
 
     ``entries`` gets a typed object, or a Row with ``columns``, and returns its pairs of key and value. It must read
@@ -233,7 +230,7 @@ class Model:
         self._reads.add(hash(Budget))
         return (self.budget is None or pod in self.budget.pods) and self.cluster.has_node_outputs
 
-    def read(self, fact: Callable[..., T], *arguments: Any) -> T:
+    def read[T](self, fact: Callable[..., T], *arguments: Any) -> T:
         """Return ``fact(model, *arguments)``, which is called once, and again by each :meth:`update`.
 
         The caller is repeated only if the result then differs.
@@ -245,7 +242,7 @@ class Model:
             raise value.detached()
         return value
 
-    def entry(self, fact: Callable[[Model], Mapping[str, T]], key: str) -> T | None:
+    def entry[T](self, fact: Callable[[Model], Mapping[str, T]], key: str) -> T | None:
         """Return one entry of a fact, or None. Changes of the other entries do not repeat the caller."""
         call = (fact,)
         self._reads.add(hash((call, key)))
@@ -286,7 +283,7 @@ class Model:
         """Return whether the whole kind is listed anyway, so that an index of it costs no request."""
         return not self.is_narrow or kind in self._stores or len(self._requested[kind]) > MAX_GETS
 
-    def object(self, kind: type[ObjectT], key: str) -> ObjectT | None:
+    def object[ObjectT: TypedObject](self, kind: type[ObjectT], key: str) -> ObjectT | None:
         """Return the object ``namespace/name`` or ``name``, or None."""
         self._reads.add(hash((kind.kind, key)))
         if self.has_all(kind.kind):
@@ -302,7 +299,7 @@ class Model:
         except KoError as error:
             raise UnreadError.of(error, kind.kind) from None
 
-    def objects(self, kind: type[ObjectT], namespace: str = "") -> Collection[ObjectT]:
+    def objects[ObjectT: TypedObject](self, kind: type[ObjectT], namespace: str = "") -> Collection[ObjectT]:
         """Return the objects of a kind, or those in a namespace. Any change of one of them repeats the caller."""
         self._reads.add(hash((kind.kind, namespace, None)))
         if not namespace:
@@ -333,7 +330,7 @@ class Model:
         """The northbound database as written. Any change in a table that is read through it repeats the caller."""
         return _RecordingDatabase(self._database, lambda table: self._reads.add(hash((table, "", None))))
 
-    def lookup(self, index: Index[V], key: Hashable) -> Collection[V]:
+    def lookup[V: Hashable](self, index: Index[V], key: Hashable) -> Collection[V]:
         """Return the values that an index has for a key."""
         self._reads.add(hash((index, key)))
         if index.source in KINDS:
@@ -343,7 +340,7 @@ class Model:
             contents = self._indexes[index] = _IndexContents(index, self.items(index.source, index.columns))
         return contents.values.get(key, ())
 
-    def shared(self, function: Callable[..., T], *arguments: Any) -> T:
+    def shared[T](self, function: Callable[..., T], *arguments: Any) -> T:
         """Return ``function(model, *arguments)``, which is called again only after something that it read changes."""
         key = (function, *arguments)
         self._reads.add(hash(key))

@@ -13,7 +13,7 @@ from functools import partial
 from math import inf
 from typing import Any, NoReturn, Self
 
-from ko_tui.backend.access.kinds.base import ObjectT, TypedObject
+from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.model.facts.clock import seconds_since
 from ko_tui.backend.model.model import Model
@@ -22,7 +22,7 @@ from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.ovn.object_ref import ObjectRef
 
-ObjectCheck = Callable[[Model, "ObjectSubject", ObjectT], Iterable[Problem]]
+type ObjectCheck[ObjectT: TypedObject] = Callable[[Model, ObjectSubject, ObjectT], Iterable[Problem]]
 Search = Callable[[Model], Iterable[ObjectKey]]
 """Returns at least the objects in which a check would find a problem. The name "" stands for an unread kind."""
 
@@ -50,7 +50,7 @@ class ObjectSubject(Subject, frozen=True):
         raise TypeError(f"Register {function.__name__} with {cls.__name__}.check_kinds.")
 
     @classmethod
-    def check_kinds(
+    def check_kinds[ObjectT: TypedObject](
         cls, *kinds: type[ObjectT], among: Search | None = None
     ) -> Callable[[ObjectCheck[ObjectT]], ObjectCheck[ObjectT]]:
         """Register a check for each existing object of some kinds; see :meth:`Subject.check`.

@@ -67,7 +67,7 @@ class Routing(Struct, frozen=True, kw_only=True):
         scope = Scope(DEFAULT, members, lambda _: (), lambda _: None, bool)
         try:
             return bool(compile_match(parse(match), scope)(state_of(self.packet)))
-        except (ExpressionError, UnknownName):
+        except ExpressionError, UnknownName:
             return False
 
 

@@ -4,15 +4,12 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Collection, Hashable, Iterator
-from typing import Generic, TypeVar
-
-K = TypeVar("K", bound=Hashable)
 
 Reads = set[int]
 """The hashes of what was read. A collision only repeats a computation."""
 
 
-class Readers(Generic[K]):
+class Readers[K: Hashable]:
     """The reads of each key, and the keys of each read. Most reads have one key, which needs no set.
 
     The keys of each read take most of the memory. They are indexed at the first change, which few commands see.

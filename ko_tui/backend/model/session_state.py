@@ -5,14 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Iterable
 from functools import partial
 from math import inf
-from typing import Generic, TypeVar
 
 from ko_tui.backend.access.cluster.cache import Cached
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.util.clock import now
-
-T = TypeVar("T")
 
 # In seconds.
 EXPLANATION_AGE = 300.0
@@ -21,12 +18,12 @@ STATUS_AGE = 9.0
 STRICT_STATUS_AGE = 60.0  # in strict mode, where the databases are not followed
 
 
-def session_state(cluster: Cluster, kind: Callable[[], T]) -> T:
+def session_state[T](cluster: Cluster, kind: Callable[[], T]) -> T:
     """Return the session's only instance of a class."""
     return cluster.cache.get(kind, kind, max_age=inf).value
 
 
-def state_since_refresh(cluster: Cluster, kind: Callable[..., T], **options: object) -> T:
+def state_since_refresh[T](cluster: Cluster, kind: Callable[..., T], **options: object) -> T:
     """Return the session's only instance of a class. A refresh by the user replaces it."""
     cached = cluster.cache.peek(kind)
     if cached is not None and cached.taken_at < cluster.refreshed_at:
@@ -34,7 +31,7 @@ def state_since_refresh(cluster: Cluster, kind: Callable[..., T], **options: obj
     return cluster.cache.get(kind, partial(kind, **options), max_age=inf).value
 
 
-class Explanations(Generic[T]):
+class Explanations[T]:
     """What was found out about lasting problems, by their identity. Each use has a subclass as its state."""
 
     _max_age = EXPLANATION_AGE
@@ -55,26 +52,26 @@ class Explanations(Generic[T]):
             self._found.pop(identity, None)
 
 
-class TracedExplanations(Explanations[T]):
+class TracedExplanations[T](Explanations[T]):
     """Explanations from the present state of the nodes, which changes sooner than the history of a problem."""
 
     _max_age = TRACE_AGE
 
 
-def new_status(cluster: Cluster, collect: Callable[[], T]) -> T:
+def new_status[T](cluster: Cluster, collect: Callable[[], T]) -> T:
     """Return a new status, and offer it to the other screens."""
     status = _collect_once(cluster, collect)
     cluster.cache.put(shared_status, status)
     return status
 
 
-def shared_status(cluster: Cluster, collect: Callable[[], T]) -> Cached[T]:
+def shared_status[T](cluster: Cluster, collect: Callable[[], T]) -> Cached[T]:
     """Return the status that a screen has just collected, or else a new one."""
     max_age = STRICT_STATUS_AGE if cluster.options.mode == STRICT else STATUS_AGE
     fetch = partial(_collect_once, cluster, collect)
     return cluster.cache.get(shared_status, fetch, max_age=max_age if cluster.live else inf)
 
 
-def _collect_once(cluster: Cluster, collect: Callable[[], T]) -> T:
+def _collect_once[T](cluster: Cluster, collect: Callable[[], T]) -> T:
     """Wait for a status that another screen has begun to collect since the user's last refresh, or collect one."""
     return cluster.cache.share((_collect_once, cluster.refreshed_at), collect)

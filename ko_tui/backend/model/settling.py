@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from math import inf
-from typing import NamedTuple, Protocol, TypeVar
+from typing import NamedTuple, Protocol
 
 from ko_tui.backend.access.cluster.question import fresh_facts, question
 from ko_tui.backend.access.progress import step
@@ -33,10 +33,7 @@ class Suspect(Protocol):
     def delay(self) -> float: ...
 
 
-S = TypeVar("S", bound=Suspect)
-
-
-def lasting(
+def lasting[S: Suspect](
     suspects: Sequence[S],
     read_again: Callable[[Sequence[S]], Iterable[S]],
     cancel: Cancel | None,

@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable
 from functools import partial, wraps
 from math import inf
-from typing import TypeVar, TypeVarTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.question import THIS_QUESTION, current_question
@@ -17,9 +16,6 @@ from ko_tui.backend.access.source import ExecCancelledError, RequestCancelledErr
 from ko_tui.backend.model.current import current_model, using_model
 from ko_tui.backend.model.model import Model
 from ko_tui.errors import KoError
-
-T = TypeVar("T")
-Ts = TypeVarTuple("Ts")
 
 # In seconds.
 MIN_AGE = 1.0  # outside of a question
@@ -39,7 +35,7 @@ def _max_age(cluster: Cluster, usual: float) -> float:
     return current_model(cluster).max_age(usual) if cluster.live else usual
 
 
-def _shared(function: Callable[[Cluster, *Ts], T], usual_age: float) -> Callable[[Cluster, *Ts], T]:
+def _shared[*Ts, T](function: Callable[[Cluster, *Ts], T], usual_age: float) -> Callable[[Cluster, *Ts], T]:
     @wraps(function)
     def read(cluster: Cluster, *arguments: *Ts) -> T:
         key = (read, *arguments)
@@ -49,32 +45,34 @@ def _shared(function: Callable[[Cluster, *Ts], T], usual_age: float) -> Callable
     return read
 
 
-def question_fact(function: Callable[[Cluster, *Ts], T]) -> Callable[[Cluster, *Ts], T]:
+def question_fact[*Ts, T](function: Callable[[Cluster, *Ts], T]) -> Callable[[Cluster, *Ts], T]:
     """Decorate a function that each question calls once. Outside of one, calls in quick succession share it."""
     return _shared(function, THIS_QUESTION)
 
 
-def object_fact(function: Callable[[Cluster, *Ts], T]) -> Callable[[Cluster, *Ts], T]:
+def object_fact[*Ts, T](function: Callable[[Cluster, *Ts], T]) -> Callable[[Cluster, *Ts], T]:
     """Decorate a function that reads only Kubernetes objects."""
     return _shared(function, OBJECTS_AGE)
 
 
-def survey_fact(function: Callable[[Cluster, *Ts], T]) -> Callable[[Cluster, *Ts], T]:
+def survey_fact[*Ts, T](function: Callable[[Cluster, *Ts], T]) -> Callable[[Cluster, *Ts], T]:
     """Decorate a function that combines many reads, which an open screen cannot repeat with each update."""
     return _shared(function, SURVEY_AGE)
 
 
-def history_fact(function: Callable[[Cluster, *Ts], T]) -> Callable[[Cluster, *Ts], T]:
+def history_fact[*Ts, T](function: Callable[[Cluster, *Ts], T]) -> Callable[[Cluster, *Ts], T]:
     """Decorate a function that searches the log of a database."""
     return _shared(function, HISTORY_AGE)
 
 
-def probe_fact(function: Callable[[Cluster, *Ts], T]) -> Callable[[Cluster, *Ts], T]:
+def probe_fact[*Ts, T](function: Callable[[Cluster, *Ts], T]) -> Callable[[Cluster, *Ts], T]:
     """Decorate a function that sends packets, which even a slow command must do once. Pass it the command's Cancel."""
     return _shared(function, PROBE_AGE)
 
 
-def pod_fact(function: Callable[[Cluster, KubeObject, *Ts], T]) -> Callable[[Cluster, KubeObject, *Ts], T]:
+def pod_fact[*Ts, T](
+    function: Callable[[Cluster, KubeObject, *Ts], T],
+) -> Callable[[Cluster, KubeObject, *Ts], T]:
     """Decorate a function that runs commands in a pod."""
 
     @wraps(function)
@@ -86,13 +84,13 @@ def pod_fact(function: Callable[[Cluster, KubeObject, *Ts], T]) -> Callable[[Clu
     return read
 
 
-def log_fact(function: Callable[[Cluster, str, *Ts], T]) -> Callable[[Model, str, *Ts], T]:
+def log_fact[*Ts, T](function: Callable[[Cluster, str, *Ts], T]) -> Callable[[Model, str, *Ts], T]:
     """Decorate a function that reads logs on a node. After an error, each question tries once."""
 
     def fetch(cluster: Cluster, node: str, *arguments: *Ts) -> T | KoError:
         try:
             return function(cluster, node, *arguments)
-        except (RequestCancelledError, ExecCancelledError):
+        except RequestCancelledError, ExecCancelledError:
             raise
         except KoError as error:
             return error.detached()
@@ -112,7 +110,7 @@ def log_fact(function: Callable[[Cluster, str, *Ts], T]) -> Callable[[Model, str
     return read
 
 
-def faults_in_pod(model: Model, version: Hashable, find: Callable[[], T]) -> T:
+def faults_in_pod[T](model: Model, version: Hashable, find: Callable[[], T]) -> T:
     """Return the faults that commands find in a pod. An open screen rarely repeats them for the same ``version``."""
     cache = model.cluster.cache
     key = (faults_in_pod, version)

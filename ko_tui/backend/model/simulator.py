@@ -61,7 +61,7 @@ def update_simulator(cluster: Cluster, cancel: Cancel | None) -> KoError | None:
     def update() -> KoError | None:
         try:
             load_for_trace(cluster, cancel)
-        except (ExecCancelledError, RequestCancelledError):
+        except ExecCancelledError, RequestCancelledError:
             raise
         except KoError as error:
             return error.detached()

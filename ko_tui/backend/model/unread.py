@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import ParamSpec, TypeVar
 
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.source import (
@@ -14,10 +13,6 @@ from ko_tui.backend.access.source import (
 )
 from ko_tui.errors import ClusterError, KoError, PolicyRefusal
 from ko_tui.texts.i18n import N_
-
-P = ParamSpec("P")
-T = TypeVar("T")
-D = TypeVar("D")
 
 
 class UnreadError(ClusterError):
@@ -82,20 +77,22 @@ class SkippedError(UnreadError):
         """Prepare no texts: a large cluster raises this for most of its pods."""
 
 
-def read_or(default: D, read: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T | D:
+def read_or[D, **P, T](default: D, read: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T | D:
     """Return the result of a read, or ``default`` if it fails. Raises only when cancelled.
 
     Use it only if a check reports that failure, or for an extra such as a name or a suggestion.
     """
     try:
         return read(*args, **kwargs)
-    except (RequestCancelledError, ExecCancelledError):
+    except RequestCancelledError, ExecCancelledError:
         raise
     except KoError:
         return default
 
 
-def read_if_available(default: D, read: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T | D:
+def read_if_available[D, **P, T](
+    default: D, read: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs
+) -> T | D:
     """Return a fact of the model, or ``default`` if a snapshot, a budget or the mode leaves it out.
 
     Raises UnreadError if the read fails or is refused.

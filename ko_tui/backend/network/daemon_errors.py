@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -19,10 +19,8 @@ from ko_tui.texts.i18n import tr
 if TYPE_CHECKING:
     from ko_tui.ovn.explain.logs.ending import Failure
 
-P = TypeVar("P", bound=DaemonProblem)
 
-
-def with_log(model: Model, problem: P, daemon: str, *failures: Failure, pod: str = "") -> P:
+def with_log[P: DaemonProblem](model: Model, problem: P, daemon: str, *failures: Failure, pod: str = "") -> P:
     """Return a problem with the error that a daemon logged: in a ``pod``, else on its node, else in any pod.
 
     The ``failures`` select the known messages that can be its cause.

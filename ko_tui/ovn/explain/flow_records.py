@@ -104,7 +104,7 @@ def _external_id(row: _Row, key: str) -> str:
 def _integer(cell: Any) -> int:
     try:
         return int(cell)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return 0
 
 

@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from msgspec import Struct
 
 from ko_tui.util.regex import regex
-
-R = TypeVar("R")
 
 MIN_GROUP = 3  # rules; fewer are easier to read one by one
 _TESTED_FIELD = regex(r"(?<![\w.])([\w.]+(?:\[[\d.]+\])?)(?: =|=)?$")
@@ -26,7 +24,7 @@ class RuleShape(NamedTuple):
     kind: Hashable = None
 
 
-class RuleGroup(Struct, Generic[R], frozen=True, eq=False):
+class RuleGroup[R](Struct, frozen=True, eq=False):
     """Similar rules of one priority, or a single rule.
 
     ``examples`` are a few of them: whatever differs among the rules also differs among these. ``value_counts`` has the
@@ -38,7 +36,7 @@ class RuleGroup(Struct, Generic[R], frozen=True, eq=False):
     value_counts: Mapping[str, int] = {}
 
 
-def group_rules(rules: Iterable[R], shape_of: Callable[[R], RuleShape]) -> list[RuleGroup[R]]:
+def group_rules[R](rules: Iterable[R], shape_of: Callable[[R], RuleShape]) -> list[RuleGroup[R]]:
     """Return the rules in groups, each at the place of its first rule."""
     similar: dict[tuple[tuple[str, ...], Hashable], list[tuple[R, Sequence[str]]]] = {}
     for rule in rules:
@@ -53,7 +51,7 @@ def group_rules(rules: Iterable[R], shape_of: Callable[[R], RuleShape]) -> list[
     return groups
 
 
-def _make_group(texts: Sequence[str], members: Sequence[tuple[R, Sequence[str]]]) -> RuleGroup[R]:
+def _make_group[R](texts: Sequence[str], members: Sequence[tuple[R, Sequence[str]]]) -> RuleGroup[R]:
     rules = [rule for rule, _ in members]
     examples = {0, len(rules) - 1}
     counts: dict[str, int] = {}

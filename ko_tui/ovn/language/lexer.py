@@ -241,7 +241,7 @@ def _ip_address(text: str) -> Number | None:
     family, shape = (socket.AF_INET6, IPV6) if ":" in text else (socket.AF_INET, IPV4)
     try:
         return Number(int.from_bytes(socket.inet_pton(family, text)), shape)
-    except (OSError, ValueError):  # A NUL character causes a ValueError.
+    except OSError, ValueError:  # A NUL character causes a ValueError.
         return None
 
 

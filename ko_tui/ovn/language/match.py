@@ -12,13 +12,12 @@ The nodes are msgspec structs, which are ten times faster to create than frozen 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Literal, TypeVar
+from typing import Literal
 
 from msgspec import Struct
 
 from ko_tui.ovn.language import lexer
 
-T = TypeVar("T")
 Operator = Literal["==", "!=", "<", "<=", ">", ">="]
 _NEGATED: dict[Operator, Operator] = {"==": "!=", "!=": "==", "<": ">=", "<=": ">", ">": "<=", ">=": "<"}
 
@@ -229,7 +228,7 @@ def walk(expression: Expression) -> Iterator[Expression]:
         yield from walk(expression.term)
 
 
-def fold(
+def fold[T](
     expression: Expression,
     of_term: Callable[[Term, bool], T],
     every: Callable[[list[T]], T],

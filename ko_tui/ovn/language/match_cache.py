@@ -4,17 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection
 from functools import wraps
-from typing import Any, TypeVar
+from typing import Any
 
 from ko_tui.ovn.versions import OvnVersion
 
-T = TypeVar("T")
-_Derivation = Callable[[str, OvnVersion], T]
+type _Derivation[T] = Callable[[str, OvnVersion], T]
 
 _caches: list[dict[str, Any]] = []
 
 
-def cached_by_match(size: int) -> Callable[[_Derivation[T]], _Derivation[T]]:
+def cached_by_match[T](size: int) -> Callable[[_Derivation[T]], _Derivation[T]]:
     """Return a decorator that keeps the results for up to ``size`` matches, and starts again when it is full."""
 
     def decorate(derive: _Derivation[T]) -> _Derivation[T]:

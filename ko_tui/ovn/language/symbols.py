@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from functools import cache
 from pathlib import Path
-from types import MappingProxyType
 from typing import Any, Literal
 
 from msgspec import Struct
@@ -66,7 +65,7 @@ def table(version: OvnVersion = DEFAULT) -> SymbolTable:
         declared = dict(row)
         if is_within(version, declared.pop("releases", "")):
             symbols[row["name"]] = Symbol(**declared, **_implied(declared, symbols))
-    return MappingProxyType(symbols)
+    return frozendict(symbols)
 
 
 def _implied(declared: Mapping[str, Any], known: SymbolTable) -> dict[str, Any]:

@@ -57,7 +57,7 @@ class IpSet(NamedTuple):
         for member in (*self.members.get(key[0], ()), *self.members.get("", ())):
             spend(4 + len(member) // 64)
             parts, _, options = member.partition(" ")
-            fits = all_hold(map(_fits, key, parts.split(",")))
+            fits = all_hold(map(_fits, key, parts.split(","), strict=False))
             if fits is not False and not _has_only(options, MEMBER_OPTIONS):
                 return None
             results.append(fits)

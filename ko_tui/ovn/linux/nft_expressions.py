@@ -93,7 +93,7 @@ def equals(value: Any, key: Any) -> bool | None:
         case (None, _) | (_, "*"):
             return None
         case list(), {"concat": parts}:
-            return all_hold(map(equals, value, parts))
+            return all_hold(map(equals, value, parts, strict=False))
         case _, {"range": [low, high]}:
             return is_within(value, low, high)
         case IPv4Address() | IPv6Address(), {"prefix": {"addr": address, "len": length}}:

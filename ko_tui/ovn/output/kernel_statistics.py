@@ -142,7 +142,7 @@ def parse_datapaths(text: str) -> list[DatapathStatistics]:
                 name,
                 kind == "system",
                 _counters(lookups[1] if lookups else ""),
-                list(map(_datapath_port, ports[::3], ports[1::3], ports[2::3])),
+                list(map(_datapath_port, ports[::3], ports[1::3], ports[2::3], strict=False)),
             )
         )
     return datapaths

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cache
 from itertools import compress
 from operator import is_not
-from typing import Any, TypedDict, TypeVar
+from typing import Any, TypedDict
 
 import msgspec
 
@@ -25,7 +25,6 @@ from ko_tui.texts.i18n import tr
 from ko_tui.util.decoders import convert, json_decoder
 from ko_tui.util.regex import regex
 
-T = TypeVar("T")
 RAW_OBJECT = json_decoder(dict[str, msgspec.Raw])
 NULL = msgspec.Raw(b"null")
 CONVERSION = "_schema"
@@ -101,7 +100,9 @@ class Table:
         difference = Table(self.name, self.columns, self.file)
         other_row = other._rows.get
         # The copies of a table share their unchanged rows.
-        unshared = compress(self._rows.items(), map(is_not, self._rows.values(), map(other_row, self._rows)))
+        unshared = compress(
+            self._rows.items(), map(is_not, self._rows.values(), map(other_row, self._rows), strict=False)
+        )
         difference._rows = {uuid: row for uuid, row in unshared if row != other_row(uuid)}
         return difference
 
@@ -124,7 +125,7 @@ class Table:
         row = self.get(uuid) or {}
         return {name: set(value) if isinstance(value, tuple) else value for name, value in row.items()}
 
-    def structs(self, row_type: type[T]) -> Iterator[tuple[str, T]]:
+    def structs[T](self, row_type: type[T]) -> Iterator[tuple[str, T]]:
         """Yield the UUID and contents of every row, decoded as a msgspec type in file notation."""
         decode = json_decoder(row_type).decode
         uuid = ""
@@ -137,7 +138,7 @@ class Table:
         except DECODE_ERRORS as error:
             raise self._row_error(uuid, error) from None
 
-    def struct(self, uuid: str, decoder: msgspec.json.Decoder[T]) -> T:
+    def struct[T](self, uuid: str, decoder: msgspec.json.Decoder[T]) -> T:
         """Return one row as ``structs`` gives it; the row must exist."""
         stored = self._rows.get(uuid, b"")
         try:

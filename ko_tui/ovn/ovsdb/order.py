@@ -12,9 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from struct import unpack
-from typing import TypeVar
 
-T = TypeVar("T")
 MAX_EXACT_ROWS = 20_000
 """In larger tables, the position of a row is estimated from its hash."""
 
@@ -41,7 +39,7 @@ def bucket(uuid: str, mask: int) -> int:
     return int(uuid[:8], 16) & mask
 
 
-def chain(places: Sequence[tuple[float, T]], count: int) -> list[T]:
+def chain[T](places: Sequence[tuple[float, T]], count: int) -> list[T]:
     """Return the nodes of one bucket in iteration order.
 
     ``places`` has the insertion position of each node, from 1. ``count`` is the size of the whole hmap.

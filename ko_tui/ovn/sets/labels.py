@@ -6,15 +6,12 @@ The label's number is one more variable. So a lookup takes no longer in a cluste
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Mapping
-from typing import Generic, TypeVar
 
 from ko_tui.ovn.sets.space import PacketSet, Space, Variable
 from ko_tui.util.bit_masks import merge_masks, refine
 
-T = TypeVar("T", bound=Hashable)
 
-
-class Numbering(Generic[T]):
+class Numbering[T: Hashable]:
     """Numbers values in the order of their first use. ``values`` has them by number."""
 
     def __init__(self, *first: T) -> None:
@@ -28,7 +25,7 @@ class Numbering(Generic[T]):
         return number
 
 
-class Labels(Generic[T]):
+class Labels[T: Hashable]:
     """A function from connections to labels. Those of one ``numbering`` can be combined."""
 
     def __init__(self, space: Space, numbering: Numbering[T], relation: PacketSet) -> None:

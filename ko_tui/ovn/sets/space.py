@@ -152,7 +152,7 @@ class Space:
         nodes = [packets.node for packets in sets]
         while len(nodes) > 1:
             unpaired = nodes[-1:] if len(nodes) % 2 else []
-            nodes = [*map(or_, nodes[::2], nodes[1::2]), *unpaired]
+            nodes = [*map(or_, nodes[::2], nodes[1::2], strict=False), *unpaired]
         return PacketSet(nodes[0]) if nodes else self.none
 
     def without(self, packets: PacketSet, *variables: Variable) -> PacketSet:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from typing import TypeVar
 
 from msgspec.structs import replace
 
@@ -17,7 +16,6 @@ from ko_tui.ovn.sets.network import Network
 from ko_tui.ovn.sets.space import PacketSet, Variable
 from ko_tui.ovn.sets.values import UnsupportedError, source_of
 
-T = TypeVar("T")
 Backends = tuple[str, ...]
 """``ADDRESS:PORT`` for each value of the variable BACKEND. The last one has all further values."""
 _DECIDER = Bits("deciding flow")
@@ -60,7 +58,7 @@ class Traffic:
             raise UnsupportedError(variable.name.lower())
         self.chosen[variable] |= packets
 
-    def choose(self, variable: Variable, options: Sequence[T]) -> Iterator[tuple[T, PacketSet]]:
+    def choose[T](self, variable: Variable, options: Sequence[T]) -> Iterator[tuple[T, PacketSet]]:
         """Give each option one value of a variable, and the last one all that are left. Raises UnsupportedError."""
         last = len(options) - 1
         top = (1 << self.space.widths[variable]) - 1

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 from ko_tui.ovn.simulate.matching import Scope
 from ko_tui.ovn.simulate.packet_state import State
@@ -22,10 +22,7 @@ class ClassifierRule(Protocol):
     def matches(self, state: State) -> bool: ...
 
 
-FlowT = TypeVar("FlowT", bound=ClassifierRule)
-
-
-class Subtable(Generic[FlowT]):
+class Subtable[FlowT: ClassifierRule]:
     """Flows whose matches test the same bits, in buckets by the values of those bits.
 
     Few packets find a bucket, so a lookup first tests whether the bits ``mask`` of one ``field`` are in ``values``.
@@ -65,7 +62,7 @@ class Subtable(Generic[FlowT]):
                 del self.buckets[key]
 
 
-class Classifier(Generic[FlowT]):
+class Classifier[FlowT: ClassifierRule]:
     """The flows of one table, indexed for lookups.
 
     A flow for one address is indexed when the first packet has that address: a trace meets few of them. Until then

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Container, Iterable, Mapping, Sequence
 from functools import cache
+from sys import intern
 
 import msgspec
 
@@ -41,7 +42,6 @@ from ko_tui.ovn.simulate.packet_state import NO_NODE, Eth, Proto, State
 from ko_tui.ovn.simulate.prerequisites import prerequisites
 from ko_tui.ovn.simulate.southbound import Datapath, Southbound
 from ko_tui.util.regex import regex
-from ko_tui.util.sharing import intern
 
 _LOG = regex(r"log\([^)]*\); *")
 

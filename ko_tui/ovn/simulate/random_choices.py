@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from heapq import heappop, heappush
-from os.path import commonprefix
 
 from msgspec.structs import replace
 
 from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator
+from ko_tui.util.prefixes import common_prefix
 
 MAX_ATTEMPTS = 400
 
@@ -33,7 +33,7 @@ def closest_simulation(
     """
 
     def similarity(text: str) -> int:
-        return len(commonprefix([strip_flow_line(text), strip_flow_line(real)]))  # noqa: RUF071 (no paths)
+        return len(common_prefix([strip_flow_line(text), strip_flow_line(real)]))
 
     first = first or simulator.run(datapath, microflow, options)
     if first.has_loop:

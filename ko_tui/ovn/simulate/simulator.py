@@ -181,7 +181,7 @@ class Simulator:
                     datapath, walker.on_entry(datapath, dict(packet)), 0, "ingress", root.title(entrance)
                 )
                 break
-            except (PacketLoopError, WorkLimitError):
+            except PacketLoopError, WorkLimitError:
                 if stop_loops:
                     self._max_steps = STEPS_AFTER_OVERRUN
                     raise

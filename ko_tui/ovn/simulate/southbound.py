@@ -8,7 +8,8 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import cache, cached_property, lru_cache
-from typing import Any, NamedTuple, TypeVar
+from sys import intern
+from typing import Any, NamedTuple
 
 import msgspec
 from msgspec import Struct, field
@@ -30,9 +31,7 @@ from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.simulate.packet_state import NO_NODE
 from ko_tui.ovn.versions import OvnVersion, nearest
 from ko_tui.util.regex import regex
-from ko_tui.util.sharing import intern
 
-T = TypeVar("T")
 _UUID = regex(r"[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}")
 _MAC = regex(r"\s*([0-9a-fA-F]{1,2}(?::[0-9a-fA-F]{1,2}){5})")
 V4_MAPPED = 0xFFFF << 32
@@ -166,7 +165,7 @@ class Southbound:
         self.port_groups = {row.name: _shared_members(row.ports) for _, row in port_groups}
         self._derived: dict[str, tuple[Table, Any]] = {}
 
-    def derived(self, table: str, make: Callable[[Table], T]) -> T:
+    def derived[T](self, table: str, make: Callable[[Table], T]) -> T:
         """Return ``make(table)``, cached until the table changes. Use only one ``make`` for each table."""
         rows = self.database.table(table)
         cached = self._derived.get(table)

@@ -49,7 +49,7 @@ MANY_TABLES = 20_000
 """Tables after which a loop counts as multiplying. Other loops visit few tables outside their own path."""
 TABLES_PER_THREAD = 50
 """Nested tables after which a path continues in a new thread, whose recursion depth starts at zero. Do not raise the
-recursion limit instead: it applies to all threads, and in Python 3.11 it keeps decoders of JSON within the C stack."""
+recursion limit instead: it applies to all threads."""
 
 _NEXT = Next()
 _OMITTED = "/* omitting output because inport == outport && !flags.loopback */"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -18,8 +18,6 @@ from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Piece, Tone
 from ko_tui.render.outcome import outcome_sign
 from ko_tui.texts.i18n import tr
-
-R = TypeVar("R")
 
 _, BLOCKED_TONE = outcome_sign(Outcome.BLOCKED)
 NEIGHBOURS = 3  # rows on each side with which a row is compared
@@ -75,7 +73,7 @@ class Position(NamedTuple):
     member: int | None = None
 
 
-class TableRows(Generic[R]):
+class TableRows[R]:
     """The rows of one table. A rule is described only when it is needed."""
 
     def __init__(self, groups: Sequence[RuleGroup[R]], describe: Callable[[R], RuleRow]) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from itertools import starmap
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from rich.cells import cell_len
 
@@ -20,14 +20,13 @@ from ko_tui.render.trace.rail import table_name
 from ko_tui.render.trace.stage_card import CardEntry, joined_rows, squeezed
 from ko_tui.texts.i18n import tr
 
-R_contra = TypeVar("R_contra", contravariant=True)
 Card = dict[str, Sequence[Line]]  # the items beside each label
 
 NAME_CELLS = 15
 MIN_STAGE_CELLS = 12  # from which OVN's name of a table is shown beside ours
 
 
-class RuleRenderer(Protocol[R_contra]):
+class RuleRenderer[R](Protocol):
     """Describes the rules of one language: logical flows or OpenFlow."""
 
     owners: FlowOwners
@@ -36,22 +35,22 @@ class RuleRenderer(Protocol[R_contra]):
     def is_counted(self) -> bool:
         """Whether the counters of the flows were read."""
 
-    def traffic(self, rules: Sequence[R_contra], /) -> Traffic | None:
+    def traffic(self, rules: Sequence[R], /) -> Traffic | None:
         """Return the packets of some rules together; None if they have no counter."""
 
-    def uuids(self, rules: Sequence[R_contra], /) -> list[str]:
+    def uuids(self, rules: Sequence[R], /) -> list[str]:
         """Return the first digits of the UUIDs of their logical flows."""
 
-    def row(self, rule: R_contra, /) -> RuleRow:
+    def row(self, rule: R, /) -> RuleRow:
         """Return the row of a rule."""
 
-    def heading(self, rule: R_contra, /) -> str:
+    def heading(self, rule: R, /) -> str:
         """Return the title of its card."""
 
-    def card(self, rule: R_contra, /) -> Card:
+    def card(self, rule: R, /) -> Card:
         """Return its details, the flow first."""
 
-    def drops(self, rule: R_contra, /) -> bool:
+    def drops(self, rule: R, /) -> bool:
         """Return whether it drops or rejects its packets, itself or by its verdict."""
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import Generic, TypeVar
 
 from textual.widget import Widget
 
@@ -18,8 +17,6 @@ from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.rule_browser import RuleBrowser
 from ko_tui.widgets.shortcuts import Shortcut
-
-R = TypeVar("R")
 
 BROWSER_COMMANDS = (
     Command(
@@ -40,7 +37,7 @@ BROWSER_COMMANDS = (
 )
 
 
-class BrowserScreen(BaseScreen, Generic[R]):
+class BrowserScreen[R](BaseScreen):
     """Rules in the order in which they are evaluated. It opens on the table ``stage``, filtered by ``text``."""
 
     AUTO_FOCUS = ""

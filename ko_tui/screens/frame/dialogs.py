@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TypeVar
 
 from textual.app import ComposeResult
 from textual.await_complete import AwaitComplete
@@ -18,11 +17,10 @@ from ko_tui.texts.i18n import tr
 from ko_tui.widgets.content import FoldedText
 from ko_tui.widgets.panel import Panel
 
-T = TypeVar("T")
 _FIXED_ROWS = 8  # of a window: its frame, a last line of up to two rows, and an input
 
 
-class Modal(ModalScreen[T]):
+class Modal[T](ModalScreen[T]):
     """A dialog that closes only once: a second key would otherwise close the screen behind it too."""
 
     def __init__(self) -> None:

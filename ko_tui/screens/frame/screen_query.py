@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.commands.query import Frontend, Query, R
+from ko_tui.backend.commands.query import Frontend, Query, Result
 from ko_tui.backend.model.doubts import doubts_among
 
 if TYPE_CHECKING:
@@ -23,7 +23,7 @@ class TaskFrontend(Frontend):
         self.notes.append(text)
 
 
-def run_query(
+def run_query[R: Result](
     screen: WorkerScreen, query: Query[R], session: Cluster, cancel: Cancel, *, shows_notes: bool = True
 ) -> R:
     """Return the result of a query, in the thread of a task. Its doubts and notes go to the banner. Raises KoError."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Generic, TypeVar
+from typing import TYPE_CHECKING
 
 from textual.widget import Widget
 
@@ -18,7 +18,6 @@ from ko_tui.widgets.side_pane import SidePane
 if TYPE_CHECKING:
     from ko_tui.screens.frame.links import ObjectLookup
 
-R = TypeVar("R")  # the type of a row
 BORDER_LINES = 2  # of a panel
 
 
@@ -34,7 +33,7 @@ def pane_command(prefix: str) -> Command:
     )
 
 
-class TableScreen(BaseScreen, Generic[R]):
+class TableScreen[R](BaseScreen):
     """A screen with one table. Subclasses implement :meth:`open_row` and :meth:`object_of`."""
 
     @property
@@ -68,7 +67,7 @@ class TableScreen(BaseScreen, Generic[R]):
         return getattr(self.table.current, "lsp", "")
 
 
-class DetailsScreen(TableScreen[R]):
+class DetailsScreen[R](TableScreen[R]):
     """A table with a pane for the details of the current row. The pane starts closed."""
 
     _pane_was_open = False

@@ -6,7 +6,7 @@ import itertools
 from collections.abc import Callable, Sequence
 from contextlib import nullcontext
 from functools import partial
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, cast
 
 from ko_tui.screens.frame.notices import Notices
 from ko_tui.screens.frame.tasks import (
@@ -33,12 +33,11 @@ if TYPE_CHECKING:
     from ko_tui.screens.frame.app.session_holder import SessionHolder
     from ko_tui.screens.frame.app.state import AppState
 
-T = TypeVar("T")
 SLOW_POD = N_("A pod is slow. Waiting up to 2 minutes; press Esc to continue without it.")
 _task_ids = itertools.count(1)
 
 
-def _ask(
+def _ask[T](
     session: Cluster, task: BackgroundTask, function: Callable[[Cluster, Cancel], T], cancel: Cancel
 ) -> T:
     from ko_tui.backend.access.extended_wait import ExtendedWait, waiting_longer  # not before the first paint
@@ -100,7 +99,7 @@ class WorkerScreen(CompatScreen):
         """Open a screen with ``lines``, or with ``text`` in a language of ``render.highlight``."""
         self.app.push_screen(make_screen("text", self.mode, title, text, language, lines=lines))
 
-    def run_task(
+    def run_task[T](
         self,
         topic: str,
         function: Callable[[Cluster, Cancel], T],

@@ -152,7 +152,7 @@ def _phase_tone(endpoint: Endpoint) -> Tone:
 def _address_key(endpoint: Endpoint) -> tuple[int, int]:
     try:
         address = ipaddress.ip_address(endpoint.ips[0])
-    except (IndexError, ValueError):
+    except IndexError, ValueError:
         return _AFTER_ALL_ADDRESSES
     return (address.version, int(address))
 

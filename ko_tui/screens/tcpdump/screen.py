@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from os.path import commonprefix
 from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar
 
@@ -28,6 +27,7 @@ from ko_tui.screens.frame.prompt.words import split_words
 from ko_tui.screens.tcpdump.packet_list import PacketList, highlight_packet
 from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.util.files import check_free
+from ko_tui.util.prefixes import common_prefix
 from ko_tui.widgets.choice_list import ChoiceList, matches_title
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.form import Field, FieldInput
@@ -151,7 +151,7 @@ class TcpdumpScreen(FormScreen):
             return field.input
         if key != "tab" or field.field_name != "file" or not field.value:
             return None
-        completed = commonprefix(complete_path(field.value))  # noqa: RUF071  # by characters, as a shell does
+        completed = common_prefix(complete_path(field.value))
         if len(completed) <= len(field.value):
             return None
         field.value = completed

@@ -19,6 +19,7 @@ import subprocess
 import sys
 import tempfile
 import termios
+import threading
 import time
 from collections import Counter
 from pathlib import Path
@@ -68,7 +69,13 @@ class Start:
             start_new_session=True,
             preexec_fn=self._begin,
         )
-        self.ended = os.pidfd_open(self.process.pid)
+        # Readable once the process has ended. conda-forge's Python has no os.pidfd_open.
+        self.ended, writer = os.pipe()
+        threading.Thread(target=self._close_at_end, args=(writer,), daemon=True).start()
+
+    def _close_at_end(self, descriptor: int) -> None:
+        self.process.wait()
+        os.close(descriptor)
 
     def _begin(self) -> None:
         fcntl.ioctl(self.terminal, termios.TIOCSCTTY, 0)

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import fcntl
 import os
-import pty
 import select
 import signal
 import struct
+import subprocess
 import termios
 import time
 from collections.abc import Callable, Sequence
@@ -22,6 +22,20 @@ from tests.support.folders import ROOT
 def set_size(terminal: int, size: tuple[int, int]) -> None:
     """Give a terminal ``size``: columns and rows."""
     fcntl.ioctl(terminal, termios.TIOCSWINSZ, struct.pack("HHHH", size[1], size[0], 0, 0))
+
+
+def _environment(home: Path) -> dict[str, str]:
+    kept = {
+        name: value for name, value in os.environ.items() if not name.startswith(("TMUX", "XDG_", "KUBE"))
+    }
+    return kept | {
+        "HOME": str(home),
+        "KO_TUI_STATE": str(home / "state"),
+        "KUBECONFIG": str(home / "kubeconfig"),
+        "PYTHONPATH": str(ROOT),
+        "TERM": "xterm-256color",
+        "LANG": "C.UTF-8",
+    }
 
 
 class Pseudoterminal:
@@ -39,36 +53,31 @@ class Pseudoterminal:
         self._drawn = 0
         self._picture = pyte.Screen(*size)
         self._emulator = pyte.ByteStream(self._picture)
-        self.pid, self._terminal = pty.fork()
-        if not self.pid:
-            try:
-                for name in [name for name in os.environ if name.startswith(("TMUX", "XDG_", "KUBE"))]:
-                    del os.environ[name]
-                os.environ |= {"HOME": str(directory), "KO_TUI_STATE": str(directory / "state")}
-                os.environ |= {"KUBECONFIG": str(directory / "kubeconfig"), "PYTHONPATH": str(ROOT)}
-                os.environ |= {"TERM": "xterm-256color", "LANG": "C.UTF-8"}
-                os.chdir(directory)
-                set_size(0, size)
-                os.execv(command[0], command)
-            finally:
-                os._exit(1)
+        self._terminal, slave = os.openpty()
+        set_size(slave, size)
+        self._process = subprocess.Popen(
+            ["setsid", "--ctty", *command],  # keeps the process ID
+            stdin=slave,
+            stdout=slave,
+            stderr=slave,
+            cwd=directory,
+            env=_environment(directory),
+        )
+        os.close(slave)
+        self.pid = self._process.pid
         os.set_blocking(self._terminal, False)
 
     def __enter__(self) -> Pseudoterminal:
         return self
 
     def __exit__(self, *_: object) -> None:
-        if not self.ended():
-            os.kill(self.pid, signal.SIGKILL)
-            os.waitpid(self.pid, 0)
+        self._process.kill()
+        self._process.wait()
         os.close(self._terminal)
 
     def ended(self) -> bool:
         """Return whether the program has ended; ``status`` says how."""
-        if self.status is None:
-            pid, status = os.waitpid(self.pid, os.WNOHANG)
-            if pid:
-                self.status = os.waitstatus_to_exitcode(status)
+        self.status = self._process.poll()
         return self.status is not None
 
     def resize(self, columns: int, rows: int) -> None:

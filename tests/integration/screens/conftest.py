@@ -136,7 +136,7 @@ class Driven:
     def _nodes(self) -> list[MessagePump]:
         try:
             return [self.app, *self.app.screen.walk_children(with_self=True)]
-        except (ScreenStackError, UnknownModeError):
+        except ScreenStackError, UnknownModeError:
             return [self.app]
 
     async def _catch_up(self, nodes: list[MessagePump]) -> None:

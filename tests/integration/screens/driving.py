@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Awaitable, Callable, Iterator
-from typing import Any, ParamSpec
+from typing import Any
 
 import pytest
 from textual.screen import Screen
@@ -18,12 +18,11 @@ from ko_tui.screens.registry import commands_of
 from ko_tui.widgets.commands import EVERYWHERE, Command, by_colon
 from ko_tui.widgets.line_view import MOVES, LineView
 
-P = ParamSpec("P")
 DRIVEN: dict[str, list[str]] = {}  # command id -> the tests that give it
 _given: set[str] = set()
 
 
-def drives(*ids: str) -> Callable[[Callable[P, Awaitable[None]]], Callable[P, Awaitable[None]]]:
+def drives[**P](*ids: str) -> Callable[[Callable[P, Awaitable[None]]], Callable[P, Awaitable[None]]]:
     """Says that a test gives these commands; it fails when it did not."""
 
     def mark(test: Callable[P, Awaitable[None]]) -> Callable[P, Awaitable[None]]:

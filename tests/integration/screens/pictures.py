@@ -9,8 +9,8 @@ import time
 from html import unescape
 from pathlib import Path
 
-from pytest_textual_snapshot import SVGImageExtension, normalize_svg
 from syrupy.assertion import SnapshotAssertion
+from syrupy.extensions.single_file import SingleFileSnapshotExtension, WriteMode
 from textual.widgets import Input
 
 from tests.integration.screens.conftest import Driven
@@ -29,12 +29,24 @@ def text_of(svg: str) -> list[str]:
     return ["".join(lines[y]) for y in sorted(lines)]
 
 
+class SvgFile(SingleFileSnapshotExtension):
+    """Records each picture in a file of its own."""
+
+    file_extension = "svg"
+    _write_mode = WriteMode.TEXT
+
+
+def _without_random_ids(svg: str) -> str:
+    """Return a picture without the number that rich puts into the names of its styles."""
+    return re.sub(r"\bterminal-\d+-", "terminal-", svg)
+
+
 class Pictures:
     """Takes pictures of a running program and remembers those that differ from the accepted ones."""
 
     def __init__(self, driven: Driven, accepted: SnapshotAssertion) -> None:
         self.driven = driven
-        self.accepted = accepted.use_extension(SVGImageExtension)
+        self.accepted = accepted.use_extension(SvgFile)
         self.folder = Path(accepted.test_location.filepath).with_name("__snapshots__")
         self.differ: list[str] = []
 
@@ -66,7 +78,9 @@ class Pictures:
         pause = 0.01
         while True:
             await self.driven.handled()
-            picture = normalize_svg(_ELSEWHERE.sub("", self.driven.app.export_screenshot(title="ko-tui")))
+            picture = _without_random_ids(
+                _ELSEWHERE.sub("", self.driven.app.export_screenshot(title="ko-tui"))
+            )
             if picture in wanted or time.monotonic() > ends:
                 return picture
             await asyncio.sleep(pause)  # answers come from other threads

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import json
 import os
 import re
@@ -149,8 +150,8 @@ def test_told_to_stop(
 ) -> None:
     where = tmp_path / "here"
     where.mkdir()
-    with running_lab.faults.active("silent_peer", command="ovsdb-client", after=20_000):
-        process = line.start(running_lab, "nb", "backup", str(where / "saved.db"))
+    with running_lab.faults.active("silent_peer", command="ovsdb-client", after=2 * io.DEFAULT_BUFFER_SIZE):
+        process = line.start(running_lab, "sb", "backup", str(where / "saved.db"))
         until(lambda: any(f.stat().st_size > 0 for f in where.iterdir()), "the backup to begin")
         os.kill(process.pid, number)
         _, said = process.communicate()

@@ -6,7 +6,6 @@ from collections.abc import Iterator, Sequence
 from contextlib import closing
 from datetime import datetime
 from pathlib import Path
-from typing import TypeVar
 
 import msgspec
 
@@ -22,8 +21,6 @@ from ko_tui.errors import KoError
 from tests.support.drift.fault_lab import Packets
 from tests.support.drift.faults import Fault
 from tests.support.drift.mutation_run import names_any, open_saved, problems, read_later
-
-R = TypeVar("R", bound=Result)
 
 
 class Answers(msgspec.Struct, frozen=True):
@@ -69,7 +66,7 @@ def ask(cluster: Cluster, fault: Fault, start: float) -> Answers:
     )
 
 
-def _unless_refused(query: Query[R], cluster: Cluster) -> R | None:
+def _unless_refused[R: Result](query: Query[R], cluster: Cluster) -> R | None:
     """Return the result, or None if the command ends with an error. That is no verdict."""
     try:
         return query.run(cluster)

@@ -8,14 +8,11 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from dataclasses import dataclass
 from random import Random
-from typing import TypeVar
 
 from tests.support.faults.making import at
 from tests.support.generated_faults.connections import DNS, WEB, Connection
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import subnet
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -83,7 +80,7 @@ class Draw:
         """Matches the name or an address of the pod."""
         return "|".join((self.pod.name, *self.pod.ips))
 
-    def one(self, *choices: T) -> T:
+    def one[T](self, *choices: T) -> T:
         return self.random.choice(choices)
 
     def number(self, low: int, high: int) -> int:

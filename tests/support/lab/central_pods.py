@@ -180,7 +180,7 @@ def daemon_pid(place: Place, name: str) -> int:
     try:
         pid = int(place.path(f"/var/run/ovn/{name}.pid").read_text())
         comm = Path(f"/proc/{pid}/comm").read_text().strip()
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return 0
     # A pid file outlives a killed daemon, and its number may be somebody else's by now.
     return pid if comm in ("ovsdb-server", "ovn-northd") else 0

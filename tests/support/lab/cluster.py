@@ -440,7 +440,7 @@ def clean_stale() -> list[str]:
     for record in Path(tempfile.gettempdir()).glob(f"{MARK}*.owner"):
         try:
             owner, directory = record.read_text().split("\n")
-        except (OSError, ValueError):
+        except OSError, ValueError:
             continue  # another run has just cleaned it, or is writing it
         if _identity(int(owner.split()[0])) == owner:
             continue

@@ -166,7 +166,7 @@ class Place:
         directory = "/var/run/openvswitch" if name in ("ovs-vswitchd", "ovsdb-server") else "/var/run/ovn"
         try:
             pid = int(self.path(f"{directory}/{name}.pid").read_text())
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return 0
         return pid if pid in self.pids() else 0
 

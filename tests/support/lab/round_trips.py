@@ -11,12 +11,10 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import ExitStack
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from ko_tui.backend.access.cluster.options import SessionTiming
 from ko_tui.backend.access.source import Source
-
-T = TypeVar("T")
 
 CONNECT = 2  # TCP and TLS 1.3; one more where the server rejects the first key share (RFC 8446, 4.1.4)
 REQUEST = 1  # also for an exec, whose output follows the response to its upgrade
@@ -46,7 +44,7 @@ class DelayedSource:
             return attribute
         return lambda *arguments, **options: self._call(name, arguments, options)
 
-    def run(self, work: Callable[[], T]) -> T:
+    def run[T](self, work: Callable[[], T]) -> T:
         """Return the result of work that uses this source. ``round_trips`` is then its longest chain."""
         with ThreadPoolExecutor(1) as pool, ExitStack() as cleanup:
             cleanup.callback(self._release_all)  # also after a timeout, or the pool would never end

@@ -5,7 +5,6 @@ import sys
 from concurrent.futures import ProcessPoolExecutor
 from multiprocessing import get_context
 
-from ko_tui.util import sharing
 from tests.support.passing_pods import PassingPods
 
 SMALL = 4096  # entries of a cache that is full after a few hundred pods, and then holds about 1 MB
@@ -17,7 +16,6 @@ def live_objects() -> int:
         for function in vars(module).values() if name.startswith(("ko_tui.ovn", "ko_tui.util")) else ():
             if hasattr(function, "cache_info") and 0 < (function.cache_info().maxsize or 0) <= SMALL:
                 function.cache_clear()
-    getattr(sharing.intern, "cache_clear", int)()  # on early releases of Python 3.12
     gc.collect()
     return sys.getallocatedblocks()
 

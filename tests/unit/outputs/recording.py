@@ -34,7 +34,7 @@ class TextFile(SingleFileSnapshotExtension):
     """One text file for each case."""
 
     _write_mode = WriteMode.TEXT
-    _file_extension = "txt"
+    file_extension = "txt"
 
 
 def cases(lines: Mapping[str, str], language: str, form: str) -> list[Any]:

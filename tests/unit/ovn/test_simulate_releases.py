@@ -156,7 +156,7 @@ def test_a_loop_within_a_pipeline_ends_in_its_second_round() -> None:
 
 
 def test_a_long_way_leaves_the_recursion_limit_alone(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The limit applies to all threads. Python 3.11 also relies on it to keep decoders of JSON within the C stack."""
+    """The limit applies to all threads."""
     limits: list[int] = []
 
     def choose(_: Walker, flows: list[Any]) -> Any:

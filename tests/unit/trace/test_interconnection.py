@@ -23,7 +23,6 @@ from tests.support.folders import FIXTURES
 def zones(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("zones")
     with tarfile.open(FIXTURES / "southbound/interconnection.tar.xz") as archive:
-        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
         archive.extractall(folder)
     return folder
 

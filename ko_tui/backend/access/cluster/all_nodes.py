@@ -7,7 +7,6 @@ from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from concurrent.futures import FIRST_COMPLETED, ThreadPoolExecutor, wait
 from contextlib import nullcontext
 from contextvars import copy_context
-from typing import TypeVar
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.runner import CommandRun, RunInPod
@@ -16,8 +15,6 @@ from ko_tui.backend.access.source import Cancel, ExecCancelledError, ExecTimeout
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.texts.i18n import N_, tr
 
-T = TypeVar("T")
-K = TypeVar("K")
 PARALLEL = 16
 SECONDS = 15.0  # for one command
 NODE_SECONDS = 40.0  # for all commands of one check on one node
@@ -36,7 +33,7 @@ class NotStartedError(ExecTimeoutError):
     """A command was given up before it started. It may only have waited for its turn, so its node is not to blame."""
 
 
-def map_parallel(
+def map_parallel[K, T](
     items: Iterable[K],
     function: Callable[[K], T],
     *,
@@ -44,7 +41,7 @@ def map_parallel(
     cancel: Cancel | None = None,
     late: Cancel | None = None,
     progress: str = "",
-) -> Generator[tuple[K, T | KoError], None, None]:
+) -> Generator[tuple[K, T | KoError]]:
     """Call ``function`` for all items in threads, and yield each item with its result or KoError as it completes.
 
     ``function`` must limit its own time. Once most calls have succeeded, ``late`` is cancelled if the next one takes
@@ -61,7 +58,7 @@ def map_parallel(
                 return
 
 
-def _outcomes(
+def _outcomes[K, T](
     items: Iterable[K], function: Callable[[K], T], parallel: int, late: Cancel | None
 ) -> Iterator[tuple[K, T | KoError]]:
     pool = ThreadPoolExecutor(parallel, thread_name_prefix="ko-fanout")
@@ -86,7 +83,7 @@ def _outcomes(
         pool.shutdown(wait=False, cancel_futures=True)
 
 
-def _result_or_error(function: Callable[[K], T], item: K) -> T | KoError:
+def _result_or_error[K, T](function: Callable[[K], T], item: K) -> T | KoError:
     try:
         return function(item)
     except KoError as error:
@@ -158,7 +155,7 @@ class UnresponsiveNodes:
         """Skip a node from now on."""
         self._reasons[node] = reason
 
-    def call(self, node: str, function: Callable[[], T]) -> T:
+    def call[T](self, node: str, function: Callable[[], T]) -> T:
         """Return the result of a function that runs commands on a node. Raises NodeUnresponsiveError to skip it."""
         if node in self._reasons:
             raise NodeUnresponsiveError(

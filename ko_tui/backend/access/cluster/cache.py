@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable, Hashable
 from contextlib import nullcontext
 from math import inf
-from typing import Any, Generic, TypeVar, cast
+from typing import Any, cast
 
 from msgspec import Struct
 
@@ -16,13 +16,11 @@ from ko_tui.backend.access.extended_wait import extended_wait
 from ko_tui.backend.access.source import ExecCancelledError, RequestCancelledError
 from ko_tui.util.clock import now
 
-T = TypeVar("T")
-
 UNUSED_SECONDS = 600.0  # for which an expired value is kept, since an update may start from it
 RENEWED_AGE = 120.0  # seconds; a value with a longer maximum age is expensive, so a refresh keeps it
 
 
-class Cached(Struct, Generic[T], frozen=True):
+class Cached[T](Struct, frozen=True):
     """A value and the time of ``clock.now`` at which it was fetched."""
 
     value: T
@@ -58,7 +56,7 @@ class TtlCache:
         self._expires_at: dict[Hashable, float] = {}  # for its last reader
         self._fetches: dict[Hashable, _Fetch] = {}
 
-    def get(self, key: Hashable, fetch: Callable[[], T], *, max_age: float = 30.0) -> Cached[T]:
+    def get[T](self, key: Hashable, fetch: Callable[[], T], *, max_age: float = 30.0) -> Cached[T]:
         """Return the cached value if it is at most ``max_age`` seconds old, else the result or error of ``fetch``."""
         asked = current_question()
         if asked is not None and asked.accepts_any_age:
@@ -81,7 +79,7 @@ class TtlCache:
             asked.facts[self, key] = cached
         return cached
 
-    def share(self, key: Hashable, fetch: Callable[[], T]) -> T:
+    def share[T](self, key: Hashable, fetch: Callable[[], T]) -> T:
         """Return the result of ``fetch``, or that of another thread which is fetching the same key. Cache nothing."""
         while True:
             with self._lock:

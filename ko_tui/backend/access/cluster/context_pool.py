@@ -5,19 +5,15 @@ from __future__ import annotations
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextvars import copy_context
-from typing import ParamSpec, TypeVar
 
 from ko_tui.backend.access.source import RequestCancelledError
 from ko_tui.texts.i18n import tr
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
 class ContextPool(ThreadPoolExecutor):
     """A pool whose threads work for the question of the caller, and as background work if the caller does."""
 
-    def submit(self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
+    def submit[**P, T](self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
         """Schedule a call. Raises RequestCancelledError after a shutdown, which can happen while a query still runs."""
         context = copy_context()
         try:

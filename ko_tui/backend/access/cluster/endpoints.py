@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
+from sys import intern
 from typing import Literal
 
 from msgspec import Struct
@@ -21,7 +22,7 @@ from ko_tui.backend.access.objects import DEFAULT_PROVIDER, KubeObject
 from ko_tui.ovn.addresses import canonical_text, in_networks, split_addresses
 from ko_tui.ovn.row_names import short_provider
 from ko_tui.texts.i18n import tr
-from ko_tui.util.sharing import intern, shared
+from ko_tui.util.sharing import shared
 
 EndpointKind = Literal["pod", "attachment", "vm", "node", "service", "address"]
 GuestRole = Literal["", "primary", "secondary", "absent"]

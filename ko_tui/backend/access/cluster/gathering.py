@@ -9,13 +9,10 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Mapping, Sequence
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from ko_tui.backend.access.source import PodRef
 from ko_tui.errors import KoError
-
-T = TypeVar("T")
-R = TypeVar("R")
 
 
 class SmallRead(NamedTuple):
@@ -33,7 +30,7 @@ class Deferred(BaseException):
         self.read = read
 
 
-class Gatherer(threading.local, Generic[R]):
+class Gatherer[R](threading.local):
     """The results of small reads, for the functions that the current thread is gathering."""
 
     def __init__(self) -> None:
@@ -49,7 +46,7 @@ class Gatherer(threading.local, Generic[R]):
             raise outcome.detached()
         return outcome
 
-    def gather(
+    def gather[T](
         self,
         functions: Sequence[Callable[[], T]],
         run: Callable[[Sequence[SmallRead]], Mapping[SmallRead, R | KoError]],
@@ -66,7 +63,7 @@ class Gatherer(threading.local, Generic[R]):
         return [results[index] for index in range(len(functions))]
 
 
-def _call_unfinished(
+def _call_unfinished[T](
     functions: Sequence[Callable[[], T]], results: dict[int, T | KoError]
 ) -> list[SmallRead]:
     """Add the results of the functions that finish, by index, and return the reads that the others need."""

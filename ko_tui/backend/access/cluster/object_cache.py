@@ -14,7 +14,7 @@ import time
 from collections.abc import Callable
 from functools import partial
 from math import inf
-from typing import Any, NamedTuple, Protocol, TypeVar, Unpack, cast
+from typing import Any, NamedTuple, Protocol, Unpack, cast
 
 from ko_tui.backend.access.cluster.background import is_background_work
 from ko_tui.backend.access.cluster.cache import TtlCache
@@ -37,8 +37,6 @@ from ko_tui.backend.access.source import (
 from ko_tui.errors import KoError
 from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import now
-
-T = TypeVar("T")
 
 MAX_WATCHES = 64  # of selections; each takes a connection
 MAX_REMEMBERED = 1000  # selections that were read once
@@ -232,7 +230,7 @@ class ObjectCache:
             return None
         try:
             return _hold(held, scope, partial(self._request, scope, cast(ListOptions, scope.options)))
-        except (NotFoundError, ForbiddenError):
+        except NotFoundError, ForbiddenError:
             return None
 
     def _request(self, scope: ObjectScope, options: ListOptions) -> ObjectList:
@@ -281,7 +279,7 @@ def _held_list(held: TtlCache, scope: ObjectScope) -> ObjectList | None:
     return cached.value if cached is not None and isinstance(cached.value, ObjectList) else None
 
 
-def _hold(held: TtlCache, key: Any, request: Callable[[], T]) -> T:
+def _hold[T](held: TtlCache, key: Any, request: Callable[[], T]) -> T:
     """Return the result of a request that a question makes only once. A refusal is raised each time."""
 
     def result_or_refusal() -> T | KoError:

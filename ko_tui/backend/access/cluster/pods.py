@@ -165,7 +165,7 @@ def find_central_namespace(source: Source, home: str) -> str:
             return home
         if source.list(DEPLOYMENTS, namespace=home, field_selector=selector).items:
             return home
-    except (ForbiddenError, NotFoundError, NotInSnapshotError):
+    except ForbiddenError, NotFoundError, NotInSnapshotError:
         return home
     if len(namespaces) > 1:
         raise ComponentNotFoundError(

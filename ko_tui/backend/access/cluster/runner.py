@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 import time
 from collections.abc import Callable, Sequence
-from typing import TypeVar, Unpack
+from typing import Unpack
 
 from msgspec import Struct
 
@@ -26,8 +26,6 @@ from ko_tui.backend.access.source import (
     program_name,
 )
 from ko_tui.errors import KoError, PolicyRefusal
-
-T = TypeVar("T")
 
 PARALLEL = 16  # execs of one round of small reads
 MAX_OUTPUT = 256 << 20  # bytes of output that is kept in memory
@@ -163,7 +161,7 @@ class CommandRunner:
             raise outcome
         return outcome
 
-    def gather(self, functions: Sequence[Callable[[], T]]) -> list[T | KoError]:
+    def gather[T](self, functions: Sequence[Callable[[], T]]) -> list[T | KoError]:
         """Return the result or error of each function. Their small reads in the same container share an exec.
 
         The functions run in this thread, and repeatedly (see ``gathering.py``), so they must only read, and not gather.

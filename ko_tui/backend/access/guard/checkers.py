@@ -171,7 +171,7 @@ def _check_transaction(text: str) -> None:
     """Raise NeverAllowedError unless ``text`` is an OVSDB transaction (RFC 7047, 4.1.3) that only reads."""
     try:
         transaction = json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise NeverAllowedError(tr("The transaction is not JSON.")) from None
     if not isinstance(transaction, list) or not transaction or not isinstance(transaction[0], str):
         raise NeverAllowedError(tr("A transaction is a list that begins with the database's name."))

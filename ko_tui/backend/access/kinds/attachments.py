@@ -37,5 +37,5 @@ def parse_attachments(pod: Pod, annotation: str, *, having: str = "name") -> lis
             for item in json.loads(text)
             if item["name"] is not None and having in item
         ]
-    except (ValueError, TypeError, KeyError, AttributeError, RecursionError):
+    except ValueError, TypeError, KeyError, AttributeError, RecursionError:
         return None

@@ -6,7 +6,7 @@ A field that is missing or null has its default. Fields that a kind does not dec
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import ClassVar, NamedTuple, TypeVar
+from typing import ClassVar, NamedTuple
 
 from msgspec import Struct, ValidationError, field
 from msgspec.structs import force_setattr
@@ -18,8 +18,6 @@ from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.decoders import convert_without_nulls
 
 DEFAULT_VPC = "ovn-cluster"
-PartT = TypeVar("PartT", bound="Part")
-ObjectT = TypeVar("ObjectT", bound="TypedObject")
 
 
 class UndecodableError(ClusterError):
@@ -115,7 +113,7 @@ class TypedObject(Struct, HasMetadata, frozen=True, gc=False):
         if raw.status:
             force_setattr(self, "status", self._decode(raw.status, type(self.status)))
 
-    def _decode(self, fields: JsonObject, part: type[PartT]) -> PartT:
+    def _decode[PartT: Part](self, fields: JsonObject, part: type[PartT]) -> PartT:
         try:
             return convert_without_nulls(fields, part)
         except ValidationError as error:

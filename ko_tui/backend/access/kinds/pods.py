@@ -246,7 +246,7 @@ class NetworkAttachmentDefinition(TypedObject, frozen=True):
         """The plugin in its config that is Kube-OVN, or that gets its addresses from Kube-OVN."""
         try:
             config = json_decoder(PluginConfig).decode(self.spec.config)
-        except (msgspec.MsgspecError, RecursionError):
+        except msgspec.MsgspecError, RecursionError:
             return None
         plugins = (config, *config.plugins)
         return next(

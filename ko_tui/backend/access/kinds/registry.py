@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ko_tui.backend.access.kinds.base import AddressHolder, ObjectT, TypedObject
+from ko_tui.backend.access.kinds.base import AddressHolder, TypedObject
 from ko_tui.backend.access.kinds.ips import IP, IPPool, Vip
 from ko_tui.backend.access.kinds.nat_gateways import (
     IptablesDnatRule,
@@ -81,7 +81,7 @@ _REGISTERED: Sequence[type[TypedObject]] = (
 )
 
 
-def kinds_of(base: type[ObjectT]) -> dict[str, type[ObjectT]]:
+def kinds_of[ObjectT: TypedObject](base: type[ObjectT]) -> dict[str, type[ObjectT]]:
     """Return the kinds with a base class by their names, in the order of registration."""
     return {kind.kind: kind for kind in _REGISTERED if issubclass(kind, base)}
 

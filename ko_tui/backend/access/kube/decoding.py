@@ -7,7 +7,7 @@ Commands, arguments and environments are left out, since they may be secret.
 
 from __future__ import annotations
 
-from typing import Any, Generic, TypedDict, TypeVar
+from typing import Any, TypedDict
 
 import msgspec
 
@@ -18,8 +18,6 @@ from ko_tui.backend.access.source import Resource
 from ko_tui.texts.i18n import tr
 from ko_tui.util.decoders import convert, json_decoder, without_nulls
 from ko_tui.util.garbage import gc_paused
-
-T = TypeVar("T")
 
 _WITHOUT_WRITERS = ("ips", "endpointslices", "events")  # numerous, and written only by controllers
 
@@ -137,7 +135,7 @@ class ListMetadata(msgspec.Struct, frozen=True):
     continue_token: str = msgspec.field(default="", name="continue")
 
 
-class ListPage(msgspec.Struct, Generic[T], frozen=True):
+class ListPage[T](msgspec.Struct, frozen=True):
     """A page of a list."""
 
     kind: str = ""
@@ -152,7 +150,7 @@ _POD = json_decoder(_Pod)
 _OBJECT = json_decoder(_Object)
 
 
-def decode(decoder: msgspec.json.Decoder[T], body: bytes, action: str) -> T:
+def decode[T](decoder: msgspec.json.Decoder[T], body: bytes, action: str) -> T:
     """Return a body as the decoder's type; ``null`` counts as absent. Raises ApiUnavailableError if it is invalid."""
     try:
         try:

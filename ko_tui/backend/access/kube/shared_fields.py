@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import Any, TypeVar
+from sys import intern
+from typing import Any
 
 from msgspec.json import encode
 from msgspec.structs import force_setattr
 
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.util.sharing import intern, interned
-
-T = TypeVar("T")
+from ko_tui.util.sharing import interned
 
 NUMEROUS = ("pods", "ips", "services", "endpointslices")  # the kinds for which this pays off
 _MAX_PARTS = 5000  # the replicas of a workload are neighbours in a list, so older parts are seldom needed
@@ -21,7 +20,7 @@ def with_shared_fields(items: Iterable[KubeObject]) -> Iterator[KubeObject]:
     """Yield newly decoded objects, each after replacing its parts with the equal ones of earlier objects."""
     parts: dict[bytes, Any] = {}
 
-    def share(part: T) -> T:
+    def share[T](part: T) -> T:
         shared: T = parts.setdefault(encode(part), part)
         return shared
 

@@ -22,7 +22,7 @@ _VALIDITY = regex(rb"\x30\x1e\x17\x0d\d{12}Z\x17\x0d(\d{12})Z")
 def trusting_context(authority_file: str | None) -> ssl.SSLContext:
     """Return a client context that trusts the certificates in a PEM file, or else those of the system.
 
-    As in kubectl, any of them may end a chain, and a common name does not count as a host name. Since Python 3.13,
+    As in kubectl, any of them may end a chain, and a common name does not count as a host name.
     urllib3's own context refuses certificates that kubectl accepts. Raises OSError and KubeconfigError.
     """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)

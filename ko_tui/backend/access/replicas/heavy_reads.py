@@ -7,7 +7,7 @@ and the same read on the new leader another one.
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable
-from typing import Protocol, TypeVar, Unpack
+from typing import Protocol, Unpack
 
 from ko_tui.backend.access.cluster.background import is_background_work
 from ko_tui.backend.access.cluster.cache import TtlCache
@@ -25,8 +25,6 @@ from ko_tui.errors import ClusterError
 from ko_tui.ovn.output.daemon_errors import tool_timed_out
 from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import now
-
-T = TypeVar("T")
 
 HEAVY_SECONDS = 3.0  # with Kube-OVN's election timer of 5 s, a shorter read cannot cause an election
 PAUSE_SECONDS = 60.0  # before background work may repeat a heavy read that failed
@@ -55,7 +53,9 @@ def timed_out(cluster: CachingRunner, argv: tuple[str, ...]) -> bool:
     return cluster.cache.recent(("timed out", argv), PAUSE_SECONDS) is not None
 
 
-def unless_just_failed(cache: TtlCache, servers: Responsiveness, key: Hashable, search: Callable[[], T]) -> T:
+def unless_just_failed[T](
+    cache: TtlCache, servers: Responsiveness, key: Hashable, search: Callable[[], T]
+) -> T:
     """Return the result of a search for a server. If all hang, background work gets that error for a while.
 
     Otherwise each of its readers would query all servers again, and wait for their time limits.

@@ -83,7 +83,7 @@ def parse_results(queries: Sequence[RowQuery], output: str) -> list[list[Row]]:
             if result is None or result.error:
                 raise query_error(query, (result.details or result.error) if result else "")
         return [_rows(query, result) for query, result in zip(queries, results, strict=True) if result]
-    except (ValueError, LookupError, TypeError):
+    except ValueError, LookupError, TypeError:
         raise QueryFailedError(
             tr("Unexpected output of ovsdb-client: {shown}", shown=output[:80]), tr("See ko-tui status.")
         ) from None

@@ -12,7 +12,7 @@ from collections.abc import Callable, Hashable, Sequence
 from contextlib import suppress
 from functools import partial
 from math import inf
-from typing import Any, TypeVar
+from typing import Any
 
 from ko_tui.backend.access.cluster.background import background_work, is_background_work
 from ko_tui.backend.access.cluster.cache import RENEWED_AGE, Cached
@@ -26,8 +26,6 @@ from ko_tui.backend.access.replicas.databases import DatabaseName, database_path
 from ko_tui.backend.access.source import Cancel, PodRef
 from ko_tui.errors import KoError
 from ko_tui.util.clock import now
-
-T = TypeVar("T")
 
 WATCH_SECONDS = 1800
 RESTART_SECONDS = 300.0  # between two starts
@@ -97,7 +95,9 @@ class WriteWatch:
             return None
         return self._started_at, sum(streams.received.values())
 
-    def get(self, cluster: ClusterAccess, key: Hashable, fetch: Callable[[], T], max_age: float) -> Cached[T]:
+    def get[T](
+        self, cluster: ClusterAccess, key: Hashable, fetch: Callable[[], T], max_age: float
+    ) -> Cached[T]:
         """Return a value as ``TtlCache.get`` does, or an older one if nothing was written since."""
         unchanged: Cached[T] | None = self.unchanged(cluster, key, max_age)
         if unchanged is not None:
@@ -114,7 +114,7 @@ class WriteWatch:
         cached = cluster.cache.recent(key, RENEWED_AGE)
         return None if cached is None else Cached(cached.value, now())
 
-    def fetch(self, keys: Sequence[Hashable], fetch: Callable[[], T]) -> T:
+    def fetch[T](self, keys: Sequence[Hashable], fetch: Callable[[], T]) -> T:
         """Return the result of ``fetch``, and note that the values of these cache keys are current.
 
         That needs a status of the leader from after the last write, since it proves that a follower is current.

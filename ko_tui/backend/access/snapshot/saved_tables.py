@@ -128,10 +128,10 @@ def format_table(cells: SelectedCells, table_format: str, style: ToolOptions) ->
     """Return cells in one of FORMATS. ``style`` has the formatting options by their long names."""
     names = [column.name for column in cells.columns]
     if table_format == "json":
-        data = [list(map(json_value, cells.columns, row)) for row in cells.rows]
+        data = [list(map(json_value, cells.columns, row, strict=False)) for row in cells.rows]
         return compact_json({"data": data, "headings": names}) + "\n"
     cell_format = _CELL_FORMATS[style.get("--data") or "string"]
-    rows = [list(map(cell_format, cells.columns, row)) for row in cells.rows]
+    rows = [list(map(cell_format, cells.columns, row, strict=False)) for row in cells.rows]
     headings = [] if "--no-headings" in style else names
     if table_format == "list":
         return "\n".join(_as_list(headings, row) for row in rows)
@@ -161,9 +161,9 @@ def _as_columns(headings: list[str], rows: list[list[str]], max_width: int) -> s
     if max_width:
         widths = [min(width, max_width) for width in widths]
     if headings:
-        widths = list(map(max, widths or repeat(0), map(len, headings)))
+        widths = list(map(max, widths or repeat(0), map(len, headings), strict=False))
         rows = [headings, ["-" * width for width in widths], *rows]
-    return "".join(" ".join(map(_fit, row, widths)).rstrip(" ") + "\n" for row in rows)
+    return "".join(" ".join(map(_fit, row, widths, strict=False)).rstrip(" ") + "\n" for row in rows)
 
 
 def _fit(text: str, width: int) -> str:

@@ -201,7 +201,7 @@ class PodSurvey:
                 self._trace(cluster, cancel)
                 if self.health and self._connections:
                     self._sample(cluster, sound_nodes(self.health), self._connections, cancel, self.selected)
-        except (RequestCancelledError, ExecCancelledError):
+        except RequestCancelledError, ExecCancelledError:
             self._connections = None
             self.traces = replace(self.traces, is_stopped=True)
         except KoError as error:

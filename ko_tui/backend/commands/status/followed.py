@@ -281,7 +281,9 @@ def _follow(
         replace(each.logical.request, source=each.pod.key, backend=_server(cluster, each, number, share))
         for number, each in enumerate(wanted)
     ]
-    summaries = map(summarize_connection, requests, follow_connections(cluster, requests, cancel))
+    summaries = map(
+        summarize_connection, requests, follow_connections(cluster, requests, cancel), strict=True
+    )
     # A pod may have ended since its logical trace.
     return [
         each._replace(summary=each.logical if _are_blocked(each.logical, summary) else summary, time=now())

@@ -74,7 +74,7 @@ def local_user() -> str:
     """Return who runs ko-tui, as ``user@machine``."""
     try:
         return f"{getpass.getuser()}@{socket.gethostname()}"
-    except (OSError, KeyError):
+    except OSError, KeyError:
         return f"unknown@{socket.gethostname()}"
 
 

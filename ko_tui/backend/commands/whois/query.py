@@ -165,7 +165,7 @@ def _endpoint_key(cluster: Cluster, text: str, frontend: Frontend) -> str:
         return ""
     try:
         return find_subject(cluster, choose_pod(cluster, text, frontend), cluster.default_namespace).key
-    except (UnknownNameError, UsageError):
+    except UnknownNameError, UsageError:
         return ""
 
 
@@ -256,7 +256,7 @@ def _reservations(cluster: Cluster, address: str, cancel: Cancel | None) -> list
     """Return the IP objects with an address. They are not in the index, because there is one for every NIC."""
     try:
         items = cluster.source.list(IP.resource, cancel=cancel).items
-    except (NotFoundError, NotInSnapshotError):
+    except NotFoundError, NotInSnapshotError:
         return []
     owners = (object_owner(IP(item), {}) for item in items)
     return [owner for owner in owners if owner.has(address)]

@@ -46,8 +46,10 @@ def readiness_findings(model: Model, pod: Pod, cancel: Cancel) -> list[Finding]:
         TraceRequest(f"node/{pod.node}", pod.key, Protocol.TCP, probe.port, family=family, engine="local")
         for probe in probes
     ]
-    summaries = map(summarize_connection, requests, follow_connections(model.cluster, requests, cancel))
-    findings = map(partial(_finding, model, pod), probes, summaries)
+    summaries = map(
+        summarize_connection, requests, follow_connections(model.cluster, requests, cancel), strict=True
+    )
+    findings = map(partial(_finding, model, pod), probes, summaries, strict=True)
     return sorted(findings, key=lambda finding: RANK[finding.severity])
 
 

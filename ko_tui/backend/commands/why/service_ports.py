@@ -37,7 +37,7 @@ def with_other_ports(
         ConnectionSummary(Outcome.NOT_CHECKED, NOT_TRACED, tr("Too many ports."), request=requests[port])
         for port in others[MAX_PORTS:]
     )
-    rows = list(map(PortRow, others, summaries))
+    rows = list(map(PortRow, others, summaries, strict=True))
     faults = [row for row in rows if not (row.summary.works or row.summary.is_intended)]
     return replace(
         result,

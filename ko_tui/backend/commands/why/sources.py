@@ -181,7 +181,7 @@ def follow_briefly(
     cluster: Cluster, requests: Sequence[TraceRequest], cancel: Cancel
 ) -> list[ConnectionSummary]:
     """Return the summary of each whole connection, without a text if it works. Raises only when cancelled."""
-    return list(map(_briefly, requests, follow_connections(cluster, requests, cancel)))
+    return list(map(_briefly, requests, follow_connections(cluster, requests, cancel), strict=True))
 
 
 def _briefly(request: TraceRequest, result: Connection | KoError) -> ConnectionSummary:

@@ -88,7 +88,7 @@ def read_chassis(cluster: Cluster, max_age: float = MAX_AGE) -> ChassisTable:
     def fetch() -> tuple[Sequence[list[Row]], ChassisTable]:
         tables = [rows.value for rows in cluster.select(_QUERIES, max_age=max_age)]
         earlier = cluster.cache.peek((ChassisTable, max_age))
-        if earlier is not None and all(map(is_, tables, earlier.value[0])):
+        if earlier is not None and all(map(is_, tables, earlier.value[0], strict=False)):
             return tables, earlier.value[1]
         return tables, _chassis_table(*tables)
 

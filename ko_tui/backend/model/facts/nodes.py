@@ -11,7 +11,6 @@ from contextlib import suppress
 from functools import partial, wraps
 from ipaddress import ip_network
 from math import inf
-from typing import TypeVar, TypeVarTuple
 
 from msgspec import Struct
 
@@ -37,9 +36,6 @@ from ko_tui.backend.model.unread import SkippedError, UnreadError, read_or
 from ko_tui.errors import KoError
 from ko_tui.ovn.addresses import in_networks, split_addresses
 from ko_tui.ovn.output.daemon_errors import silence_kind, why_silent
-
-T = TypeVar("T")
-Ts = TypeVarTuple("Ts")
 
 OPEN_VSWITCH = "Open vSwitch"
 CONNECTED = "connected"  # ovn-controller's connection-status while it has the southbound database
@@ -80,7 +76,7 @@ def release_old_facts(model: Model) -> None:
     model.cluster.cache.release(lambda key: isinstance(key, _NodeRead) and key.node not in kept)
 
 
-def node_fact(function: Callable[[Cluster, str, *Ts], T]) -> Callable[[Model, str, *Ts], T]:
+def node_fact[*Ts, T](function: Callable[[Cluster, str, *Ts], T]) -> Callable[[Model, str, *Ts], T]:
     """Decorate a function that runs commands on a node. Outside of the model's budget, it raises SkippedError.
 
     Errors are cached like results, so that an unreachable node delays only one question.

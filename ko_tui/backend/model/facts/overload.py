@@ -88,7 +88,7 @@ def read_load(cluster: Cluster, node: str) -> NodeLoad:
         return NodeLoad()
     try:
         text = require_success(cluster.run(cluster.ovs(node), FAULT_COUNTERS, timeout=_TIMEOUT)).stdout
-    except (NotInProfileError, NotInSnapshotError):
+    except NotInProfileError, NotInSnapshotError:
         return NodeLoad()
     owners = {zone: owner for owner, zone in _ZONE.findall(text)}
     tables = [

@@ -111,7 +111,7 @@ def _last_tests(cluster: Cluster, pod: Pod) -> Sequence[tuple[Probe, int]] | Unr
     """Return the last test of each target, with its failures in a row. An error is returned, so that it is cached."""
     try:
         log = cluster.source.logs(tool_container(pod.raw), tail=TAIL, timestamps=True, timeout=TIMEOUT)
-    except (ForbiddenError, NotFoundError, NotInSnapshotError):
+    except ForbiddenError, NotFoundError, NotInSnapshotError:
         return ()
     except KoError as error:
         return UnreadError.of(error, PINGER, pod.node)

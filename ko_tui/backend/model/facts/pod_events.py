@@ -80,7 +80,7 @@ def _events(cluster: Cluster, pod_key: str, since: str) -> list[KubeObject]:
     selector = f"involvedObject.name={name}"
     try:
         events = cluster.source.list(EVENTS, namespace=namespace, field_selector=selector).items
-    except (ForbiddenError, NotInSnapshotError):
+    except ForbiddenError, NotInSnapshotError:
         return []  # reading events is optional
     own = (event for event in events if event.metadata.creation_timestamp >= since)
     return sorted(own, key=lambda event: event.last_timestamp or event.metadata.creation_timestamp)

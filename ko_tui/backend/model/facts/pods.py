@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from typing import TypeVar
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
@@ -30,8 +29,6 @@ from ko_tui.errors import KoError
 from ko_tui.ovn.addresses import split_addresses
 from ko_tui.ovn.linux.packet import OwnerId, SocketOwner
 from ko_tui.texts.i18n import N_
-
-T = TypeVar("T")
 
 INSIDE_PODS = N_("addresses inside pods")
 _OUTSIDE = {4: "192.0.2.1", 6: "2001:db8::1"}  # only looked up: no packet is sent
@@ -150,7 +147,7 @@ def pod_netns(model: Model, nic: Endpoint) -> str:
     return interface.netns
 
 
-def _inside(model: Model, nic: Endpoint, read: Callable[[str], T]) -> T:
+def _inside[T](model: Model, nic: Endpoint, read: Callable[[str], T]) -> T:
     netns = pod_netns(model, nic)
     try:
         return read(netns)

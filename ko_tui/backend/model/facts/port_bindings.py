@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property
 from math import inf
+from sys import intern
 from typing import cast
 
 from msgspec import Struct
@@ -17,7 +18,6 @@ from ko_tui.errors import KoError
 from ko_tui.ovn.addresses import canonical_port_entry, canonical_text, in_networks, packed, split_addresses
 from ko_tui.ovn.ovsdb.database import Database, Table
 from ko_tui.ovn.ovsdb.rows import Row, many
-from ko_tui.util.sharing import intern
 
 _KEY = "port-bindings"  # in the cache
 MAX_AGE = 30.0  # seconds, for all ports

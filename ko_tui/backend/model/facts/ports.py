@@ -153,7 +153,7 @@ def vm_status(model: Model, namespace: str, vm: str) -> VirtualMachineStatus | N
     """Return the status of a running VM; None if it is not available."""
     try:
         return VirtualMachine(model.cluster.source.get(VMIS, namespace, vm)).status
-    except (NotFoundError, ForbiddenError, NotInSnapshotError):
+    except NotFoundError, ForbiddenError, NotInSnapshotError:
         return None  # reading KubeVirt's objects is optional
 
 

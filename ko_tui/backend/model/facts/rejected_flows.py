@@ -64,7 +64,7 @@ def _last_error(cluster: Cluster, container: PodRef) -> str | KoError:
 
     try:
         log = read_log(cluster, container)
-    except (ForbiddenError, NotInSnapshotError):
+    except ForbiddenError, NotInSnapshotError:
         return ""  # the different releases have their own finding
     except KoError as error:
         return error.detached()

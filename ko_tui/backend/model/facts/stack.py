@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from ipaddress import ip_address
-from typing import Self, TypeVar
+from typing import Self
 
 from msgspec import Struct
 
@@ -41,8 +41,6 @@ from ko_tui.ovn.linux.routing import Route, best_route, find_route, parse_routes
 from ko_tui.ovn.linux.rules import NOT_UNDERSTOOD, BaseChain, Rule
 from ko_tui.texts.i18n import tr
 from ko_tui.util.last_parsed import LastParsed
-
-T = TypeVar("T")
 
 NO_FORWARDING = "kernel.no_forwarding"  # the key of that fault in all commands
 KUBE_OVN = "kube-ovn"  # its table of nftables
@@ -315,7 +313,7 @@ class Stack(Struct, frozen=True):
         """Return all tables of nftables. On a node, the rules of the large table nat are ``inspected`` separately."""
         return self._read_listing(parse_nft_tables, inspected)
 
-    def _read_listing(self, parse: Callable[[str], Sequence[T]], inspected: str = "") -> Sequence[T]:
+    def _read_listing[T](self, parse: Callable[[str], Sequence[T]], inspected: str = "") -> Sequence[T]:
         of_node = ("nat",) if inspected == "nat" else _WITHOUT_NAT
         try:
             return self._read(parse, *LIST_NFT_TABLES, ",".join(IPTABLES_TABLES if self.netns else of_node))
@@ -327,10 +325,10 @@ class Stack(Struct, frozen=True):
     def _neighbours(self) -> str:
         return self.run("ip", f"-{self.family}", "neigh").stdout
 
-    def _read(self, parse: Callable[[str], T], *argv: str) -> T:
+    def _read[T](self, parse: Callable[[str], T], *argv: str) -> T:
         return self._parse(parse, self.run(*argv).stdout, argv)
 
-    def _parse(self, parse: Callable[[str], T], text: str, argv: tuple[str, ...]) -> T:
+    def _parse[T](self, parse: Callable[[str], T], text: str, argv: tuple[str, ...]) -> T:
         """Parse an output once. Each command is a fact of its own, so that an update repeats all in one exec."""
         try:
             return _OUTPUTS.get((self.node, self.netns, self.family, argv), parse, text)

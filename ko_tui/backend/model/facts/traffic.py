@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Collection, Container, Iterable, Iterator, Mapping, Sequence
 from enum import Enum, auto
 from functools import partial
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
@@ -34,7 +34,6 @@ from ko_tui.ovn.packet import with_port
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
-T = TypeVar("T")
 MIN_RETRANSMISSIONS = 3  # of data, which take at least 1.4 s
 WAIT_SECONDS = 2  # after which a request counts as not read, or not answered
 SMALL_BYTES = 1000  # of data that fits into one packet on any path
@@ -189,7 +188,7 @@ def traffic_reads(model: Model, client: Endpoint, servers: Sequence[Endpoint] = 
     yield from (SlowRead(partial(_sockets, model, nic, _FIRST), nic.node) for nic in (client, *servers))
 
 
-def _noting(unread: list[UnreadError], read: partial[Sequence[T]]) -> Sequence[T]:
+def _noting[T](unread: list[UnreadError], read: partial[Sequence[T]]) -> Sequence[T]:
     try:
         return read()
     except UnreadError as error:

@@ -24,7 +24,7 @@ def node_groups(
         try:
             run = cluster.run(cluster.ovs(node), DUMP_GROUPS, timeout=8, cancel=cancel)
             return parse_groups(require_success(run).stdout)
-        except (ExecCancelledError, RequestCancelledError):
+        except ExecCancelledError, RequestCancelledError:
             raise
         except KoError:
             return ()  # the verdict covers all endpoints, so it does not depend on the groups

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import ChainMap
 from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import Generic, TypeVar
 
 from msgspec import Struct, field
 from msgspec.structs import replace
@@ -21,10 +20,8 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.lflow_list import StageFlows
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 
-R = TypeVar("R")
 
-
-class RuleTable(Struct, Generic[R], frozen=True):
+class RuleTable[R](Struct, frozen=True):
     """One table with its rules, the highest priority first. ``count`` is the number of their flows.
 
     ``taken`` has the indexes of the groups that a traced packet matched; each of them is a single rule.

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.kinds.base import ObjectT
+from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.source import (
     NotFoundError,
@@ -15,7 +15,9 @@ CUSTOM_GROUPS = ("kubeovn.io", "policy.networking.k8s.io")
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 
 
-def list_optional(cluster: Cluster, kind: type[ObjectT], namespace: str | None = None) -> list[ObjectT]:
+def list_optional[ObjectT: TypedObject](
+    cluster: Cluster, kind: type[ObjectT], namespace: str | None = None
+) -> list[ObjectT]:
     """Return the objects of a kind; none if the cluster does not have that kind. Raises ClusterError."""
     try:
         return [kind(item) for item in cluster.source.list(kind.resource, namespace=namespace).items]

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import partial
-from typing import TypeVar
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint, pod_endpoints, workload_of
@@ -21,7 +20,6 @@ from ko_tui.ovn.row_names import short_provider
 from ko_tui.texts.i18n import tr
 
 _MAX_LISTED = 5
-_PodT = TypeVar("_PodT", KubeObject, Endpoint)
 
 
 def pod_by_name(
@@ -55,7 +53,7 @@ def pod_by_prefix(cluster: Cluster, namespace: str, text: str) -> Endpoint | Non
     return _select_nic(pod_endpoints(pods[0]), provider) if pods else None
 
 
-def with_prefix(prefix: str, pods: Sequence[_PodT]) -> list[_PodT]:
+def with_prefix[PodT: (KubeObject, Endpoint)](prefix: str, pods: Sequence[PodT]) -> list[PodT]:
     """Return the pods that a prefix can stand for; only those where it ends at a hyphen, if there are any."""
     matching = [pod for pod in pods if is_abbreviation(prefix, pod.name)]
     return [pod for pod in matching if pod.name.startswith(f"{prefix}-")] or matching
@@ -115,7 +113,7 @@ def _has_ended(pod: KubeObject) -> bool:
     return Pod(pod).has_ended or pod.is_terminating
 
 
-def ambiguous_prefix(prefix: str, pods: Sequence[_PodT]) -> UsageError:
+def ambiguous_prefix[PodT: (KubeObject, Endpoint)](prefix: str, pods: Sequence[PodT]) -> UsageError:
     """Return the error for a prefix of several pods."""
     keys = [pod.key.removeprefix("/") for pod in pods]  # a port of another platform has no namespace
     return UsageError(

@@ -64,7 +64,7 @@ def _parse(text: str, encoded: str) -> Sequence[Device] | None:
         if network.keys() - {"version", "renderer", "ethernets"}:
             return None  # bonds, bridges or VLANs
         return [_version_2(name, fields) for name, fields in network["ethernets"].items() if name != "lo"]
-    except (UsageError, ValueError, TypeError, KeyError, AttributeError):
+    except UsageError, ValueError, TypeError, KeyError, AttributeError:
         return None
 
 

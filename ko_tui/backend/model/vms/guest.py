@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint, nics_of_pod
 from ko_tui.backend.access.kinds.attachments import parse_attachments
-from ko_tui.backend.access.kinds.base import ObjectT
+from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.pods import DEFAULT_NETWORK_ANNOTATION, GUEST_DNS, Pod
 from ko_tui.backend.access.kinds.vms import (
     InterfaceStatus,
@@ -166,7 +166,7 @@ def vm_definition(model: Model, namespace: str, name: str) -> VmDefinition | Non
     return _kubevirt_object(model, VmDefinition, f"{namespace}/{name}")
 
 
-def _kubevirt_object(model: Model, kind: type[ObjectT], key: str) -> ObjectT | None:
+def _kubevirt_object[ObjectT: TypedObject](model: Model, kind: type[ObjectT], key: str) -> ObjectT | None:
     try:
         return model.object(kind, key)
     except UnreadError as error:

@@ -79,7 +79,7 @@ def cni_config(model: Model, pod: Pod, network: VmNetwork) -> PluginConfig | Non
 def _json(text: str) -> Any:
     try:
         return json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None  # kube-ovn-cni refuses such a pod
 
 

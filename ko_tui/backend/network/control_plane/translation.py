@@ -122,7 +122,7 @@ def _compare(cluster: Cluster, previous: _Comparison) -> _Comparison:
     southbound = read_southbound(cluster)
     now = cluster_now(cluster)
     tables = compared_tables(northbound.database, southbound)
-    if previous.tables and all(map(is_, tables, previous.tables)):
+    if previous.tables and all(map(is_, tables, previous.tables, strict=False)):
         return _Comparison(now, previous.first_seen, tables)
     current = mismatches(northbound.database, southbound)
     known = previous.first_seen
@@ -142,7 +142,7 @@ def _overdue(
         return [], ""
     try:
         history = read_database_log(cluster, "nb", limit=MAX_LOG_MB, cancel=current_cancel()).history
-    except (LargeLog, NoHistory):  # on a live cluster, a later comparison decides
+    except LargeLog, NoHistory:  # on a live cluster, a later comparison decides
         return [], "" if cluster.live else unknown_age
     start = cluster_now(cluster) - NORTHD_DELAY
     if history.since > start:

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.all_nodes import map_parallel
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.tool_errors import ToolFailedError, require_success
-from ko_tui.backend.access.kinds.base import ObjectT, TypedObject
+from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.nat_gateways import (
     IptablesDnatRule,
     IptablesEIP,
@@ -253,7 +253,7 @@ def _nftables_rules(cluster: Cluster, pod: KubeObject) -> list[NatRule]:
     """Return the DNAT rules with several backends; none if the gateway has no nft, or no such table."""
     try:
         run = run_in_gateway(cluster, pod, "nft", "-j", "list", "table", "ip", "kube-ovn")
-    except (ProgramStartError, NotInSnapshotError):  # a snapshot has no output of a missing program
+    except ProgramStartError, NotInSnapshotError:  # a snapshot has no output of a missing program
         return []
     return [] if "No such file or directory" in run.stderr else read_shared_rules(require_success(run).stdout)
 
@@ -284,7 +284,7 @@ def object_rules(cluster: Cluster, gateway: str) -> Iterator[tuple[IptablesRule,
                 yield from ((item, rule) for rule in rules_of(item))
 
 
-def _listed(cluster: Cluster, kind: type[ObjectT]) -> list[ObjectT]:
+def _listed[ObjectT: TypedObject](cluster: Cluster, kind: type[ObjectT]) -> list[ObjectT]:
     return [kind(item) for item in cluster.source.list(kind.resource).items]
 
 

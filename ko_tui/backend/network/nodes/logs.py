@@ -160,7 +160,7 @@ def _logged(model: Model, node: str) -> Sequence[Problem]:
     controller_status(model, node)  # raises if no command runs there, which saves a second timeout
     try:
         messages, errors = _grouped(model, node)
-    except (NotInSnapshotError, ComponentNotFoundError, ForbiddenError):
+    except NotInSnapshotError, ComponentNotFoundError, ForbiddenError:
         return []  # logs are optional, and a missing pod is a problem of its own
     critical = [
         _known_error(model, node, message) for message in messages if _is_current(model, node, message)

@@ -72,7 +72,7 @@ def _setting(field: SetField, *readers: Reader) -> Setting:
         unread = UnreadError.of(error, field.key)
         effect = FieldEffect.READ_FAILED if unread.withholds_verdict else FieldEffect.NOT_CHECKED
         found = Found(effect, tr("not in the snapshot") if unread.is_not_saved else unread.what)
-    except (AttributeError, KeyError, TypeError, ValueError):  # no schema checks an annotation
+    except AttributeError, KeyError, TypeError, ValueError:  # no schema checks an annotation
         found = _UNKNOWN._replace(text=tr("the value has an unexpected form"))
     return field.with_effect(found)
 

@@ -9,6 +9,7 @@ from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, S
 from functools import cached_property
 from itertools import chain
 from operator import attrgetter
+from sys import intern
 from typing import Literal, NamedTuple
 
 from msgspec import Struct
@@ -23,7 +24,6 @@ from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.network.objects.subject import describe_holder
 from ko_tui.ovn.addresses import AddressRanges, packed, split_list
 from ko_tui.texts.i18n import tr
-from ko_tui.util.sharing import intern
 
 SHARDS = range(64)
 RESERVED_LABEL = "ovn.kubernetes.io/ip_reserved"

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from functools import lru_cache
 from itertools import chain
+from sys import intern
 
 from ko_tui.backend.access.cluster.endpoints import nics_of_pod
 from ko_tui.backend.access.kinds.ips import IP
@@ -31,7 +32,6 @@ from ko_tui.backend.network.ports.records import RecordsDiffer
 from ko_tui.backend.network.subnets.claims import RESERVED_LABEL, SHARDS, Claim, claims_in, shards_of
 from ko_tui.ovn.addresses import in_networks, packed
 from ko_tui.texts.i18n import N_, tr
-from ko_tui.util.sharing import intern
 
 
 class OrphanedIp(ObjectProblem, frozen=True):

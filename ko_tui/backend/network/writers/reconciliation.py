@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from functools import cached_property
 from zlib import crc32
 
-from ko_tui.backend.access.kinds.base import ObjectT
+from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.model import Model
@@ -31,11 +31,11 @@ class Reconciliation:
         self.flags = model.flags
         self.draft = NorthboundDraft(model.shared(_table_columns))
 
-    def objects(self, kind: type[ObjectT]) -> Sequence[ObjectT]:
+    def objects[ObjectT: TypedObject](self, kind: type[ObjectT]) -> Sequence[ObjectT]:
         """Return the objects of a kind. Raises UnreadError."""
         return stable_objects(self.model, kind)
 
-    def object(self, kind: type[ObjectT], name: str) -> ObjectT | None:
+    def object[ObjectT: TypedObject](self, kind: type[ObjectT], name: str) -> ObjectT | None:
         """Return a cluster-scoped object, or None. Raises UnreadError."""
         return stable_object(self.model, kind, name)
 

@@ -7,7 +7,7 @@ from functools import partial
 
 import msgspec
 
-from ko_tui.backend.access.kinds.base import ObjectT, TypedObject
+from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.util.decoders import json_decoder
@@ -45,21 +45,21 @@ _ESSENTIALS: Mapping[str, Index[bytes]] = {
 }
 
 
-def _decode_essentials(model: Model, kind: type[ObjectT], name: str) -> list[ObjectT]:
+def _decode_essentials[ObjectT: TypedObject](model: Model, kind: type[ObjectT], name: str) -> list[ObjectT]:
     items = (
         kind(json_decoder(KubeObject).decode(text)) for text in model.lookup(_ESSENTIALS[kind.kind], name)
     )
     return sorted(items, key=lambda item: item.name)
 
 
-def stable_objects(model: Model, kind: type[ObjectT]) -> Sequence[ObjectT]:
+def stable_objects[ObjectT: TypedObject](model: Model, kind: type[ObjectT]) -> Sequence[ObjectT]:
     """Return the objects of a kind. The counters of a Subnet and the heartbeats of a Node do not repeat the caller."""
     return (
         model.shared(_decode_essentials, kind, "") if kind.kind in _ESSENTIALS else list(model.objects(kind))
     )
 
 
-def stable_object(model: Model, kind: type[ObjectT], key: str) -> ObjectT | None:
+def stable_object[ObjectT: TypedObject](model: Model, kind: type[ObjectT], key: str) -> ObjectT | None:
     """Return one of :func:`stable_objects`, or None."""
     if kind.kind not in _ESSENTIALS or not key:
         return model.object(kind, key)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from functools import wraps
-from typing import Concatenate, ParamSpec
+from typing import Concatenate
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.model.crashes import Crash, collecting_crashes, run_check
@@ -12,8 +12,7 @@ from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.ovn.effects import Part
 
-P = ParamSpec("P")
-TraceCheck = Callable[Concatenate[Cluster, Connection, P], Connection]
+type TraceCheck[**P] = Callable[Concatenate[Cluster, Connection, P], Connection]
 
 
 def crash_hops(crashes: Iterable[Crash]) -> tuple[Hop, ...]:
@@ -21,7 +20,7 @@ def crash_hops(crashes: Iterable[Crash]) -> tuple[Hop, ...]:
     return tuple(Hop.unread(Part.CHECK, "", crash) for crash in crashes)
 
 
-def trace_check(check: TraceCheck[P]) -> TraceCheck[P]:
+def trace_check[**P](check: TraceCheck[P]) -> TraceCheck[P]:
     """Decorate a function that adds to a trace. If it crashes, the trace gets its :func:`crash_hops`."""
 
     @wraps(check)

@@ -63,7 +63,7 @@ def _to_all(cluster: Cluster, first: Connection, cancel: Cancel | None) -> Conne
     nodes = NodeLimit(cluster, MAX_NODES)
     try:
         paths = _walk_all(cluster, first, nodes, cancel)
-    except (ExecCancelledError, RequestCancelledError):
+    except ExecCancelledError, RequestCancelledError:
         raise
     except KoError as error:
         title = tr(

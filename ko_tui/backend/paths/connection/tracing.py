@@ -83,7 +83,7 @@ def trace_reply(
             result.path, partial(trace_leg, cluster, cancel=cancel), reads_kernels=reads_kernels
         )
         return result.showing(path if reads_kernels else walk_neighbours(path))
-    except (ExecCancelledError, RequestCancelledError):
+    except ExecCancelledError, RequestCancelledError:
         raise
     except KoError as error:
         title = tr("The reply could not be traced: {why}", why=error.what)

@@ -64,7 +64,7 @@ def compare_connections(a: Connection, b: Connection, names: ObjectNames | None 
     loss = comparison.pair_of(losing[0]) if len(losing) == 1 else None
     reasons = {}
     for pair in filter(None, {comparison.fork, loss}):
-        visits = list(filter(None, map(find_visit, (a, b), comparison.arrivals(pair))))
+        visits = list(filter(None, map(find_visit, (a, b), comparison.arrivals(pair), strict=False)))
         with SIMULATOR_LOCK:
             reasons[pair] = _reason(visits, pair.stage.stage.table, names) if len(visits) == 2 else None
     return replace(comparison, loss=loss, reasons=reasons)

@@ -181,7 +181,7 @@ class PortFilter:
             return compile_match(parse(acl.match), scope)(
                 state_of(packet) | {direction.port_field: _PORT_NUMBER}
             )
-        except (ExpressionError, UnknownName):
+        except ExpressionError, UnknownName:
             return False
 
 

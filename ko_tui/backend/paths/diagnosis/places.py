@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from itertools import chain
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -60,7 +60,6 @@ from ko_tui.texts.i18n import N_, tr
 
 Check = Callable[[TracedPacket, Model], Finding | Sequence[Hop] | None]
 Rule = Callable[[TracedPacket, Model], Finding | None]
-T = TypeVar("T")
 
 
 class Place(NamedTuple):
@@ -304,7 +303,7 @@ class _Visit:
             return hop
         return Hop.of(hop.part, cause.object, replace(cause, verdict=hop.statement.verdict), basis=hop.basis)
 
-    def results(self, checks: Iterable[Callable[[TracedPacket, Model], T | None]]) -> Iterator[T]:
+    def results[T](self, checks: Iterable[Callable[[TracedPacket, Model], T | None]]) -> Iterator[T]:
         """Yield what the checks find, apart from notes."""
         for check in checks:
             try:

@@ -292,7 +292,7 @@ class _EntranceSearch:
             return self.cluster.source.list(IptablesEIP.resource).items
         except ForbiddenError as error:
             self.forbidden = error  # a node may still be the entrance
-        except (NotFoundError, NotInSnapshotError):
+        except NotFoundError, NotInSnapshotError:
             pass  # the cluster has no such kind
         return ()
 

@@ -7,7 +7,8 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from functools import lru_cache
 from itertools import chain
 from math import inf
-from typing import NamedTuple, TypeVar
+from sys import intern
+from typing import NamedTuple
 
 import msgspec
 from msgspec import Struct, field
@@ -27,7 +28,7 @@ from ko_tui.ovn.packet import host_of
 from ko_tui.texts.i18n import english, tr
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.regex import regex
-from ko_tui.util.sharing import intern, interned, shared
+from ko_tui.util.sharing import interned, shared
 
 _PORT_SECONDS = 10.0  # in which Kube-OVN adds a new port to its groups and sets, or removes a deleted one
 _FOLLOWING_SECONDS = {  # where that takes longer, by the form of the fact and whether it is new
@@ -40,8 +41,6 @@ _DERIVED_FORMS = ("node_acl", "overlay")
 _CONNECTION_OPTION = regex(r" --(?:db|timeout|wait|(?:no-)?leader-only)(?:=\S+)?")
 _ADDRESS_OR_NAME = regex(r"[\da-f:]*:[\da-f]*:[\da-f]+|\w[\w.-]*")
 _COLUMNS_DECODER = json_decoder(dict[str, msgspec.Raw] | None)
-
-ChangeT = TypeVar("ChangeT", bound="ObjectChange")
 
 
 class ObjectChange(Struct):
@@ -236,7 +235,7 @@ def find_changes_of(
     return _newest_first(map(_to_change, selected.values()))
 
 
-def _newest_first(changes: Iterable[ChangeT]) -> list[ChangeT]:
+def _newest_first[ChangeT: ObjectChange](changes: Iterable[ChangeT]) -> list[ChangeT]:
     listed = (change for change in changes if change.parts)
     return sorted(listed, key=lambda change: (-change.number, change.object.kind, change.object.path))
 

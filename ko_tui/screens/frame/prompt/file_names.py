@@ -18,7 +18,7 @@ def complete_path(typed: str) -> list[str]:
         with os.scandir(expand_home(folder + slash) or ".") as entries:
             matches = [entry for entry in islice(entries, MAX_ENTRIES) if _matches(entry.name, prefix)]
             return sorted(f"{folder}{slash}{entry.name}{'/' if entry.is_dir() else ''}" for entry in matches)
-    except (OSError, ValueError):  # the latter for a NUL
+    except OSError, ValueError:  # the latter for a NUL
         return []
 
 

@@ -97,7 +97,7 @@ def _pointer(text: str) -> list[str]:
 def _step(parent: Any, key: str) -> Any:
     try:
         return parent[int(key)] if isinstance(parent, list) else parent[key]
-    except (KeyError, IndexError, ValueError, TypeError):
+    except KeyError, IndexError, ValueError, TypeError:
         raise ApiError(422, f"the server rejected our request: no such path: {key}") from None
 
 

@@ -163,7 +163,7 @@ class Program:
             return
         try:
             os.killpg(self._process.pid, number)
-        except (ProcessLookupError, PermissionError):
+        except ProcessLookupError, PermissionError:
             # On a terminal the group exists only once setsid has run.
             with contextlib.suppress(ProcessLookupError):
                 os.kill(self._process.pid, number)

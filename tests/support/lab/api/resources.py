@@ -94,7 +94,7 @@ class Resources:
         try:
             read = json.loads(base64.urlsafe_b64decode(token))
             version, start = int(read["rv"]), read["start"]
-        except (ValueError, KeyError, TypeError):
+        except ValueError, KeyError, TypeError:
             raise ApiError(400, "continue key is not valid: the token cannot be read") from None
         if version < self.store.oldest:
             raise expired_continue(token)

@@ -101,7 +101,7 @@ async def _body(request: web.Request, kind: str) -> Object:
         plain = dict(_fields(spec[2]))
         named = {"path": plain.get(1, b"").decode(), "verb": plain.get(2, b"").decode()}
         return {"spec": {"nonResourceAttributes": named}}
-    except (KeyError, IndexError, ValueError):
+    except KeyError, IndexError, ValueError:
         raise ApiError(400, "error decoding the protobuf body") from None
 
 

@@ -129,16 +129,20 @@ class ApiServer:
             app, access_log=None, handler_cancellation=True, shutdown_timeout=0.2, max_line_size=HEAD_LIMIT
         )
         await runner.setup()
-        site = web.TCPSite(runner, "127.0.0.1", port, ssl_context=self._tls(), backlog=1024)
-        await site.start()
-        self.port = runner.addresses[0][1]
+        server = await self._loop.create_server(
+            runner.server, "127.0.0.1", port, ssl=self._tls(), backlog=1024
+        )
+        self.port = server.sockets[0].getsockname()[1]
         tasks = [asyncio.create_task(work()) for work in self._tasks]
         ready.set()
         await self._ended.wait()
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
+        await _stop_listening(server)
         await runner.cleanup()
+        server.abort_clients()
+        await server.wait_closed()
         process.end_all()
 
     def _tls(self) -> ssl.SSLContext:
@@ -264,6 +268,13 @@ _WORDS = {
     500: "Internal error occurred: the lab was asked to fail",
     503: "the server is currently unable to handle the request",
 }
+
+
+async def _stop_listening(server: asyncio.Server) -> None:
+    """Close a server once it has attached each accepted connection. asyncio fails to clean up any other."""
+    asyncio.get_running_loop().remove_reader(server.sockets[0])
+    await asyncio.sleep(0)
+    server.close()
 
 
 def _quiet(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:

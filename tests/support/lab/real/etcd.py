@@ -185,7 +185,7 @@ class EtcdStore(Store):
             connection.request("POST", f"/v3/{method}", json.dumps(parameters))
             answer = connection.getresponse()
             content = answer.read()
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             connection.close()  # opened again by the next call
             raise
         if answer.status != 200:

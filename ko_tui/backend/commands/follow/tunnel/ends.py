@@ -68,7 +68,7 @@ def parse_devices(text: str) -> dict[str, Device]:
             )
             for link in json.loads(text)
         }
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return {}
 
 

@@ -112,7 +112,7 @@ def _redact_dates(redactor: TextRedactor, line: str) -> str:
 def _redact_nft_tables(redactor: TextRedactor, line: str) -> str:
     try:
         return with_only_names(line, redactor.text)
-    except (ValueError, LookupError):
+    except ValueError, LookupError:
         return "unreadable"
 
 
@@ -129,7 +129,9 @@ def _redact_vsctl(redactor: TextRedactor, line: str) -> str:
 def _redact_json_table(redactor: TextRedactor, line: str) -> str:
     table = json.loads(line)
     columns = table["headings"]
-    rows = [list(map(partial(redact_cell, redactor, ""), columns, row)) for row in table["data"]]
+    rows = [
+        list(map(partial(redact_cell, redactor, ""), columns, row, strict=False)) for row in table["data"]
+    ]
     return json.dumps({"data": rows, "headings": list(map(redactor.text, columns))}, separators=(",", ":"))
 
 

@@ -11,7 +11,7 @@ from msgspec.structs import astuple
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint, has_port, nics_of_pod
 from ko_tui.backend.access.kinds.attachments import OBJECT_NAME
-from ko_tui.backend.access.kinds.base import ObjectT
+from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.pods import Namespace, Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
@@ -114,7 +114,7 @@ def subnet_names(model: Model, pod: Pod, provider: str) -> Sequence[str]:
     return subnet_names(model, pod, DEFAULT_PROVIDER) if has_port(provider) and not names else names
 
 
-def find_named(model: Model, kind: type[ObjectT], key: str) -> ObjectT | None:
+def find_named[ObjectT: TypedObject](model: Model, kind: type[ObjectT], key: str) -> ObjectT | None:
     """Return the object that an annotation names; None if it does not exist, or no object can have that name."""
     parts = key.split("/", 1) if kind.resource.namespaced else [key]
     return model.object(kind, key) if all(map(regex(OBJECT_NAME).fullmatch, parts)) else None

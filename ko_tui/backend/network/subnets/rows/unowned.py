@@ -6,6 +6,7 @@ Rows that nothing refers to are ignored, since they cannot change a packet. The 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from typing import Any
 
 from msgspec.structs import asdict, replace
 
@@ -240,7 +241,7 @@ def _as_former_router(model: Model, leftover: Difference, router: str, port: Row
     if item is None or item.vpc == router or item.spec.vlan:  # many routers share an external subnet
         return leftover
     removal = ("--if-exists", "lsp-del", f"{item.name}-{router}", "--", "lrp-del", leftover.row)
-    fields = asdict(leftover) | {"command": nbctl_command(*removal)}
+    fields: dict[str, Any] = asdict(leftover) | {"command": nbctl_command(*removal)}
     return FormerRouter(**fields, router=router, vpc=item.vpc, networks=port["networks"])
 
 
