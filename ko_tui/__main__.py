@@ -6,10 +6,12 @@ if _signal.getsignal(_signal.SIGINT) is _signal.default_int_handler:
     # Until a command handles it, Ctrl-C ends the process at once: an import would print a traceback, or lose it.
     _signal.signal(_signal.SIGINT, _signal.SIG_DFL)
 
+import _locale  # built in, so a file in the working directory cannot replace it
 import os
 import sys
 
 INTERRUPTED = frozenset(128 + number for number in (_signal.SIGHUP, _signal.SIGINT, _signal.SIGTERM))
+_UTF_8_OR_UNSET = ("UTF-8", "ANSI_X3.4-1968", "ASCII")  # with those of the C locale in glibc and musl
 
 
 SHUTDOWN_SECONDS = 15.0
@@ -44,8 +46,19 @@ def ignore_working_directory() -> None:
         sys.path.append(directory)
 
 
+def _restart_in_encoding_of_locale() -> None:
+    """Replace this process if the locale has another encoding than UTF-8, such as GB18030.
+
+    Python uses UTF-8 for arguments, file names and output in every locale, unless it is started with an option.
+    """
+    is_chosen = "utf8" in sys._xoptions or os.environ.get("PYTHONUTF8")
+    if not is_chosen and _locale.getencoding() not in _UTF_8_OR_UNSET:
+        os.execv(sys.executable, [sys.executable, "-X", "utf8=0", *sys.orig_argv[1:]])
+
+
 def main() -> None:
     """Run the command line and end the process with its exit status."""
+    _restart_in_encoding_of_locale()
     ignore_working_directory()
     from ko_tui.cli.entry import main as run
 
