@@ -81,10 +81,11 @@ def test_reach_queries_the_receiving_node_and_marks_the_other_nodes(session: Cou
     request = TraceRequest("everybody", "default/server")
     home = next(end.node for end in session.inventory().endpoints if end.key == "default/server")
     limit = NodeLimit(session, 1)
-    limited = {source.key: result for source, result in reach(session, request, nodes=limit)}
+    with session.question():
+        limited = {source.key: result for source, result in reach(session, request, nodes=limit)}
     for word in ("ovs/route/show", "connection-status", "dump-aggregate"):
         assert session.nodes_that_ran(word) == [home]
-    assert session.execs() + (node_limit.MAX_NODES - 1) * 3 <= 25
+    assert session.execs() + (node_limit.MAX_NODES - 1) * 3 <= 25, [run.argv for run in session.runs]
     others = sorted({end.node for end in session.inventory().endpoints if end.key in limited} - {home})
     assert len(others) == len(NODES) - 1 and limit.findings[0].facts["nodes"] == others
 
