@@ -11,6 +11,7 @@ import tempfile
 import time
 from collections.abc import Sequence
 from pathlib import Path
+from statistics import fmean
 
 from bench._builds import ROOT, export_baseline
 from bench._figures import at_most
@@ -20,6 +21,7 @@ ROUNDS = 3
 SIZES = ((160, 48), (80, 24))
 KEY_SECONDS = 0.2  # between two keys
 IDLE_SECONDS = 0.6
+OPENINGS = 10
 KEYS = {
     "character": list(":trace client svc/kube-system/kube-dns udp 53"),
     "open_trace": ["\r"],
@@ -57,6 +59,16 @@ def cost(program: Pty, keys: Sequence[str]) -> tuple[float, float]:
     return (program.cpu() - cpu) * 1000 / len(keys), (len(program.written) - written) / len(keys)
 
 
+def opening_cost(program: Pty) -> tuple[float, float]:
+    """Open the selected row and close it again. Return the mean cost of opening it."""
+    costs = []
+    for _ in range(OPENINGS):
+        costs.append(cost(program, ["\r"]))
+        cost(program, ["\x1b"])
+    cpu, written = map(fmean, zip(*costs, strict=True))
+    return cpu, written
+
+
 def measure(build: Path, size: tuple[int, int]) -> dict[str, float]:
     """Return the figures of the build in a folder, by name."""
     figures = {}
@@ -68,6 +80,7 @@ def measure(build: Path, size: tuple[int, int]) -> dict[str, float]:
             wait_until_idle(program)
             for name, keys in KEYS.items():
                 figures[f"{name}.cpu"], figures[f"{name}.bytes"] = cost(program, keys)
+            figures["open_menu.cpu"], figures["open_menu.bytes"] = opening_cost(program)
             assert "2 of 2 endpoints" in program.text(), program.text()
     return figures
 
@@ -81,6 +94,9 @@ def compare(baseline: Path, size: tuple[int, int]) -> None:
         print(f"# {label}: {ours:.0f}, before {theirs:.0f}")
         if goal := GOALS.get(os.environ["BASELINE"], {}).get(name):
             at_most(label, ours / theirs, goal)
+    opening = min(ours["open_menu.cpu"] for ours, _ in rounds)
+    step = min(theirs["step.cpu"] for _, theirs in rounds)
+    at_most(f"keys.{size[0]}x{size[1]}.open_menu_to_step.cpu", opening / step, 1)
 
 
 def main() -> None:

@@ -7,7 +7,7 @@ import asyncio
 import gc
 import os
 import signal
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from operator import call
@@ -16,7 +16,6 @@ from queue import Empty, SimpleQueue
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from textual.actions import ActionParseResult
-from textual.app import SystemCommand
 from textual.binding import Binding
 from textual.dom import DOMNode
 from textual.events import Event, Key, Paste
@@ -35,7 +34,6 @@ from ko_tui.screens.frame.app.themes import THEMES, theme_variables
 from ko_tui.screens.frame.app.timing import Timing
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.dialogs import Choice
-from ko_tui.screens.frame.help import palette_rows
 from ko_tui.screens.registry import MODES
 from ko_tui.terminal import clipboard
 from ko_tui.terminal.driver import KeyboardDriver
@@ -45,9 +43,9 @@ from ko_tui.util.clock import now
 from ko_tui.util.files import has_journal
 from ko_tui.util.login import LoginTerminal, may_have_plugin, using_terminal
 from ko_tui.widgets.input_history import InputHistory
-from ko_tui.widgets.keymap import keymap_problems, textual_keymap
+from ko_tui.widgets.keymap import ShortcutKeys, keymap_problems, textual_keymap
 from ko_tui.widgets.scroll_bar import ThinBar
-from ko_tui.widgets.textual_compat import MISSING_WIDGET_ERRORS, CompatApp, Palette, ignore_missing_widgets
+from ko_tui.widgets.textual_compat import MISSING_WIDGET_ERRORS, CompatApp, ignore_missing_widgets
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
@@ -70,7 +68,7 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
     TITLE = "ko-tui"
     CSS_PATH = Path(__file__).with_name("styles.tcss")
     MODES: ClassVar[dict[str, str | Callable[[], Screen[Any]]]] = {**MODES}
-    COMMAND_PALETTE_BINDING = "ctrl+p"
+    ENABLE_COMMAND_PALETTE = False
     BINDINGS = [Binding("ctrl+c", "screen.stop", "Stop the running task", show=False, priority=True)]
     status_mark = ""  # the number of problems, for the tab of Status
     skips_form = False  # the navigator only passes through the trace form, so that it need not be built
@@ -95,7 +93,8 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
         # Textual chooses its filter for NO_COLOR here, before the theme is set.
         super().__init__(KeyboardDriver, ansi_color=True if os.environ.get("NO_COLOR") else None)
         self.last_key_at = now()  # screens refresh less often while no key is pressed
-        self.key_order = KeyOrder(self, super().on_event, self.timing.reaction)
+        self.key_order = KeyOrder(self, self._deliver_key, self.timing.reaction)
+        self.keys = ShortcutKeys(self.settings.keys)
         self.session_holder = SessionHolder(open_session, self._confirm_large_log)
         self.reopen = reopen
         self.completion_names: dict[str, list[str]] = {}  # by kind, such as endpoint, node or datapath
@@ -238,6 +237,14 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
         else:
             await super().on_event(event)
 
+    async def _deliver_key(self, event: Key | Paste) -> None:
+        screen = self.screen
+        if isinstance(screen, BaseScreen) and screen.is_mounted:
+            with ignore_missing_widgets(screen):
+                if await screen.menus.take(event):
+                    return
+        await super().on_event(event)
+
     def on_key(self, event: Key) -> None:
         """Handle a key that no widget used."""
         screen = self.screen
@@ -264,16 +271,6 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
         with ignore_missing_widgets(screen):
             return await super().run_action(action, default_namespace, namespaces)
         return True
-
-    def get_key_display(self, binding: Binding) -> str:
-        return super().get_key_display(binding).replace("⏎", "enter")
-
-    def get_system_commands(self, screen: Screen[Any]) -> Iterable[SystemCommand]:
-        return palette_rows(screen)
-
-    def action_command_palette(self) -> None:
-        if not isinstance(self.screen, Palette):
-            self.push_screen(Palette(placeholder=tr("Search for commands…")))
 
 
 def run(options: argparse.Namespace) -> int:

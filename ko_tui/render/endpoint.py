@@ -6,9 +6,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from ko_tui.backend.commands.pod_states.row_state import RowState
+from ko_tui.render.folding import packed
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, padded, text_lines, warnings
-from ko_tui.render.links import link
 from ko_tui.render.status.signs import RANKS, sign
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import one_line
@@ -53,66 +53,47 @@ def state_rank(state: Finding | None) -> tuple[int, str]:
     return RANKS.get(state.severity, RANKS["ok"]), state.title
 
 
-def endpoint_lines(endpoint: Endpoint, state: Finding | None = None) -> list[Line]:
-    """Return the title of an endpoint, the state of its network, and what a trace needs."""
-    kind = tr(_KIND_TITLES.get(endpoint.kind, endpoint.kind))
-    lines: list[Line] = [[(f"{kind} ", "dim"), (one_line(endpoint.title), "strong")]]
-    if state is not None:
-        lines.append([state_piece(state)])
-    if endpoint.why_untraceable and endpoint.kind != "service":
-        lines += warnings([endpoint.why_untraceable], "")
-    lines += _fact_lines(
-        (tr("addresses"), ", ".join(endpoint.ips)),
+def endpoint_title(endpoint: Endpoint) -> str:
+    """Return the kind and the name of an endpoint."""
+    return f"{tr(_KIND_TITLES.get(endpoint.kind, endpoint.kind))} {endpoint.title}"
+
+
+def endpoint_lines(endpoint: Endpoint, width: int) -> list[Line]:
+    """Return the addresses of an endpoint and its place in the network, in as few rows of ``width`` cells as fit."""
+    is_ready = endpoint.ready or endpoint.kind in ("service", "address")
+    facts = (
+        ("IP", ", ".join(endpoint.ips)),
         (tr("external"), ", ".join(endpoint.outside)),
         ("MAC", endpoint.mac),
-        (tr("port"), endpoint.lsp),
-    )
-    lines += labelled(tr("ports"), text_lines(*endpoint.ports))
-    places = (
-        (tr("switch"), "Subnet", endpoint.switch),
-        ("VPC", "Vpc", endpoint.vpc),
-        (tr("node"), "Node", endpoint.node),
-    )
-    return lines + [
-        line for label, of_kind, name in places if name for line in labelled(label, [[link(of_kind, name)]])
-    ]
-
-
-def other_fact_lines(endpoint: Endpoint) -> list[Line]:
-    """Return the facts about an endpoint that are needed less often."""
-    is_ready = endpoint.ready or endpoint.kind == "service"
-    return _fact_lines(
-        ("VM", endpoint.vm if endpoint.vm != endpoint.name else ""),
-        (tr("gateway"), endpoint.gateway.replace(",", ", ")),
+        (tr("OVN port"), endpoint.lsp),
+        (tr("node"), endpoint.node if endpoint.kind != "node" else ""),
+        (tr("subnet"), endpoint.switch),
         ("CIDR", endpoint.cidr.replace(",", ", ")),
+        (tr("gateway"), endpoint.gateway.replace(",", ", ")),
+        ("VPC", endpoint.vpc),
         ("VLAN", endpoint.vlan),
+        ("VM", endpoint.vm if endpoint.vm != endpoint.name else ""),
         ("provider", endpoint.provider if endpoint.kind == "attachment" else ""),
+        (tr("ports"), ", ".join(endpoint.ports)),
         (tr("state"), endpoint.phase if is_ready else endpoint.phase + tr(", not ready")),
         (tr("restarts"), str(endpoint.restarts or "")),
-        ("UID", endpoint.uid),
     )
-
-
-def _fact_lines(*facts: tuple[str, str]) -> list[Line]:
-    return [
-        line
-        for label, value in facts
-        if value.strip(", ")
-        for line in labelled(label, [[(one_line(value), "")]])
+    pairs: list[Line] = [
+        [(f"{label} ", "dim"), (one_line(value), "")] for label, value in facts if value.strip(", ")
     ]
+    is_silent = endpoint.why_untraceable and endpoint.kind not in ("service", "address")
+    return [*(warnings([endpoint.why_untraceable], "") if is_silent else ()), *packed(pairs, width)]
 
 
 def labelled(label: str, lines: Sequence[Line]) -> list[Line]:
     """Return lines in a column to the right of a label."""
-    return [[(f"{padded('' if index else label, 9)}  ", "dim"), *line] for index, line in enumerate(lines)]
+    return [[(f"{padded('' if index else label, 10)}  ", "dim"), *line] for index, line in enumerate(lines)]
 
 
-def related_lines(related: Sequence[RelatedObject], none: str) -> list[Line]:
-    """Return a line for each policy or Service; the text ``none`` if there are none."""
-    if not related:
-        return text_lines(none, tone="dim")
+def related_lines(related: Sequence[RelatedObject]) -> list[Line]:
+    """Return a line for each policy, Service or backend."""
     return [
-        [(f"{item.kind} ", "dim"), link(item.kind, item.name), (f"  {one_line(item.words)}", "")]
+        [(f"{item.kind} ", "dim"), (one_line(item.name), "name"), (f"  {one_line(item.words)}", "")]
         for item in related
     ]
 

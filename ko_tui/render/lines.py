@@ -16,7 +16,20 @@ from ko_tui.texts.i18n import Phrase, abbreviate, tr
 from ko_tui.util.escaping import one_line, visible
 
 Tone = Literal[
-    "", "dim", "name", "good", "bad", "warn", "accent", "head", "strong", "match", "code", "change", "marked"
+    "",
+    "dim",
+    "name",
+    "good",
+    "bad",
+    "warn",
+    "accent",
+    "head",
+    "strong",
+    "match",
+    "code",
+    "change",
+    "marked",
+    "cursor",
 ]
 Piece = tuple[str, Tone]
 Line = Sequence[Piece]

@@ -5,12 +5,31 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Sequence
 
+from rich.cells import cell_len
+
 from ko_tui.backend.commands.pod_states.cells import Cell, PodCells
+from ko_tui.backend.commands.pod_states.row_state import RowState
+from ko_tui.backend.model.finding import PASSED, Severity
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.render.endpoint import labelled, state_piece
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import Line, Piece, short_count
+from ko_tui.render.lines import Line, Piece, Tone, short_count
 from ko_tui.render.outcome import outcome_piece, outcome_sign
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_, tr
+
+_TITLES = {
+    "port": N_("Port"),
+    "gateway": N_("Gateway"),
+    "dns": "DNS",
+    "api": N_("API server"),
+    "policy": N_("Policy"),
+}
+_SHORTER = {Outcome.NOT_CHECKED: N_("partly checked"), Outcome.BLOCKED: N_("partly blocked")}
+_BRIEF_RESULTS = {
+    Outcome.FAILS: N_("{target} fails"),
+    Outcome.BLOCKED: N_("{target} blocked"),
+    Outcome.NOT_CHECKED: N_("{target} not checked"),
+}
 
 
 def cell_piece(row: PodCells, name: str) -> Piece:
@@ -44,6 +63,50 @@ def cell_sentence(cell: Cell) -> Line:
     if cell.outcome is None:
         return [(cell.text, "dim")]
     return [outcome_piece(cell.outcome), (f": {cell.text}" if cell.text else "", "")]
+
+
+def cell_lines(row: PodCells, *, only_exceptions: bool) -> list[Line]:
+    """Return each cell with its title and its reason; or only those that do not work, for another reason."""
+    return [
+        line
+        for name, cell in row.cells.items()
+        if not only_exceptions or (cell.outcome and not cell.outcome.works and cell.text != row.state.title)
+        for line in labelled(tr(_TITLES[name]), [cell_sentence(cell)])
+    ]
+
+
+def brief_state(row: PodCells, width: int) -> Piece:
+    """Return the state of an endpoint in ``width`` cells: its title if that fits, or else what it amounts to."""
+    state = row.state
+    _, tone = state_piece(state)
+    if row.is_marked:  # the margin has the sign
+        return state.title if cell_len(state.title) <= width else _effect(row), tone
+    has_remark = state.severity not in PASSED or state.key == RowState.OLD.key
+    if has_remark and cell_len(state.title) <= width:
+        return state.title, tone
+    if state.key == RowState.CHECKING.key or any(cell.is_pending for cell in row.cells.values()):
+        return tr("checking") + glyphs().ellipsis, "dim"
+    if has_remark and not (row.cells and state.severity is Severity.INFO):
+        return tr("not checked") if state.severity is not Severity.INFO else state.title, tone
+    return _without_problem(row, width)
+
+
+def _without_problem(row: PodCells, width: int) -> Piece:
+    for outcome, template in _BRIEF_RESULTS.items():
+        for name in (name for name, cell in row.cells.items() if cell.outcome is outcome):
+            text = tr(template, target=tr(_TITLES[name]))
+            tone: Tone = "dim" if outcome is Outcome.NOT_CHECKED else outcome_sign(outcome)[1]
+            return text if cell_len(text) <= width else tr(_SHORTER.get(outcome, text)), tone
+    return tr("no problem found"), "good" if row.state.key == RowState.WELL.key else "dim"
+
+
+def _effect(row: PodCells) -> str:
+    failed = [name for name, cell in row.cells.items() if cell.outcome is Outcome.FAILS]
+    if row.state.key == RowState.NOT_READY.key:
+        return tr("not ready")
+    if not row.cells or failed[:2] == ["port", "gateway"]:
+        return tr("no network") if row.state.severity is Severity.CRITICAL else tr("has a problem")
+    return tr("{target} fails", target=tr(_TITLES[failed[0]])) if failed else tr("has a problem")
 
 
 def legend(rows: Iterable[PodCells]) -> str:

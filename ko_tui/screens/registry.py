@@ -32,14 +32,12 @@ _SCREENS = _MODE_SCREENS | {
     "trace result": "trace.result:TraceScreen",
     "logical flows": "flows.logical:FlowsScreen",
     "node flows": "flows.openflow:NodeFlowsScreen",
-    "names": "frame.output:NamesScreen",
     "text": "frame.text:TextScreen",
     "object": "frame.object_screen:ObjectScreen",
     "output": "frame.output:OutputScreen",
     "fork": "trace.fork:ForkScreen",
     "explanation": "flows.explanation:ExplanationScreen",
     "commands": "frame.text:CommandsScreen",
-    "help": "frame.help:HelpScreen",
     "logs": "frame.node_logs:NodeLogsScreen",
 }
 
@@ -68,14 +66,6 @@ def commands_here(screen: Screen[Any]) -> list[tuple[DOMNode, Command]]:
     for command in EVERYWHERE:
         by_id.setdefault(command.id, (screen, command))
     return list(by_id.values())
-
-
-def keys_of(screen: Screen[Any]) -> dict[str, list[str]]:
-    """Return the current keys of each active shortcut, by its id."""
-    keys: dict[str, list[str]] = {}
-    for active in screen.active_bindings.values():
-        keys.setdefault(active.binding.id or "", []).append(screen.app.get_key_display(active.binding))
-    return keys
 
 
 def every_command() -> Iterator[tuple[str, Command]]:

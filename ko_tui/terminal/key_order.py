@@ -17,7 +17,7 @@ from weakref import WeakKeyDictionary, ref
 
 from textual.app import App
 from textual.dom import DOMNode
-from textual.events import Event, Key, Paste
+from textual.events import Key, Paste
 from textual.screen import Screen
 from textual.widgets import Input
 
@@ -34,7 +34,9 @@ CLOSE_POLL_SECONDS = 0.1  # How often a waiting key checks whether its widget wa
 class KeyOrder:
     """Delivers keys and pastes one at a time to Textual's handler ``deliver``. For ``reaction``, see Timing."""
 
-    def __init__(self, app: App[int], deliver: Callable[[Event], Awaitable[None]], reaction: float) -> None:
+    def __init__(
+        self, app: App[int], deliver: Callable[[Key | Paste], Awaitable[None]], reaction: float
+    ) -> None:
         self._app = app
         self._reaction = reaction
         self._deliver = deliver
@@ -124,7 +126,7 @@ class KeyOrder:
             else:
                 return
 
-    async def _deliver_and_wait(self, event: Event) -> None:
+    async def _deliver_and_wait(self, event: Key | Paste) -> None:
         """Deliver a key, and wait until every node from the focused widget up to the app has handled it."""
 
         async def deliver(done: Callable[[], None]) -> None:

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from rich.cells import cell_len, set_cell_size
-from textual.binding import Binding
 from textual.events import MouseDown
 from textual.widgets import Static, Tab, Tabs
 
@@ -16,8 +15,10 @@ from ko_tui.render.lines import Line, Piece, plain
 from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import now
 from ko_tui.util.escaping import one_line
-from ko_tui.widgets.commands import BY_MODE, EVERYWHERE, SCREEN_MODES
+from ko_tui.widgets.commands import BY_MODE, SCREEN_MODES
 from ko_tui.widgets.content import content
+from ko_tui.widgets.keymap import key_text
+from ko_tui.widgets.shortcuts import Shortcut
 
 MIN_WARNING_WIDTH = 24  # of one that is cut
 MIN_CRUMBS_WIDTH = 14
@@ -178,9 +179,6 @@ class Banner(FoldedBar):
         self.display = bool(line)
 
 
-MAIN_KEYS = 8
-
-
 class KeyHint(NamedTuple):
     """An entry of the key bar. A click on it presses ``key``."""
 
@@ -189,7 +187,7 @@ class KeyHint(NamedTuple):
 
 
 class KeyBar(Bar):
-    """The hints of the screen, and its keys that have a label, as many as fit.
+    """The hints of the screen, and its shortcuts that have a label, as many as fit.
 
     Textual's Footer has a widget for each key, so every change of its keys would lay out the screen.
     """
@@ -222,35 +220,16 @@ class KeyBar(Bar):
         last = (
             [labelled.pop("help")] if "help" in labelled else []
         )  # it lists the others, so it always has room
-        for entry in self._chosen(labelled, len(entries) + len(last)):
+        for entry in labelled.values():
             texts = [plain(other.line) for other in (entry, *entries, *last)]
             if texts[0] not in texts[1:] and cell_len("".join(texts)) <= self.app.size.width:
                 entries.append(entry)
         return [*entries, *last]
 
-    def _chosen(self, labelled: Mapping[str, KeyHint], used: int) -> Iterable[KeyHint]:
-        """Return the entries for the screen's ``main_actions``, if it has such a list; else all."""
-        actions: Sequence[str] = getattr(self.screen, "main_actions", tuple)()
-        chosen = [labelled[action] for action in actions if action in labelled]
-        return chosen[: MAIN_KEYS - used] if actions else labelled.values()
-
     def _labelled_keys(self) -> dict[str, KeyHint]:
-        """Return an entry for each action with a label: those of the screen, then of its widgets, then of the app."""
-        own = [command.does for command in getattr(self.screen, "commands", ())]
-        general = {command.shortcut.id for command in EVERYWHERE if command.shortcut}
-        unavailable: Sequence[str] = getattr(self.screen, "unavailable_actions", tuple)()
-
-        def rank(binding: Binding) -> tuple[bool, int]:
-            return binding.id in general, [*own, binding.action].index(binding.action)
-
-        entries: dict[str, KeyHint] = {}
-        enabled = (active.binding for active in self.screen.active_bindings.values() if active.enabled)
-        for binding in sorted((each for each in enabled if each.id and each.description), key=rank):
-            if binding.action not in unavailable and binding.action not in entries:
-                entries[binding.action] = _entry(
-                    binding.key, self.app.get_key_display(binding), binding.description
-                )
-        return entries
+        """Return an entry for each shortcut of the screen, by its id."""
+        shortcuts: Sequence[tuple[Shortcut, str, str]] = getattr(self.screen, "labelled_shortcuts", tuple)()
+        return {shortcut.id: _entry(key, key_text(key), label) for shortcut, key, label in shortcuts}
 
 
 def _entry(key: str, shown_key: str, label: str) -> KeyHint:

@@ -1,4 +1,4 @@
-"""Every command is declared once; its binding, key bar label, palette row, ``:`` name and help row come from that.
+"""Every command is declared once; its binding, key bar label, ``:`` name and row in a menu come from that.
 
 A widget, screen or the app lists its commands in a class attribute ``commands`` and gives ``bindings(commands)`` to
 Textual.
@@ -24,9 +24,10 @@ Completion = Literal[
 class Command:
     """A command of a screen or widget.
 
-    ``id`` is unique (``trace.reply``); without a ``shortcut`` it is in the palette only; ``label`` is its text in
-    the key bar ("" keeps it out of it); ``action`` the Textual action (default: the last part of the id);
-    ``colon`` its names on the ``:`` line, ``usage`` the arguments it takes there and ``complete`` what they name.
+    ``id`` is unique (``trace.reply``), and ``summary`` is its text in a menu. ``label`` replaces that of its
+    ``shortcut`` in the key bar. ``action`` is the Textual action (default: the last part of the id). ``colon`` has its
+    names on the ``:`` line, ``usage`` the arguments it takes there, and ``complete`` what they name. A command
+    ``of_row`` is offered only for the rows that have it in their menu.
     """
 
     id: str
@@ -38,6 +39,7 @@ class Command:
     usage: str = ""
     complete: Completion = ""
     priority: bool = False
+    of_row: bool = False
 
     @property
     def does(self) -> str:
@@ -46,12 +48,12 @@ class Command:
 
 
 def bindings(commands: Iterable[Command]) -> list[BindingType]:
-    """Return the Textual bindings of these commands; those without a key are in the palette and behind ``:``."""
+    """Return the Textual bindings of these commands; those without a key are in menus and behind ``:``."""
     return [
         Binding(
             command.shortcut.keys,
             command.does,
-            command.label,
+            command.label or command.shortcut.label,
             show=False,  # KeyBar chooses those that fit
             id=command.shortcut.id,
             priority=command.priority,
@@ -63,13 +65,13 @@ def bindings(commands: Iterable[Command]) -> list[BindingType]:
 
 def object_command(id_prefix: str) -> Command:
     """Return the command of a screen that opens the object behind the current line."""
-    return Command(f"{id_prefix}.object", Shortcut.OBJECT, tr("Show its object as YAML"), N_("object"))
+    return Command(f"{id_prefix}.object", Shortcut.OBJECT, tr("Show its object as YAML"), of_row=True)
 
 
 def logs_command(id_prefix: str) -> Command:
     """Return the command of a screen that shows the logs of the current line's node."""
     summary = tr("Follow the logs of its node")
-    return Command(f"{id_prefix}.logs", Shortcut.LOGS, summary, N_("logs"), colon=("logs",))
+    return Command(f"{id_prefix}.logs", Shortcut.LOGS, summary, colon=("logs",), of_row=True)
 
 
 @dataclass(frozen=True, slots=True)
@@ -213,10 +215,10 @@ EVERYWHERE: tuple[Command, ...] = (
         "app.command",
         Shortcut.COMMAND,
         N_("Type a command with arguments"),
-        N_(":command"),
         action="command_line",
     ),
-    Command("app.help", Shortcut.HELP, N_("Help: keys and commands"), N_("help")),
+    Command("app.help", Shortcut.HELP, N_("List all actions")),
+    Command("app.search-actions", Shortcut.SEARCH_ACTIONS, N_("Search all actions"), priority=True),
     Command("app.copy", Shortcut.COPY, N_("Copy the current line or the selection"), colon=("copy", "y")),
     Command(
         "app.save",
@@ -226,10 +228,8 @@ EVERYWHERE: tuple[Command, ...] = (
         usage="[FILE]",
         complete="file",
     ),
-    Command(
-        "app.exact", None, N_("Show the shell commands behind this view, such as ovn-trace"), colon=("shell",)
-    ),
-    Command("app.raw", None, N_("Show the raw output of the tools, such as ovn-trace"), colon=("raw",)),
+    Command("app.exact", None, N_("Show the shell commands behind this view"), colon=("shell",)),
+    Command("app.raw", None, N_("Show the raw output of the tools"), colon=("raw",)),
     Command(
         "app.explain",
         None,
@@ -253,7 +253,7 @@ EVERYWHERE: tuple[Command, ...] = (
     Command(
         "app.theme",
         None,
-        N_("Set theme"),
+        N_("Choose a theme"),
         action="pick_theme",
         colon=("theme",),
         usage="NAME",

@@ -35,6 +35,7 @@ STYLES: dict[Tone, str] = {
     "marked": "bold underline $accent",
     "code": "$ko-code",
     "change": "$ko-change",
+    "cursor": "$block-cursor-foreground on $block-cursor-background",
 }
 
 

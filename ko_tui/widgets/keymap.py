@@ -6,7 +6,7 @@ import unicodedata
 from collections.abc import Iterator, Mapping
 
 from textual.binding import Binding
-from textual.keys import KEY_TO_UNICODE_NAME, REPLACED_KEYS, Keys
+from textual.keys import KEY_TO_UNICODE_NAME, REPLACED_KEYS, Keys, format_key
 
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.suggestions import did_you_mean, most_similar
@@ -32,6 +32,34 @@ def split_keys(text: str) -> list[str]:
     return [
         binding.key for binding in Binding.make_bindings((key, "") for key in text.split(",") if key.strip())
     ]
+
+
+def key_text(key: str) -> str:
+    """Return a key as it is shown: ``?`` for question_mark."""
+    modifiers, plus, name = key.rpartition("+")
+    return f"{modifiers}{plus}{format_key(name)}".replace("⏎", "enter")
+
+
+class ShortcutKeys:
+    """The keys of the shortcuts, with those that are ``configured`` by their ids in place of the defaults."""
+
+    def __init__(self, configured: Mapping[str, str]) -> None:
+        self.keys = {each: split_keys(configured.get(each.id, each.keys)) or [""] for each in Shortcut}
+        self._shortcuts = {key: shortcut for shortcut, keys in self.keys.items() for key in keys}
+        self.first = {shortcut.id: key_text(keys[0]) for shortcut, keys in self.keys.items()}
+
+    def shortcut(self, key: str) -> Shortcut | None:
+        """Return the shortcut that has a key, by Textual's name of it."""
+        return self._shortcuts.get(key)
+
+    def shown(self, shortcut: Shortcut) -> str:
+        """Return the first key of a shortcut."""
+        return self.first[shortcut.id]
+
+    def all_shown(self, shortcut: Shortcut) -> str:
+        """Return the first key of a shortcut, and its others that are one character."""
+        others = (text for text in map(key_text, self.keys[shortcut][1:]) if len(text) == 1)
+        return " ".join([self.shown(shortcut), *others])
 
 
 def keymap_problems(keys: Mapping[str, str]) -> list[str]:

@@ -34,6 +34,7 @@ class LineTable[T](WrappingView):
     commands: ClassVar[tuple[Command, ...]] = (*MOVES, *SORTING)
     BINDINGS = bindings(SORTING)
     header_rows = 1
+    opens_with_right = True
 
     def __init__(
         self,
@@ -255,10 +256,6 @@ class LineTable[T](WrappingView):
             return super().plain(index)
         row = self.rows[self.matching[index]]
         return "  ".join(c.text(row) for c in self.columns)
-
-    def action_choose(self) -> None:
-        if len(self.matching) or (self.no_match_hint and self.filter.words):
-            super().action_choose()
 
     def as_text(self) -> str:
         """Return the rows that the filter lets through, for saving: columns separated by tabs."""

@@ -65,6 +65,7 @@ class LineView(ScrollView, can_focus=True):
     }
 
     header_rows = 0
+    opens_with_right = False  # its lines never scroll sideways, so Right opens the menu of a line
     marks_cuts = False  # a line that is too long ends in an ellipsis
 
     cursor: reactive[int] = reactive(0, repaint=False, init=False)
@@ -81,6 +82,9 @@ class LineView(ScrollView, can_focus=True):
 
     class Chosen(LineMessage):
         """Enter was pressed on the line, or it was clicked twice."""
+
+    class MenuRequested(LineMessage):
+        """Right was pressed on the line."""
 
     def __init__(self, *, id: str | None = None, classes: str | None = None) -> None:
         super().__init__(id=id, classes=classes)
@@ -177,13 +181,23 @@ class LineView(ScrollView, can_focus=True):
         if index != self.cursor or not self.shows_cursor:
             return paint_line(self, line, self.visual_style.rich_style)
         cursor = self.get_component_rich_style(
-            "line--cursor" if self.has_focus else "line--cursor-blurred", partial=True
+            "line--cursor" if self.is_cursor_active else "line--cursor-blurred", partial=True
         )
         return paint_line(self, line, self.visual_style.rich_style + cursor, is_cursor=True)
 
     @property
     def shows_cursor(self) -> bool:
         return True
+
+    @property
+    def is_cursor_active(self) -> bool:
+        """Whether keys move the cursor."""
+        return self.has_focus
+
+    def line_below_cursor(self) -> int:
+        """Return the line of the screen that follows the selected row."""
+        lines = (y for y in range(self.size.height) if self.row_at(y) == self.cursor)
+        return self.content_region.y + max(lines, default=0) + 1
 
     @property
     def page(self) -> int:
@@ -237,6 +251,9 @@ class LineView(ScrollView, can_focus=True):
         self.move_to(self.line_count() - 1 if step > 0 else 0, step=-step)
 
     def action_shift(self, columns: int) -> None:
+        if self.opens_with_right and columns > 0:
+            self.post_message(self.MenuRequested(self, self.cursor))
+            return
         # If all visible lines end left of the view, the right key must not move it back.
         furthest = max(self.shift, _visible_width(self) - self.scrollable_content_region.width)
         shift = max(0, min(self.shift + columns, furthest))
@@ -250,8 +267,7 @@ class LineView(ScrollView, can_focus=True):
         self.refresh()
 
     def action_choose(self) -> None:
-        if self.line_count():
-            self.post_message(self.Chosen(self, self.cursor))
+        self.post_message(self.Chosen(self, self.cursor))
 
     def row_at(self, y: int) -> int | None:
         """Return the row that is drawn on the line ``y``, or None."""

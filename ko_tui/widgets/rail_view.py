@@ -41,6 +41,7 @@ class RailView(LineView, inherit_bindings=False):
     """The rows of a rail. It shows as many stages as fit, until the user unfolds it.
 
     The lines of a card follow the row under the cursor. They are not rows: the cursor and searches skip them.
+    Above the first row, the cursor ``is_on_verdict``, which the screen shows.
     """
 
     commands: ClassVar[tuple[Command, ...]] = _KEYS
@@ -58,6 +59,7 @@ class RailView(LineView, inherit_bindings=False):
         self.rows: list[RailRow] = []
         self.followed: Watch | None = None
         self.is_unfolded = False
+        self.is_on_verdict = False
         self.keys: Mapping[str, str] = {}  # of the screen's shortcuts, by their ids
         self._step_in_card = step_in_card
         self._card: Sequence[Line] = ()
@@ -123,7 +125,7 @@ class RailView(LineView, inherit_bindings=False):
     @property
     def current_step(self) -> PathStep | None:
         """The part outside of OVN under the cursor. ``current`` is then the stage next to it."""
-        return self.rows[self.cursor].step if self.rows else None
+        return self.rows[self.cursor].step if self.rows and not self.is_on_verdict else None
 
     @property
     def current_number(self) -> int:
@@ -132,8 +134,13 @@ class RailView(LineView, inherit_bindings=False):
 
     @property
     def current(self) -> ExplainedStage | None:
-        """The stage under the cursor."""
+        """The stage under the cursor, or next to it."""
         return self.rail.stages[self.current_number] if self.rows else None
+
+    @property
+    def selected_stage(self) -> ExplainedStage | None:
+        """The stage whose own row is selected."""
+        return self.current if self.current_row.kind == "stage" and not self.is_on_verdict else None
 
     @property
     def stage_count(self) -> int:
@@ -148,8 +155,20 @@ class RailView(LineView, inherit_bindings=False):
     def line_count(self) -> int:
         return len(self.rows)
 
-    def selectable(self, index: int) -> bool:
-        return self.rows[index].kind in ("stage", "step", "checks", "table")
+    @property
+    def shows_cursor(self) -> bool:
+        return not self.is_on_verdict
+
+    def line_below_cursor(self) -> int:
+        return self.content_region.y - 1 if self.is_on_verdict else super().line_below_cursor()
+
+    def move_to(self, index: int, *, step: int = 1) -> None:
+        """Move to a row. Before the first one is the verdict."""
+        if self.is_on_verdict != (index < 0):
+            self.is_on_verdict = index < 0
+            self.refresh_lines(self.cursor)
+            self.post_message(self.Moved(self, self.cursor))
+        super().move_to(index, step=step)
 
     def line(self, index: int) -> Line:
         row = self.rows[index]
@@ -164,7 +183,7 @@ class RailView(LineView, inherit_bindings=False):
             and row.step.text in self.rail.result.headline
         ):
             row = replace(row, step=replace(row.step, text=tr("see the verdict")))
-        is_open = self.opens_rows and index == self.cursor  # its card has the registers
+        is_open = self.opens_rows and index == self.cursor and bool(self._card)  # its card has the registers
         return path_line(self.rail, row, width, self.keys, registers=not (is_open or self.followed))
 
     def _line_with_use(self, row: RailRow, use: str, width: int) -> Line:
@@ -223,10 +242,10 @@ class RailView(LineView, inherit_bindings=False):
             return
         room = max(1, self.page - len(self._card))
         top = round(self.scroll_y)
-        stages = list(filter(self.selectable, range(len(self.rows))))
-        if self.cursor in stages[:1]:
+        stages = [index for index, row in enumerate(self.rows) if row.kind == "stage" or row.step]
+        if self.cursor <= min(stages, default=0):
             top = self.cursor + 1 - room
-        elif self.cursor in stages[-1:]:
+        elif self.cursor >= max(stages, default=0):
             top = self.cursor
         elif not top <= self.cursor < top + room:
             top = self.cursor - room // 2
@@ -234,7 +253,10 @@ class RailView(LineView, inherit_bindings=False):
 
     def action_step(self, step: int) -> None:
         if not self._step_in_card(step):
-            super().action_step(step)
+            self.move_to((-1 if self.is_on_verdict else self.cursor) + step, step=step)
+
+    def action_edge(self, step: int) -> None:
+        self.move_to(len(self.rows) - 1 if step > 0 else -1)
 
     def action_match(self, step: int) -> None:
         """Go to the next or the previous stage that uses the followed register; without one, to the next match."""
@@ -254,12 +276,10 @@ class RailView(LineView, inherit_bindings=False):
             )
         )
 
-    def action_page(self, pages: float) -> None:
-        """Move by pages, and stop at the first or last stage."""
-        before = self.cursor
-        super().action_page(pages)
-        if self.cursor == before:
-            self.action_edge(1 if pages > 0 else -1)
+    def select_deciding_row(self) -> None:
+        """Move the cursor to what decides the trace."""
+        self.is_on_verdict = False
+        self._refit(self.rail.deciding_row())
 
     def toggle_folding(self) -> None:
         self.is_unfolded = not self.is_unfolded
@@ -290,10 +310,8 @@ class RailView(LineView, inherit_bindings=False):
                 [replace(row, kind="fork"), row] if row.kind == "stage" and row.stage in self._fork else [row]
             )
         ]
-        rows = [(index, row) for index, row in enumerate(self.rows) if self.selectable(index)]
-        same = (
-            index for index, row in rows if row.step and (row.step, row.table) == (wanted.step, wanted.table)
-        )
+        rows = list(enumerate(self.rows))
+        same = (index for index, row in rows if _is_same_row(row, wanted))
         stages = [(index, row) for index, row in rows if row.kind == "stage"] or rows
         later = (index for index, row in stages if row.stage >= wanted.stage)
         self.lines_changed(cursor=next(chain(same, later), stages[-1][0] if stages else 0))
@@ -314,3 +332,8 @@ class RailView(LineView, inherit_bindings=False):
         return rail.rows(
             least, {*needed, *others[:count], *([wanted.stage] if wanted.kind == "stage" else ())}
         )
+
+
+def _is_same_row(row: RailRow, other: RailRow) -> bool:
+    """Return whether two rows show the same. A step stays the same if it is merged with others, or moves."""
+    return (row.step, row.table) == (other.step, other.table) if row.step else row == other

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Sequence
 
 from textual.app import ComposeResult
@@ -22,7 +23,6 @@ from ko_tui.widgets.sized_text import SizedText
 # In rows, with the borders.
 LIST_FRAME = 3  # the borders and the heading
 MAX_DETAILS = 13
-MAX_OPEN_DETAILS = 24
 
 
 class RuleBrowser[R](Vertical):
@@ -40,7 +40,6 @@ class RuleBrowser[R](Vertical):
         self._empty = ""
         self._table_count = ""
         self.in_rules = False  # the rules had the focus last, not the tables
-        self.is_open = False  # the card of the selected rule has most of the height
         self.counted_on = ""  # the nodes whose packets are shown
 
     def compose(self) -> ComposeResult:
@@ -76,7 +75,6 @@ class RuleBrowser[R](Vertical):
         """Show the titles, and the details in the rows that the lists do not need."""
         table = self.table
         rule = self.rules.current
-        self.is_open = self.is_open and self.in_rules and table is not None
         if table is not None and self._tables_panel.has_class("-empty"):
             for view in (self.tables, self.rules):  # they may get no Resize when the tables reappear
                 self.call_after_refresh(view.lines_changed)
@@ -86,7 +84,7 @@ class RuleBrowser[R](Vertical):
         if rule is not None and self.in_rules:
             count = len(self.rules.selected)
             footer = tr("first of {count:,} rules", count=count) if count > 1 else ""
-            title = "" if self.is_open else self._meaning(rule)
+            title = self._meaning(rule)
             self._details_panel.set_titles(title, dotted(footer, self.rules.renderer.heading(rule)))
         else:
             self._details_panel.set_titles(table_name(table.stage) if table else "")
@@ -109,8 +107,6 @@ class RuleBrowser[R](Vertical):
 
     def _share_height(self) -> None:
         height = self.rules.room + LIST_FRAME
-        if self.is_open:
-            height = max(LIST_FRAME + 1, self.size.height - MAX_OPEN_DETAILS)
         rows = max(self.rules.wanted_height(), len(self.tables.entries) if self._tables_panel.display else 0)
         self._lists.styles.height = min(height, rows + LIST_FRAME) if self.table else "1fr"
 
@@ -121,9 +117,15 @@ class RuleBrowser[R](Vertical):
     def _detail_lines(self, size: Size) -> Sequence[Line]:
         card = table_card(self.rules.table.stage)
         if self.in_rules and (rule := self.rules.current) is not None:
-            meaning = {tr("Rule"): text_lines(self._meaning(rule))} if self.is_open else {}
-            card = {**self.rules.renderer.card(rule), **meaning, **card}
+            card = {**self.rules.renderer.card(rule), **card}
         return card_lines(card, *size)
+
+    def fact_lines(self, width: int) -> Sequence[Line]:
+        """Return all details of the selected rule or table, for its menu."""
+        card = table_card(self.rules.table.stage)
+        if self.in_rules and (rule := self.rules.current) is not None:
+            card = {tr("Rule"): text_lines(self._meaning(rule)), **self.rules.renderer.card(rule), **card}
+        return card_lines(card, width, sys.maxsize)
 
     def on_resize(self) -> None:
         height = self.size.height
@@ -146,4 +148,7 @@ class RuleBrowser[R](Vertical):
 
     def on_pane_list_sideways(self, event: PaneList.Sideways) -> None:
         event.stop()
-        self.screen.set_focus(self.rules if event.right else self.tables)
+        if event.right and self.rules.has_focus:
+            self.post_message(LineView.MenuRequested(self.rules, self.rules.cursor))
+        else:
+            self.screen.set_focus(self.rules if event.right else self.tables)

@@ -1,7 +1,7 @@
 """The keys of all screens. Each has one meaning, and one name under ``[keys]`` in the configuration file.
 
 Keys that tmux (ctrl+b), screen (ctrl+a), flow control (ctrl+s, ctrl+q) and readline need stay free.
-A rare action gets no key: it is in the command palette.
+A rare action gets no key: it is in the menu of a row.
 """
 
 from __future__ import annotations
@@ -12,7 +12,10 @@ from ko_tui.texts.i18n import N_
 
 
 class Shortcut(Enum):
-    """The default ``keys`` for a meaning, comma separated. ``config --keys`` lists them."""
+    """The default ``keys`` for a meaning, comma separated. ``config --keys`` lists them.
+
+    Those with a ``label`` are in the key bar where they work, in this order.
+    """
 
     # The function keys also work while a field has the focus.
     TAB_1 = "1,f1", N_("Status")
@@ -20,8 +23,7 @@ class Shortcut(Enum):
     TAB_3 = "3,f3", N_("Trace")
     TAB_4 = "4,f4", N_("Flows")
 
-    COMMAND = "colon", N_("Type a command")
-    HELP = "question_mark", N_("Help")
+    SEARCH_ACTIONS = "ctrl+p", N_("Search all actions")
     COPY = "y", N_("Copy")
     REFRESH = "r", N_("Refresh")
     BACK = "escape", N_("Back")
@@ -43,28 +45,31 @@ class Shortcut(Enum):
     PREVIOUS_MATCH = "N", N_("Previous match")
 
     OPEN = "enter", N_("Open")
-    PANE = "tab", N_("Next pane")
-    FILTER = "slash", N_("Filter or find")
-    UNFOLD = "z", N_("Unfold or fold")
     SORT = "S", N_("Sort by the next column")
-    PROBLEMS = "exclamation_mark", N_("Show problems or drops")
-    EDIT = "e", N_("Edit the input")
-    ALL_FIELDS = "alt+a", N_("Show or hide all fields")
-
-    TRACE = "t", N_("Trace from here")
-    TRACE_TO = "T", N_("Trace to here")
-    SWAP = "b,ctrl+t", N_("Swap the source and the destination")  # a field takes b as text
-    NEXT_ENDPOINT = "right_square_bracket", N_("Next endpoint of the Service")
     PREVIOUS_ENDPOINT = "left_square_bracket", N_("Previous endpoint of the Service")
-    WHY = "w", N_("Show why")
-    PROBE = "p", N_("Try the connection")
-    LOGS = "L", N_("Follow its logs")
-    OBJECT = "o", N_("Show its object as YAML")
-    LOGICAL_FLOWS = "P", N_("Show its logical flows")
-    OPENFLOW = "F", N_("Show its OpenFlow flows")
-    FORK = "equals_sign", N_("Compare two traces")
 
-    def __init__(self, keys: str, meaning: str) -> None:
+    TRACE = "t", N_("Trace from here"), N_("trace")
+    TRACE_TO = "T", N_("Trace to here"), N_("trace to")
+    WHY = "w", N_("Show why"), N_("why")
+    EDIT = "e", N_("Edit the input"), N_("edit")
+    NEXT_ENDPOINT = "right_square_bracket", N_("Next endpoint of the Service"), N_("next endpoint")
+    PROBE = "p", N_("Try the connection"), N_("probe")
+    FILTER = "slash", N_("Filter or find"), N_("/filter")
+    LOGICAL_FLOWS = "P", N_("Show its logical flows"), N_("flows")
+    PROBLEMS = "exclamation_mark", N_("Show problems or drops"), N_("problems")
+    UNFOLD = "z", N_("Unfold or fold"), N_("unfold")
+    OPENFLOW = "F", N_("Show its OpenFlow flows"), N_("OpenFlow")
+    LOGS = "L", N_("Follow its logs"), N_("logs")
+    OBJECT = "o", N_("Show its object as YAML"), "YAML"
+    ALL_FIELDS = "alt+a", N_("Show or hide all fields"), N_("all fields")
+    SWAP = "b,ctrl+t", N_("Swap the source and the destination"), N_("swap")  # a field takes b as text
+    FORK = "equals_sign", N_("Compare two traces"), N_("compare")
+    PANE = "tab", N_("Next pane"), N_("next pane")
+    COMMAND = "colon", N_("Type a command"), N_(":command")
+    HELP = "question_mark", N_("Help"), N_("help")
+
+    def __init__(self, keys: str, meaning: str, label: str = "") -> None:
+        self.label = label
         self.keys = keys
         self.meaning = meaning
 
@@ -72,3 +77,9 @@ class Shortcut(Enum):
     def id(self) -> str:
         """The name under ``[keys]``, such as ``trace-to``."""
         return self.name.lower().replace("_", "-")
+
+
+ROW_SHORTCUTS = frozenset(
+    Shortcut[name] for name in ("TRACE", "TRACE_TO", "WHY", "LOGICAL_FLOWS", "OPENFLOW", "LOGS", "OBJECT")
+)
+"""These work on every row whose menu has them, whether or not its screen declares a command for them."""

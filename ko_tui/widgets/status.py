@@ -39,8 +39,9 @@ class StatusBanner(Widget):
 
 
 class BlockList[T](TextView):
-    """A block of lines for each item. ``draw`` is called for a new size or selection, which is kept in sight."""
+    """A block of lines for each item. ``draw`` is called for a new size. The selected block is kept in sight."""
 
+    opens_with_right = True
     items: Sequence[T] = ()
     block = 0  # the number of the selected item
     _starts: Sequence[int] = ()
@@ -64,11 +65,16 @@ class BlockList[T](TextView):
         top = round(self.scroll_y)
         if (rows := [line for _, lines in blocks for line in lines]) != self.lines:
             self.show_lines(rows, stay=True)
-        self.block = min(self.block, max(0, len(blocks) - 1))
-        if blocks:
-            self.cursor = start = self._starts[self.block]
-            top = min(start, max(top, start + len(blocks[self.block][1]) - self.page))
-            self.scroll_to(y=top, animate=False, force=True)
+        self.select(self.block, top)
+
+    def select(self, block: int, top: int | None = None) -> None:
+        """Select an item by its number. Scroll from the line ``top``, by default the present one, to all its lines."""
+        self.block = max(0, min(block, len(self.items) - 1))
+        if self.items:
+            start, end, *_ = *self._starts[self.block :], len(self.texts)
+            self.cursor = start
+            top = round(self.scroll_y) if top is None else top
+            self.scroll_to(y=min(start, max(top, end - self.page)), animate=False, force=True)
 
     def block_text(self) -> str:
         """Return the lines of the selected item as one."""
@@ -83,8 +89,7 @@ class BlockList[T](TextView):
         block = bisect(self._starts, index) - 1
         if block == self.block and index > self.cursor and step > 0:
             block += 1
-        self.block = max(0, min(block, len(self.items) - 1))
-        self.draw()
+        self.select(block)
 
     def keep_cursor_in_sight(self) -> None:
-        """Leave the scrolling to :meth:`show_blocks`."""
+        """Leave the scrolling to :meth:`select`."""

@@ -12,13 +12,11 @@ from typing import Any
 from textual._styles_cache import StylesCache
 from textual._xterm_parser import XTermParser
 from textual.app import App, ScreenStackError
-from textual.await_complete import AwaitComplete
-from textual.command import CommandList, CommandPalette
 from textual.css.query import NoMatches
 from textual.dom import NoScreen
 from textual.driver import Driver
 from textual.drivers.linux_driver import LinuxDriver
-from textual.events import Key, Mount
+from textual.events import Key
 from textual.message import Message
 from textual.screen import Screen
 from textual.timer import Timer, TimerCallback
@@ -173,29 +171,3 @@ class CompatScreen(Screen[Any]):
     async def _invoke_and_clear_callbacks(self) -> None:
         with ignore_missing_widgets(self):
             await super()._invoke_and_clear_callbacks()
-
-
-class Palette(CommandPalette):
-    """Textual's command palette, safe against keys that arrive faster than it opens or closes."""
-
-    def dismiss(self, result: Any = None) -> AwaitComplete:
-        """Close once: a second key would otherwise close the screen behind the palette too."""
-        return super().dismiss(result) if self.is_active else AwaitComplete()
-
-    def run_worker(self, *args: Any, **kwargs: Any) -> Any:
-        """Run a search. It fails if the palette closes first, which must not end the app."""
-        return super().run_worker(*args, **{**kwargs, "exit_on_error": False})
-
-    def _on_mount(self, event: Mount) -> None:
-        # Textual looks for the calling screen in the current mode, which may have changed since.
-        if self not in self.app.screen_stack:
-            event.prevent_default()
-
-    def on_screen_resume(self) -> None:
-        if self._calling_screen is None:
-            self.dismiss()
-
-    def _action_command_list(self, action: str) -> None:
-        # Textual cannot move by a page before the list is drawn.
-        if not action.startswith("page") or self.query_one(CommandList).scrollable_content_region:
-            super()._action_command_list(action)

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from ko_tui.backend.network.control_plane.central import NorthdHealth
+from ko_tui.render.cells import short_hosts
 from ko_tui.render.lines import Line, Piece, Tone, cut, padded, section
 from ko_tui.render.status.table import FixedColumn, headings, problem_lines, row_cells
 from ko_tui.render.status.times import age_text
@@ -13,6 +14,7 @@ from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
+    from ko_tui.backend.access.replicas.databases import DatabaseName
     from ko_tui.backend.commands.status.model import Health
     from ko_tui.backend.model.facts.members import RaftMember
 
@@ -88,6 +90,23 @@ def leader_table(health: Health, width: int) -> list[Line]:
         *(FixedColumn(N_("SB LEADER"), leader.width), *others),
     )
     return section(f" {title.rstrip()}", lines)
+
+
+def member_lines(health: Health, database: DatabaseName, width: int) -> list[Line]:
+    """Return the table of the members of one database, with the problems of each below its row."""
+    members = health.plane.members.get(database, ())
+    columns = (_ROLE, _TERM, _LAG)
+    name_width = min(max((len(member.pod) for member in members), default=0) + 2, width // 2)
+    hosts = short_hosts({member.node for member in members}, width - name_width - _total(columns) - 1)
+    is_agreed = database in _databases_with_one_leader(health)
+    lines: list[Line] = [[(f" {headings(FixedColumn(N_('POD'), name_width), *columns)}{tr('NODE')}", "dim")]]
+    for member in members:
+        cells = _member_cells(member, columns, is_leader_agreed=is_agreed)
+        lines.append(
+            [_name_cell(member.pod, name_width), *cells, (one_line(hosts.get(member.node, "")), "dim")]
+        )
+        lines += _pod_notes({database: member}, None, width)
+    return lines
 
 
 def _columns_for(width: int) -> Sequence[FixedColumn]:

@@ -9,7 +9,7 @@ from ko_tui.render.flows.traffic import rate_text
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece
 from ko_tui.render.sparkline import sparkline
-from ko_tui.render.status.signs import sign, signed
+from ko_tui.render.status.signs import sign
 from ko_tui.render.status.times import age_text, clock_time
 from ko_tui.texts.i18n import join, tr
 from ko_tui.util.escaping import one_line
@@ -72,13 +72,11 @@ def _novelty_text(trend: DropTrend) -> str:
     return {"high": tr("rising"), "usual": tr("typical")}.get(trend.novelty, "")
 
 
-def no_drops_line(drops: CurrentDrops) -> Line:
-    """Return the line in place of an empty list. It has no tick, since some losses have no counter."""
+def no_drops_text(drops: CurrentDrops) -> str:
+    """Return the text in place of an empty list. Some losses have no counter."""
     if not drops.nodes_read:
-        return signed("unknown", tr("Not checked"))
-    return signed(
-        "info", tr("No drops counted") if drops.covers_kernels else tr("No drops counted by OpenFlow")
-    )
+        return tr("not checked")
+    return tr("none counted") if drops.covers_kernels else tr("none counted by OpenFlow")
 
 
 def drops_note(drops: CurrentDrops, shown: int) -> str:

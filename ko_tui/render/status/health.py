@@ -154,7 +154,8 @@ def _health_sign(is_healthy: bool) -> Piece:
     return (f" {glyphs().ok} ", "good") if is_healthy else (f" {glyphs().bad} ", "bad")
 
 
-def _node_sign(chassis: ChassisHealth, health: Health, *, works: bool) -> Piece:
+def node_sign(chassis: ChassisHealth, health: Health, *, works: bool) -> Piece:
+    """Return the sign of a node, between spaces. One that was not read completely has no tick."""
     if works and TUNNELS in health.unread:
         return f" {glyphs().unknown} ", "warn"
     if chassis.is_healthy and not chassis.was_queried:
@@ -200,7 +201,7 @@ def _node_table(health: Health, width: int) -> list[Line]:
     for chassis in health.chassis:
         flows = "" if chassis.flows is None else f"{chassis.flows:>9,}"
         cells = row_cells(columns, *_node_cells(chassis, name_width))
-        sign = _node_sign(chassis, health, works=chassis.node in working)
+        sign = node_sign(chassis, health, works=chassis.node in working)
         lines.append([sign, *cells, (flows, "dim")])
         if chassis.problem:
             lines += problem_lines(chassis.problem, 5, width)

@@ -1,23 +1,25 @@
-"""What the Status screen shows: a summary, and one list of problems, drops and changes."""
+"""What the Status screen shows: a headline, and one list of problems, parts of the cluster, drops and changes."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Hashable, Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
-from ko_tui.backend.commands.status.consequences import CLUSTER_KEYS
+from rich.cells import cell_len
+
 from ko_tui.render.changes import change_rows
-from ko_tui.render.folding import fold, folded, packed
+from ko_tui.render.folding import fold, folded, with_ellipsis
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import Line, Piece
-from ko_tui.render.status import problem_list, problems
+from ko_tui.render.lines import Line
+from ko_tui.render.status import problems
 from ko_tui.render.status.banner import Headline
-from ko_tui.render.status.connections import connection_summary
-from ko_tui.render.status.drops import drop_rows, drops_note, no_drops_line
+from ko_tui.render.status.cluster_rows import PART_TITLES, ClusterPart, part_row, pod_figure
+from ko_tui.render.status.drops import drop_rows, drops_note, no_drops_text
 from ko_tui.render.status.observations import StatusObservations
+from ko_tui.render.status.problem_list import problem_rows
 from ko_tui.render.status.signs import is_problem, sign, signed
 from ko_tui.render.status.summary import Figure, age_lines, figures
-from ko_tui.texts.i18n import join, tr
+from ko_tui.texts.i18n import join, plural, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.responsiveness import Daemon
@@ -25,17 +27,19 @@ if TYPE_CHECKING:
     from ko_tui.backend.commands.status.overview import Overview, RecentChanges
     from ko_tui.ovn.explain.changes.northbound import ObjectChange
 
-MAX_CHANGES = 20
-
 
 class StatusItem(NamedTuple):
-    """A problem, a drop or a change; with none of them, the heading of the ``section`` "drops" or "changes"."""
+    """A problem, a part of the cluster, a drop, or the changes of one object; without a ``key``, a heading."""
 
     section: str
     key: Hashable = None
     problem: problems.ListedProblem | None = None
+    part: ClusterPart | None = None
     drops: RuleDrops | None = None
-    change: ObjectChange | None = None
+    changes: Sequence[ObjectChange] = ()
+
+
+type Block = tuple[StatusItem, Sequence[Line]]
 
 
 class StatusModel:
@@ -74,8 +78,6 @@ class StatusModel:
     def figures(self) -> list[Figure]:
         """Return the figures of the control plane and the nodes. One is unknown if its last read has failed."""
         read = {figure.label: figure for figure in figures(self.assessment.overview.health)}
-        if "northd" in read and read["northd"].state == "ok":
-            read["northd"] = Figure("northd", "", "ok")
         for daemon, label in _labels().items():
             if daemon in self.unresponsive and label in read and read[label].state in ("ok", "info"):
                 del read[label]
@@ -87,53 +89,77 @@ class StatusModel:
         return not self.is_old
 
     def summary(self, width: int, *, has_banner: bool = False) -> list[Line]:
-        """Return the headline, unless a banner shows it, and the figures. Failed connections are in the list."""
-        parts = [] if has_banner else [signed(*self.headline())]
-        for label, value, state in self.figures():
-            parts.append(
-                signed(state if state != "ok" or self.has_ticks() else "info", f"{label} {value}".strip())
-            )
-        health = self.assessment.overview.health
-        is_listed = any(entry.check.key in CLUSTER_KEYS.values() for entry in self.assessment.entries)
-        allowed = [] if is_listed or self.assessment.dns_age else connection_summary(health.connections)
-        return [*packed(parts, width), *folded([*allowed, *age_lines(health)], width)]
+        """Return the headline, unless a banner shows it, and why results may not be current."""
+        headline = [] if has_banner else [signed(*self.headline())]
+        return folded([*headline, *age_lines(self.assessment.overview.health)], width)
 
-    def blocks(self, width: int, height: int, selected: int = 0) -> list[tuple[StatusItem, Sequence[Line]]]:
-        """Return each item of the list with its lines."""
-        entries = self.entries
-        items = (StatusItem("problems", entry.subject, problem=entry) for entry in entries)
-        others = [
-            (item, fold(line, width)) for item, line in self.drops_and_changes(width, max(2, height // 5))
-        ]
-        blocks = problem_list.entry_blocks(
-            entries, width, height, selected, sum(len(rows) for _, rows in others)
-        )
-        return [*zip(items, blocks, strict=True), *others]
+    def blocks(self, width: int, height: int) -> list[Block]:
+        """Return each item of the list with its lines. Causes wrap if there is room, and changes get what is left."""
+        others = [*self._cluster_blocks(width), *self.drop_blocks(width, max(2, height // 5))]
+        for wraps in (True, False):
+            blocks: list[Block] = [
+                (StatusItem("problems", entry.subject, entry), problem_rows(entry, width, wraps_cause=wraps))
+                for entry in self.entries
+            ]
+            room = height - sum(len(lines) for _, lines in (*blocks, *others))
+            if room > 1:
+                break
+        return [*blocks, *others, *self.change_blocks(width, room - 1)]
 
-    def drops_and_changes(self, width: int, max_drops: int) -> Iterator[tuple[StatusItem, Line]]:
-        """Yield the rules that drop packets now and the last changes, each below its heading."""
+    def _cluster_blocks(self, width: int) -> Iterator[Block]:
         overview = self.assessment.overview
-        drops = overview.drops
-        remark = [] if drops.listed else no_drops_line(drops)
-        title = tr("Dropping at the last result") if self.is_old else tr("Dropping now")
-        yield StatusItem("drops"), _heading(title, remark, drops_note(drops, max_drops))
-        for (trend, _), row in zip(drops.listed[:max_drops], drop_rows(drops, width), strict=False):
-            yield StatusItem("drops", trend.drops.key, drops=trend.drops), row
-        changes = self.changes.listed[:MAX_CHANGES] if self.changes else ()
-        why_empty = tr("No changes in the log.") if self.changes else tr("The log was not read.")
-        note = tr("without port bindings") if self.changes and self.changes.lacks_bindings else ""
+        yield StatusItem("cluster"), [_heading(tr("Cluster"), "", width)]
+        pods = pod_figure(overview.health, is_checking=overview.is_checking)
+        for part, figure in zip(PART_TITLES, [*self.figures(), pods], strict=True):
+            has_ticks = self.has_ticks() and not (part == "pods" and self.assessment.dns_age)
+            row = part_row(part, figure, overview.health, has_ticks=has_ticks)
+            yield StatusItem("cluster", part, part=part), fold(row, width)
+
+    def drop_blocks(self, width: int, most: int) -> Iterator[Block]:
+        """Yield the rules that drop packets now, below their heading."""
+        drops = self.assessment.overview.drops
+        title = tr("Drops at the last result") if self.is_old else tr("Drops")
+        notes = ("" if drops.listed else no_drops_text(drops), drops_note(drops, most))
+        yield StatusItem("drops"), [_heading(title, join(", ", filter(None, notes)), width)]
+        for (trend, _), row in zip(drops.listed[:most], drop_rows(drops, width), strict=False):
+            yield StatusItem("drops", trend.drops.key, drops=trend.drops), fold(row, width)
+
+    def change_blocks(self, width: int, height: int) -> Iterator[Block]:
+        """Yield a heading, and the last change of as many objects as fit in ``height`` lines."""
+        by_object: dict[Hashable, list[ObjectChange]] = {}
+        for change in self.changes.listed if self.changes else ():
+            by_object.setdefault(change.object.key, []).append(change)
+        groups = list(by_object.values())[: max(0, height)]
+        rows = change_rows([changes[0] for changes in groups], self.assessment.overview.time)
+        blocks: list[Block] = []
+        for changes, row in zip(groups, rows, strict=True):
+            earlier = tr("(+{count:,} earlier)", count=len(changes) - 1) if changes[1:] else ""
+            lines = fold([*row, (f"  {earlier}" if earlier else "", "dim")], width)
+            if len(lines) > height:
+                lines = [*lines[: height - 1], with_ellipsis(lines[height - 1], width)] if height > 0 else ()
+            height -= len(lines)
+            blocks += (
+                [(StatusItem("changes", changes[0].object.key, changes=changes), lines)] if lines else []
+            )
         yield (
             StatusItem("changes"),
-            _heading(tr("Changed"), [] if changes else signed("info", why_empty), note),
+            [_heading(tr("Changes"), self._changes_note(len(blocks), len(by_object)), width)],
         )
-        for change, row in zip(changes, change_rows(changes, overview.time), strict=True):
-            yield StatusItem("changes", (change.time, change.object.path), change=change), row
+        yield from blocks
+
+    def _changes_note(self, shown: int, count: int) -> str:
+        if self.changes is None:
+            return tr("the log was not read")
+        note = plural(count, "{count:,} object", "{count:,} objects", none="none in the log")
+        if shown < count:
+            note = tr("{count:,} of {rows}", count=shown, rows=note)
+        return join(", ", (note, tr("without port bindings"))) if self.changes.lacks_bindings else note
 
 
 def _labels() -> dict[Daemon, str]:
     return {"nb": "NB", "sb": "SB", "northd": "northd", "node": tr("nodes")}
 
 
-def _heading(title: str, remark: Line, note: str) -> Line:
-    rule: Piece = (f"{glyphs().line * 2} ", "dim")
-    return [rule, (f"{title} ", "head"), *remark, (f" {note}".rstrip(), "dim")]
+def _heading(title: str, note: str, width: int) -> Line:
+    text = f" {glyphs().dot} {note} " if note else " "
+    return [(title, "head"), (text, "dim"), (glyphs().line * (width - cell_len(title + text)), "dim")]

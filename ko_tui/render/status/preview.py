@@ -6,9 +6,8 @@ from collections.abc import Iterator
 
 from ko_tui.backend.commands.status.overview import Overview
 from ko_tui.backend.commands.status.preview import StatusPreview
-from ko_tui.render.lines import Line
 from ko_tui.render.status.banner import Headline
-from ko_tui.render.status.model import StatusItem, StatusModel
+from ko_tui.render.status.model import Block, StatusModel
 from ko_tui.render.status.problems import Assessment, ListedProblem
 from ko_tui.render.status.summary import Figure
 from ko_tui.texts.i18n import tr
@@ -18,7 +17,7 @@ class PreviewModel(StatusModel):
     """Shows a preview in the places that the result will have."""
 
     def __init__(self, preview: StatusPreview) -> None:
-        overview = Overview(preview.health.taken_at, preview.health, preview.health)
+        overview = Overview(preview.health.taken_at, preview.health, preview.health, is_checking=True)
         super().__init__(overview)
         self.assessment = Assessment(overview, list(map(ListedProblem, preview.health.findings)))
         self._preview = preview
@@ -35,5 +34,8 @@ class PreviewModel(StatusModel):
         text = tr("{count} ready", count=f"{ready:,}/{total:,}") if total else tr("not checked")
         return [*super().figures()[:-1], Figure(tr("nodes"), text, "info" if ready == total else "warning")]
 
-    def drops_and_changes(self, width: int, max_drops: int) -> Iterator[tuple[StatusItem, Line]]:
+    def drop_blocks(self, width: int, most: int) -> Iterator[Block]:
+        return iter(())
+
+    def change_blocks(self, width: int, height: int) -> Iterator[Block]:
         return iter(())

@@ -53,6 +53,19 @@ def head_lines(
     return shown
 
 
+def verdict_facts(result: Connection, keys: Mapping[str, str]) -> list[Line]:
+    """Return what the head may lack the room for: the next steps, and the notes that are not doubts shown there."""
+    explained = result.explained
+    doubts = [note for note in explained.notes if not isinstance(note, Remark)]
+    remarks = (note for note in explained.notes if isinstance(note, Remark))
+    steps = (f"{glyphs().arrow} {step}" for step in explained.next_steps)
+    return [
+        *warnings((replace_options_with_keys(note, keys) for note in doubts[MAX_WARNINGS:]), ""),
+        *text_lines(*(replace_options_with_keys(step, keys) for step in steps)),
+        *text_lines(*(replace_options_with_keys(remark, keys) for remark in remarks), tone="dim"),
+    ]
+
+
 def _verdict_lines(result: Connection, is_provisional: bool) -> list[Line]:
     explained = result.explained
     lines: list[Line] = [[(" ", ""), *outcome_line(result, is_provisional=is_provisional)]]
@@ -64,7 +77,7 @@ def _doubt_lines(result: Connection, keys: Mapping[str, str]) -> list[Line]:
     doubts = [note for note in result.explained.notes if not isinstance(note, Remark)]
     lines = warnings(replace_options_with_keys(note, keys) for note in doubts[:MAX_WARNINGS])
     if (count := len(doubts) - MAX_WARNINGS) > 0:
-        more = plural(count, "{count} more note: type :shell", "{count} more notes: type :shell")
+        more = plural(count, "{count} more note: open the verdict", "{count} more notes: open the verdict")
         lines += text_lines(more, tone="dim", indent="   ")
     return lines
 

@@ -18,6 +18,7 @@ from ko_tui.screens.frame.prompt.completion_names import request_names
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.commands import SCREEN_MODES, Command, bindings
 from ko_tui.widgets.input_history import InputHistory
+from ko_tui.widgets.menu import Menu, command_actions
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.prompt import PromptLine
 from ko_tui.widgets.shortcuts import Shortcut
@@ -44,8 +45,8 @@ class ConsoleScreen(BaseScreen):
 
     mode = "console"
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("console.type", Shortcut.EDIT, N_("Type a command"), N_("type")),
-        Command("console.filter", Shortcut.FILTER, N_("Find in the output; n next, N previous"), N_("/find")),
+        Command("console.type", Shortcut.EDIT, N_("Type a command")),
+        Command("console.filter", Shortcut.FILTER, N_("Find in the output"), N_("/find")),
     )
     BINDINGS = [
         *bindings(commands),
@@ -92,8 +93,9 @@ class ConsoleScreen(BaseScreen):
         if not self.typing:
             self.prompt.open(SIGN, history=self._history.lines(), completer=self._complete)
 
-    def activate_line(self) -> None:
-        self.action_type()
+    def row_menu(self) -> Menu:
+        actions = command_actions("console.type", "console.filter", "app.copy", "app.save", "app.exact")
+        return Menu(tr("Output"), actions)
 
     def _complete(self, text: str) -> list[tuple[str, str]]:
         if not text and self.last:

@@ -3,28 +3,27 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from functools import partial
 
 from textual.widget import Widget
 
 from ko_tui.backend.model.flows.owners import FlowOwners, find_owners
 from ko_tui.backend.model.flows.pipeline import RuleTable
-from ko_tui.render.flows.tables import RuleRenderer
+from ko_tui.ovn.explain.catalogue import meaning_of
+from ko_tui.render.flows.tables import RuleRenderer, dotted
 from ko_tui.render.lines import Piece
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.tasks import TYPING_PAUSE
 from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_view import LineView
+from ko_tui.widgets.menu import Action, Menu, command_actions
 from ko_tui.widgets.rule_browser import RuleBrowser
 from ko_tui.widgets.shortcuts import Shortcut
 
 BROWSER_COMMANDS = (
-    Command(
-        "flows.pane", Shortcut.PANE, N_("Switch between tables and rules"), N_("pane"), action="other_pane"
-    ),
-    Command(
-        "flows.filter", Shortcut.FILTER, N_("Filter: a pod, port=80, table=12, or any text"), N_("/filter")
-    ),
+    Command("flows.pane", Shortcut.PANE, N_("Switch between tables and rules"), action="other_pane"),
+    Command("flows.filter", Shortcut.FILTER, N_("Filter: a pod, port=80, table=12, or any text")),
     Command(
         "flows.drops",
         Shortcut.PROBLEMS,
@@ -85,11 +84,33 @@ class BrowserScreen[R](BaseScreen):
     def list_view(self) -> LineView:
         return self.browser.rules if self.in_rules else self.browser.tables
 
-    def hints(self) -> Sequence[tuple[str, str]]:
+    def row_menu(self) -> Menu | None:
+        """Return the menu of the selected rule, or else that of the selected table."""
+        table = self.browser.table
+        if table is None:
+            return None
         rules = self.browser.rules
-        enter = ("enter", tr("close") if self.browser.is_open else tr("open"))
-        unfold = (self.first_keys().get("unfold", ""), tr("fold") if rules.shows_all else tr("unfold"))
-        return enter, unfold
+        rule = rules.current if self.in_rules else None
+        fold = tr("Fold the rules without packets") if rules.shows_all else tr("Show all rules of this table")
+        actions = [
+            *self.rule_actions(rule),
+            *([self._explain_action(table.stage)] if meaning_of("stages", table.stage) else ()),
+            Action(fold, command="flows.unfold"),
+            *command_actions("flows.drops", "flows.filter", "flows.pane"),
+            Action(tr("Copy this table") if rule is None else tr("Copy this flow"), command="app.copy"),
+            *command_actions("app.save", "app.raw", "app.exact"),
+        ]
+        title = f"{table.number} {table.stage}"
+        if rule is not None:
+            title = dotted(title, rules.renderer.heading(rule))
+        return Menu(title, actions, self.browser.fact_lines)
+
+    def _explain_action(self, stage: str) -> Action:
+        return Action(tr("Explain this table"), partial(self.inspector.take_explain, stage))
+
+    def rule_actions(self, rule: R | None) -> Iterable[Action]:
+        """Return the first actions for a rule; with None, for its table."""
+        raise NotImplementedError
 
     def facts(self) -> list[Piece]:
         if not self.taken_at or "filter" in self.tasks:
@@ -109,7 +130,7 @@ class BrowserScreen[R](BaseScreen):
     def show_details(self) -> None:
         """Give the rules the room that the tables do not need, and look up their owners around the cursor."""
         lists_results = self.text and (len(self.shown) != 1 or self.typing) and not self._entered_rules
-        self.browser.set_class(self.browser.is_open or (self.in_rules and not lists_results), "-only-rules")
+        self.browser.set_class(self.in_rules and not lists_results, "-only-rules")
         self.browser.show_details()
         if self.browser.table is not None and not self.typing and self.focused is not self.list_view():
             self.focus_list()  # the tables were hidden while no flow matched
@@ -174,7 +195,9 @@ class BrowserScreen[R](BaseScreen):
 
     def activate_line(self) -> None:
         rules = self.browser.rules
-        if not self.in_rules:
+        if self.browser.table is None:
+            super().activate_line()
+        elif not self.in_rules:
             self._entered_rules = True
             self.set_focus(rules)
         elif rules.position is None:
@@ -182,9 +205,8 @@ class BrowserScreen[R](BaseScreen):
         elif len(rules.selected) > 1:
             rules.toggle_group(rules.position.group)
         else:
-            self.browser.is_open = not self.browser.is_open
+            super().activate_line()
         self.show_details()
-        self.refresh_bindings()
 
     def action_only_drops(self) -> None:
         self.keep_table()
@@ -205,17 +227,12 @@ class BrowserScreen[R](BaseScreen):
         if len(rules.contents) == before:
             self.notices.explain_key(tr("All rules of this table are shown."))
         self.show_details()
-        self.refresh_bindings()
 
     def action_other_pane(self) -> None:
         self.set_focus(self.browser.tables if self.in_rules else self.browser.rules)
 
     async def action_back(self) -> None:
-        if self.browser.is_open:
-            self.browser.is_open = False
-            self.show_details()
-            self.refresh_bindings()
-        elif self._entered_rules and not self.back_clears_filter():
+        if self._entered_rules and not self.back_clears_filter():
             self.set_focus(self.browser.tables)
         elif self._has_own_drops and not self.back_clears_filter():
             self.action_only_drops()

@@ -6,7 +6,7 @@ import shlex
 from typing import TYPE_CHECKING
 
 from ko_tui.backend.access.cluster.runner import kubectl_line
-from ko_tui.backend.model.flows.logical import datapaths
+from ko_tui.backend.model.flows.logical import DatapathInfo, datapaths
 from ko_tui.ovn.object_ref import ObjectRef
 
 if TYPE_CHECKING:
@@ -16,11 +16,14 @@ if TYPE_CHECKING:
 def datapath_object(session: Cluster, name: str) -> ObjectRef | None:
     """Return the Subnet or Vpc of a logical switch or router, else its northbound row; None if it is not found."""
     datapath = next((datapath for datapath in datapaths(session).value if datapath.name == name), None)
-    if datapath is None:
-        return None
+    return place_object(datapath) if datapath else None
+
+
+def place_object(datapath: DatapathInfo) -> ObjectRef:
+    """Return the Subnet or Vpc of a logical switch or router, else its northbound row."""
     kind, _, owner = datapath.kubernetes.partition(" ")
     table = "Logical_Router" if datapath.kind == "router" else "Logical_Switch"
-    return ObjectRef(kind, owner) if owner else ObjectRef(table, name, name)
+    return ObjectRef(kind, owner) if owner else ObjectRef(table, datapath.name, datapath.name)
 
 
 def sbctl_command(session: Cluster | None, *args: str) -> list[str]:

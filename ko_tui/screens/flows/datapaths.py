@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
@@ -17,10 +17,11 @@ from ko_tui.backend.model.unread import read_or
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.render.columns import Column
 from ko_tui.render.flows.traffic import nodes_read_text
-from ko_tui.screens.flows.datapath_links import datapath_object, sbctl_command
+from ko_tui.screens.flows.datapath_links import datapath_object, place_object, sbctl_command
 from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.flows.logical_filter import FlowSearch
 from ko_tui.screens.flows.openflow import NodeFlowsScreen
+from ko_tui.screens.frame.object_menu import object_actions
 from ko_tui.screens.frame.table import TableScreen, filter_command
 from ko_tui.screens.frame.tasks import TYPING_PAUSE
 from ko_tui.texts.i18n import N_, tr
@@ -28,7 +29,9 @@ from ko_tui.util.clock import now
 from ko_tui.util.short_names import matching_names
 from ko_tui.widgets.commands import Command, logs_command, object_command
 from ko_tui.widgets.line_table import LineTable
+from ko_tui.widgets.menu import Action, Menu
 from ko_tui.widgets.panel import Panel
+from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
@@ -53,7 +56,6 @@ class PipelineScreen(TableScreen[Place]):
     """Every datapath with its Kubernetes object, its flows and packets, and every node."""
 
     mode = "flows"
-    enter_hint = N_("open")
     topic = "datapaths"
     list_title = N_("Switches, routers and nodes")
     activity = N_("listing switches and routers")
@@ -247,12 +249,24 @@ class PipelineScreen(TableScreen[Place]):
         self.table.move_to(shown_counts.index(max(shown_counts)))
         self.update_title()
 
+    def hints(self) -> Sequence[tuple[str, str]]:
+        return *super().hints(), ("→", tr("actions"))
+
     def activate_line(self) -> None:
         """Open a datapath. If the filter matches none, search all flows for its text."""
         if self.table.current is not None:
+            self.open_row(self.table.current)
+        elif not (text := self.filter_text()):
             super().activate_line()
-        elif (text := self.filter_text()) and "find" not in self.tasks:
+        elif "find" not in self.tasks:
             self._search_flows(text)
+
+    def menu_of(self, row: Place) -> Menu:
+        is_node = isinstance(row, NodeRow)
+        ref = ObjectRef("Node", row.name) if isinstance(row, NodeRow) else place_object(row)
+        key = Shortcut.OPENFLOW if is_node else Shortcut.LOGICAL_FLOWS
+        tables = Action(tr("Show its tables and flows"), partial(self.open_row, row), key)
+        return Menu(f"{tr(row.kind)} {row.name}", [tables, *object_actions(self, ref)])
 
     def open_row(self, row: Place) -> None:
         screen = (

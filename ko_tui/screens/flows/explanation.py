@@ -27,9 +27,7 @@ class ExplanationScreen(TextScreen):
 
     commands: ClassVar[tuple[Command, ...]] = (
         object_command("explanation"),
-        Command(
-            "explanation.trace", Shortcut.TRACE, N_("Trace this packet"), N_("trace it"), action="trace_it"
-        ),
+        Command("explanation.trace", Shortcut.TRACE, N_("Trace this packet"), action="trace_it"),
         FIND,
     )
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar
 
@@ -21,15 +21,16 @@ from ko_tui.render.flows.rows import Position
 from ko_tui.render.flows.traffic import nodes_read_text
 from ko_tui.render.lines import Piece, named
 from ko_tui.screens.flows.browser import BROWSER_COMMANDS, BrowserScreen
-from ko_tui.screens.flows.datapath_links import datapath_object, sbctl_command
+from ko_tui.screens.flows.datapath_links import datapath_object, place_object, sbctl_command
 from ko_tui.screens.flows.loaded_flows import MAX_DESCRIBED_FLOWS, LoadedFlows, load_flows
 from ko_tui.screens.flows.logical_filter import flow_test
-from ko_tui.screens.frame.demo_guide import GUIDED_SWITCH, show_hint
 from ko_tui.screens.frame.flow_counter import FlowCounter
+from ko_tui.screens.frame.object_menu import object_row, object_title
 from ko_tui.screens.frame.tasks import TYPING_PAUSE
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.filters import read_filter
 from ko_tui.widgets.commands import Command
+from ko_tui.widgets.menu import Action
 from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
@@ -52,8 +53,8 @@ class FlowsScreen(BrowserScreen[Twins]):
             "flows.openflow",
             Shortcut.OPENFLOW,
             N_("Show its OpenFlow flows on the busiest node"),
-            N_("OpenFlow"),
             action="on_node",
+            of_row=True,
         ),
         *BROWSER_COMMANDS,
     )
@@ -120,8 +121,6 @@ class FlowsScreen(BrowserScreen[Twins]):
         self.apply_filter()
         self.notices.warn(warning)
         self._select_traced_flow()
-        if self.datapath.name == GUIDED_SWITCH:
-            show_hint(self, "flows")
 
     def _select_traced_flow(self) -> None:
         table = self.browser.table
@@ -222,6 +221,14 @@ class FlowsScreen(BrowserScreen[Twins]):
         for line, text in self.loaded.row_texts.items():
             if uuid_of(line) in added.rows:
                 self.loaded.row_texts[line] = f"{text} {owner_label(added.of(flows_of((line,))[0]))}"
+
+    def rule_actions(self, rule: Twins | None) -> Iterator[Action]:
+        yield Action(command="flows.openflow")
+        if owner := self.loaded.rules.owners.of(flows_of(rule)[0]) if rule else None:
+            yield object_row(self, owner, tr("owns this flow"))
+        place = place_object(self.datapath)
+        yield object_row(self, place)
+        yield Action(tr("Show {name} as YAML", name=object_title(owner or place)), command="flows.object")
 
     def current_object(self) -> ObjectLookup:
         rule = self.browser.rules.current

@@ -24,6 +24,7 @@ from ko_tui.screens.frame.jumps import open_logical_flow
 from ko_tui.screens.frame.links import flow_object
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.commands import Command, logs_command
+from ko_tui.widgets.menu import Action, command_actions
 from ko_tui.widgets.rule_lists import NO_TABLE
 from ko_tui.widgets.shortcuts import Shortcut
 
@@ -66,7 +67,7 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
     topic = "dump"
     commands: ClassVar[tuple[Command, ...]] = (
         *BROWSER_COMMANDS,
-        Command("openflow.logical", Shortcut.LOGICAL_FLOWS, N_("Open its logical flow"), N_("flow")),
+        Command("openflow.logical", Shortcut.LOGICAL_FLOWS, N_("Show its logical flow"), of_row=True),
         Command(
             "openflow.node", Shortcut.OPENFLOW, N_("Show the same flows on the next node"), N_("next node")
         ),
@@ -143,6 +144,12 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
         """Return whether Esc clears the filter. A jump to a cookie or a node is undone even if it found no flow."""
         is_jump = self.transient or self.text.startswith("cookie=")
         return super().back_clears_filter() and (self.is_own_filter or not is_jump)
+
+    def rule_actions(self, rule: Rate | None) -> list[Action]:
+        has_logical = rule is not None and rule.flow.cookie in self.dump.by_cookie
+        return command_actions(
+            *(("openflow.logical", "flows.object") if has_logical else ()), "openflow.node", "openflow.logs"
+        )
 
     def action_node(self) -> None:
         def show(nodes: list[str]) -> None:

@@ -1,29 +1,28 @@
-"""Commands that work the same on every screen and affect the whole app: help, theme, context."""
+"""Commands that work the same on every screen and affect the whole app: theme, context."""
 
 from __future__ import annotations
 
 from functools import partial
 
 from ko_tui.screens.frame.content import ContentScreen
+from ko_tui.screens.frame.menus import Menus
 from ko_tui.screens.frame.navigator import Navigator
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
-from ko_tui.screens.registry import make_screen
 from ko_tui.texts.i18n import tr
+from ko_tui.widgets.menu import Action, Menu
 
 
 class AppCommands:
     """Runs those commands for the screen on which they are given."""
 
-    def __init__(self, screen: ContentScreen, navigator: Navigator) -> None:
+    def __init__(self, screen: ContentScreen, navigator: Navigator, menus: Menus) -> None:
         self._screen = screen
         self._navigator = navigator
+        self._menus = menus
         self._notices = screen.notices
 
     def action_command_line(self) -> None:
         open_command_prompt(self._screen)
-
-    def action_help(self) -> None:
-        self._screen.app.push_screen(make_screen("help", self._screen))
 
     def action_pick_namespace(self) -> None:
         open_command_prompt(self._screen, "ns ")
@@ -33,7 +32,9 @@ class AppCommands:
         self._navigator.begin_visit("pods", f"-n {namespace}")
 
     def action_pick_theme(self) -> None:
-        self._screen.app.action_change_theme()
+        names = sorted(self._screen.app.available_themes, key=lambda name: (not name.startswith("ko-"), name))
+        actions = [Action(name, partial(self.take_pick_theme, name)) for name in names]
+        self._menus.open(lambda: Menu(tr("Choose a theme"), actions))
 
     def take_pick_theme(self, name: str) -> None:
         if name and self._screen.ko.choose_theme(name):

@@ -19,24 +19,29 @@ from ko_tui.screens.frame.exporter import Exporter
 from ko_tui.screens.frame.inspector import Inspector
 from ko_tui.screens.frame.list_search import FILTER_SIGN, ListSearch
 from ko_tui.screens.frame.loader import Loader
+from ko_tui.screens.frame.menus import Menus
 from ko_tui.screens.frame.navigator import Navigator
 from ko_tui.screens.frame.prompt.command_prompt import COMMAND_SIGN, parse_command
 from ko_tui.screens.frame.title_line import TitleLine
-from ko_tui.screens.registry import keys_of
+from ko_tui.screens.registry import commands_here
 from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import now
 from ko_tui.widgets.bars import Banner, CrumbBar, KeyBar, ModeBar
 from ko_tui.widgets.commands import EVERYWHERE, Command, bindings
 from ko_tui.widgets.line_view import LineView
+from ko_tui.widgets.menu import MenuView
 from ko_tui.widgets.panel import Group
 from ko_tui.widgets.prompt import PromptLine
+from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 from ko_tui.widgets.textual_compat import release_removed_widgets
 
 # These keys work without content, so they do not wait for the first load.
 FREE_KEYS = frozenset("1234q") | {"colon", "slash", "question_mark", "escape", "ctrl+p"}
 # A dashboard may hang on a wall, where anyone can press keys.
-DISABLED_ON_DASHBOARD = frozenset({"go", "command_line", "save", "record", "copy"})
+DISABLED_ON_DASHBOARD = frozenset(
+    {"go", "command_line", "save", "record", "copy", "explain", "pick_namespace", "pick_context"}
+)
 
 
 class BaseScreen(ContentScreen):
@@ -49,8 +54,6 @@ class BaseScreen(ContentScreen):
     BINDINGS = bindings(EVERYWHERE)
     HORIZONTAL_BREAKPOINTS = [(0, "-narrow"), (110, "-wide")]
     focused: Reactive[Widget | None] = Reactive(None, repaint=False)
-    enter_hint = ""  # what Enter does on a line, for the key bar
-    legend: ClassVar[Mapping[str, str]] = {}  # for help: the meaning of each Unicode sign, marked with N_
 
     def __init_subclass__(cls, **options: Any) -> None:
         if "commands" in vars(cls) and "BINDINGS" not in vars(cls):
@@ -65,10 +68,10 @@ class BaseScreen(ContentScreen):
         self.navigator = Navigator(self)
         self.list_search = ListSearch(self)
         self.inspector = Inspector(self)
-        self.app_commands = AppCommands(self, self.navigator)
-        self.add_commands(
-            self.loader, self.navigator, self.list_search, self.inspector, self.app_commands, Exporter(self)
-        )
+        self.menus = Menus(self)
+        self.add_commands(self.loader, self.navigator, self.list_search, self.inspector, self.menus)
+        self.add_commands(AppCommands(self, self.navigator, self.menus), Exporter(self))
+        self._row_keys: object = None  # the hints and shortcuts of the row that the key bar is for
 
     def add_commands(self, *parts: object) -> None:
         """Adopt the ``action_*`` and ``take_*`` methods of ``parts``, except those that the screen has itself."""
@@ -87,20 +90,47 @@ class BaseScreen(ContentScreen):
     def hints(self) -> Sequence[tuple[str, str]]:
         """Return (key, effect) for the keys that the focused widget handles. They come first in the key bar."""
         if isinstance(self.focused, SidePane):
-            return (("j k", tr("scroll")), ("tab", tr("back to the list")))
-        return (("enter", self.enter_hint),) if self.enter_hint else ()
+            return (("↑ ↓", tr("scroll")), ("tab", tr("back to the list")))
+        return (("enter", tr("open")),)
 
-    def first_keys(self) -> dict[str, str]:
-        """Return the first key of each active shortcut, by its id."""
-        return {name: keys[0] for name, keys in keys_of(self).items()}
+    def labelled_shortcuts(self) -> list[tuple[Shortcut, str, str]]:
+        """Return the shortcuts for the key bar, each with its key and its label: those of the row and of the screen."""
+        of_row = self._shortcuts_of_row()
+        self._row_keys = self.hints(), of_row
+        labels = {shortcut: (self.ko.keys.keys[shortcut][0], shortcut.label) for shortcut in of_row}
+        bound = {each.binding.id: each.binding for each in reversed(self.active_bindings.values())}
+        for _, command in commands_here(self):
+            shortcut = command.shortcut
+            binding = bound.get(shortcut.id) if shortcut else None
+            if shortcut and binding and (shortcut in labels or not command.of_row) and self.offers(command):
+                labels[shortcut] = binding.key, binding.description
+        return [
+            (shortcut, *labels[shortcut]) for shortcut in Shortcut if shortcut.label and shortcut in labels
+        ]
+
+    def _shortcuts_of_row(self) -> set[Shortcut]:
+        menu = self.row_menu() if isinstance(self.focused, LineView) else None
+        return {
+            action.shortcut for action in self.menus.offered(menu.actions if menu else ()) if action.shortcut
+        }
+
+    def row_changed(self) -> None:
+        """Bring the open menu and the key bar up to date with the selected row."""
+        self.menus.update()
+        if not self.typing_hints() and (self.hints(), self._shortcuts_of_row()) != self._row_keys:
+            self.query_one(KeyBar).lay_out()
+
+    def first_keys(self) -> Mapping[str, str]:
+        """Return the first key of each shortcut, by its id."""
+        return self.ko.keys.first
 
     def typing_hints(self) -> Sequence[tuple[str, str]]:
-        """Return the keys that replace all others in the key bar while the prompt is open."""
-        return self.prompt.hints()
+        """Return the keys that replace all others in the key bar while the prompt or a menu is open."""
+        return self.prompt.hints() or self.menus.hints()
 
     def activate_line(self) -> None:
-        """Handle Enter on the current line. Most screens open its object."""
-        self.notices.explain_key(tr("This line cannot be opened."))
+        """Handle Enter on the current line. A line that only contains others may go to those instead."""
+        self.menus.open_row()
 
     def prompt_submitted(self, sign: str, text: str) -> None:
         """Handle the text of a prompt that the screen opened with its own ``sign``."""
@@ -119,6 +149,7 @@ class BaseScreen(ContentScreen):
         if self.is_attached and self.is_current and self.children:
             self.title_line.draw(paused=self.loader.paused)
             self.error_banner.draw()
+            self.call_later(self.row_changed)  # after the result that has caused this
             for bar in self.query_children(ModeBar):
                 bar.mark_status(self.ko.status_mark)
 
@@ -158,6 +189,7 @@ class BaseScreen(ContentScreen):
         with Group(id="body"):
             yield from self.body()
         prompt = PromptLine()
+        yield self.menus.view
         yield prompt.candidates
         yield prompt
         yield KeyBar()
@@ -199,6 +231,7 @@ class BaseScreen(ContentScreen):
 
     def on_screen_suspend(self) -> None:
         self.ko.key_order.release(self)
+        self.menus.close()
         for prompt in self.query(PromptLine):
             prompt.clear_feedback()
         for view in self.query(LineView):
@@ -223,10 +256,27 @@ class BaseScreen(ContentScreen):
             self.prompt.clear_feedback(event.time)
         if event.view is self.list_view():
             self.show_details()
+            self.row_changed()
 
     def on_line_view_chosen(self, event: LineView.Chosen) -> None:
         event.stop()
-        self.activate_line()
+        if event.view is self.menus.view:
+            self.app.call_later(self.menus.run_selected)
+        else:
+            self.activate_line()
+
+    def on_line_view_menu_requested(self, event: LineView.MenuRequested) -> None:
+        event.stop()
+        self.menus.open_row()
+
+    @on(events.MouseDown)
+    def _close_menus(self, event: events.MouseDown) -> None:
+        if not isinstance(event.widget, (MenuView, KeyBar)):
+            self.menus.close()
+
+    @on(events.Resize)
+    def _fit_menu(self) -> None:
+        self.call_after_refresh(self.menus.update)
 
     @on(PromptLine.Changed)
     def _filter_while_typing(self, event: PromptLine.Changed) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from ko_tui.render.lines import Line, Piece
@@ -19,6 +19,8 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.screens.frame.links import ObjectLookup
+    from ko_tui.widgets.commands import Command
+    from ko_tui.widgets.menu import Menu
 
 
 class ContentScreen(WorkerScreen):
@@ -33,6 +35,7 @@ class ContentScreen(WorkerScreen):
     waits_longer = True  # see ``run_task``
     transient = False  # a text about another screen, closed when its mode is opened again
     counts_rows = True  # ``count_text`` begins with the number of rows, so a filter can prefix "3 of"
+    legend: ClassVar[Mapping[str, str]] = {}  # for help: the meaning of each Unicode sign, marked with N_
     file_suffixes: ClassVar[tuple[str, ...]] = (".txt",)  # that :save can write, the default first
 
     def __init__(self) -> None:
@@ -117,8 +120,7 @@ class ContentScreen(WorkerScreen):
         """Return the list that filtering and copying apply to: the focused one, else the first."""
         if isinstance(self.focused, LineView):
             return self.focused
-        views = self.query(LineView)
-        return views.first() if views else None
+        return next((view for view in self.query(LineView) if view.can_focus), None)
 
     def focus_list(self) -> None:
         """Focus the screen's list, if it has one."""
@@ -127,6 +129,26 @@ class ContentScreen(WorkerScreen):
 
     def show_details(self) -> None:
         """Show more about the current line. Called when the cursor moves."""
+
+    def row_menu(self) -> Menu | None:
+        """Return the menu of the selected row; None without a row. This runs for each step of the cursor."""
+        return None
+
+    def menu_opened(self) -> None:
+        """Start to read the facts that only the menu of a row needs."""
+
+    def offers(self, command: Command) -> bool:
+        """Return whether a command can work now. Menus and the key bar leave out the others."""
+        return bool(self.check_action(command.does.partition("(")[0], ()))
+
+    def useless_commands(self) -> list[str]:
+        """Return the ids of the general commands that have nothing to show for this screen."""
+        has = {
+            "app.raw": type(self).raw_text is not ContentScreen.raw_text,
+            "app.exact": bool(self.exact_commands()),
+            "app.context": self.ko.reopen is not None,
+        }
+        return [command for command, has_content in has.items() if not has_content]
 
     def apply_args(self, args: str) -> None:
         """Show what the arguments of a ``:`` command select; by default they are a filter."""

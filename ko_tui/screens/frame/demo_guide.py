@@ -1,4 +1,4 @@
-"""The guide that follows the first problem of the demo cluster through Status, Pods, Trace and Flows."""
+"""The guide that follows a connection that a policy blocks in the demo cluster, from Status to the rule."""
 
 from __future__ import annotations
 
@@ -9,30 +9,33 @@ from ko_tui.texts.i18n import N_, tr
 if TYPE_CHECKING:
     from ko_tui.screens.frame.worker import WorkerScreen
 
-FIRST_POD = "vpc2/tenant-b"  # it has that problem, and the cursor of Pods starts on it
-GUIDED_SWITCH = "vpc2-net"
-GUIDED_REGISTER = "reg0[15]"
+FIRST_POD = "default/server"  # the cursor of Pods starts on it
+GUIDED_DESTINATION = "prod/api-6b9f7"
+GUIDED_REGISTER = "reg8[17]"
 
-Step = Literal["status", "pods", "form", "trace", "rivals", "register", "flows"]
+Step = Literal["status", "pods", "form", "trace", "register", "rivals", "allowed"]
 _HINTS: dict[Step, str] = {
-    "status": N_("Follow the first problem. Press 2 to see its pod."),
-    "pods": N_("On vpc2/tenant-b, press Enter for details, then T to trace to it."),
-    "form": N_("Type tenant-a as the sender, and press Enter twice."),
-    "trace": N_("It fails at the last stage. Press w to see its rules."),
-    "rivals": N_("The drop rule reads reg0[15]. To follow it, press Esc, ↑, →."),
-    "register": N_("Port security set it to 0. Press P to see that table in Flows."),
-    "flows": N_("No flow drops it, so the port is the cause. Press 1 for the fix."),
+    "status": N_("A policy drops packets to prod/api. Press 2 to find the sender."),
+    "pods": N_("default/server sends them. Press Enter, then run Trace from it."),
+    "form": N_("Type prod/api, and press Enter twice."),
+    "trace": N_("This stage sets reg8[17], the drop verdict. Press → to follow it."),
+    "register": N_("Each stage that uses it is marked. Press w for the rules that lost."),
+    "rivals": N_("The allow rule needs default/client. Press Enter to try it."),
+    "allowed": N_("client has role=client, and server does not. Press 1 for Status."),
 }
 _TRACE_STEP = list(_HINTS).index("trace") + 1
 
 
-def show_hint(screen: WorkerScreen, step: Step, subject: str = FIRST_POD) -> None:
-    """Show the hint of a step in the demo, unless the guide is past it, or the screen's ``subject`` is another pod.
+def show_hint(screen: WorkerScreen, step: Step, *ends: str) -> None:
+    """Show the hint of a step in the demo, unless the guide is past it, or the screen is about other ``ends``.
 
     The steps that follow the trace need that trace. After the last one, Status suggests what to try next.
     """
     has_hints = screen.ko.settings.demo_hints and not screen.ko.dashboard  # that refuses their keys
-    if not (has_hints and screen.session and screen.session.options.demo and subject == FIRST_POD):
+    if not (has_hints and screen.session and screen.session.options.demo):
+        return
+    source = "default/client" if step == "allowed" else FIRST_POD
+    if ends != (source, GUIDED_DESTINATION)[: len(ends)]:
         return
     number = list(_HINTS).index(step) + 1
     reached = screen.ko.demo_step
@@ -41,4 +44,4 @@ def show_hint(screen: WorkerScreen, step: Step, subject: str = FIRST_POD) -> Non
         text = tr("Tour {number}/{count}: {hint}", number=number, count=len(_HINTS), hint=tr(_HINTS[step]))
         screen.notices.show(text, "accent")
     elif reached == len(_HINTS) and step == "status":
-        screen.notices.show(tr("End of the tour. Try next: :trace server prod/api tcp 80"), "accent")
+        screen.notices.show(tr("End of the tour. The demo has two faults: press Enter on one."), "accent")

@@ -1,49 +1,51 @@
-"""Open what a line of text names."""
+"""The menu of a line of text, with the objects that it names."""
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Sequence
 from functools import partial
 
-from ko_tui.backend.access.kinds.registry import KINDS
-from ko_tui.backend.commands.whois.owners import Owner, read_index
+from ko_tui.backend.commands.whois.owners import read_index
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.screens.frame.base import BaseScreen
+from ko_tui.screens.frame.object_menu import object_actions, object_row, object_title
 from ko_tui.screens.frame.prompt.advice import advised_command
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
-from ko_tui.screens.registry import make_screen
 from ko_tui.texts.i18n import tr
+from ko_tui.widgets.menu import Action, Menu
 
 
-def open_named(screen: BaseScreen, text: str) -> None:
-    """Put the command that a text advises on the prompt, or else open the object that it names."""
-    if screen.ko.dashboard:
-        screen.notices.explain_key(tr("This line cannot be opened."))
-        return
-    if advised := advised_command(text):
-        open_command_prompt(screen, advised)
+def open_line_menu(screen: BaseScreen, known: Sequence[ObjectRef] = ()) -> None:
+    """Open the menu of the selected line, once the objects that it names are found, unless they are ``known``."""
+    text = screen.copy_text()
+
+    def show(objects: Sequence[ObjectRef]) -> None:
+        if screen.copy_text() == text:
+            screen.menus.open_row(partial(_with_objects, screen, objects))
+
+    if known or screen.ko.dashboard or advised_command(text) or not text.strip():
+        show(known)
         return
     screen.run_task(
         "names",
-        lambda session, _cancel: read_index(session).named_in(text),
-        partial(_open_one_of, screen),
+        lambda session, _cancel: [owner.ref for owner in read_index(session).named_in(text)],
+        show,
         label=tr("finding the object"),
+        on_error=lambda _error: show(()),  # the other actions need no cluster
         opens_screen=True,
     )
 
 
-def _open_one_of(screen: BaseScreen, owners: Sequence[Owner]) -> None:
-    if len(owners) > 1:
-        screen.app.push_screen(make_screen("names", screen.mode, owners))
-    elif owners:
-        open_owner(screen, owners[0])
-    else:
-        screen.notices.explain_key(tr("No object for this line."))
-
-
-def open_owner(screen: BaseScreen, owner: Owner) -> None:
-    """Open the view of an object, or the YAML of a row."""
-    if owner.kind in KINDS:
-        screen.run_line(shlex.join(["why", f"{owner.kind}/{owner.ref.path}"]))
-    else:
-        screen.inspector.open_object(owner.ref)
+def _with_objects(screen: BaseScreen, objects: Sequence[ObjectRef]) -> Menu | None:
+    """Return the menu of the line. It begins with the command that the line advises, or with its objects."""
+    menu = screen.row_menu()
+    if menu is None:
+        return None
+    first = [object_row(screen, ref) for ref in objects]
+    if advised := advised_command(screen.copy_text()):
+        prompt = partial(open_command_prompt, screen, advised)
+        first = [Action(tr("Type :{command}", command=advised), prompt)]
+    elif len(objects) == 1:
+        menu = menu._replace(title=object_title(objects[0]))
+        first = list(object_actions(screen, objects[0]))
+    return menu._replace(actions=[*first, *menu.actions])

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from typing import TYPE_CHECKING, ClassVar, cast
 
 from msgspec.structs import replace
@@ -15,9 +14,10 @@ from ko_tui.render.folding import FRAME
 from ko_tui.render.lines import Line
 from ko_tui.render.page import Page
 from ko_tui.render.why import render_why
+from ko_tui.screens.frame.links import object_at, open_policy, rows_of
+from ko_tui.screens.frame.named_objects import open_line_menu
 from ko_tui.screens.frame.output import OutputScreen
 from ko_tui.screens.frame.text import FIND
-from ko_tui.screens.pods.links import open_policy, rows_of
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.shortcuts import Shortcut
@@ -30,10 +30,10 @@ class ObjectScreen(OutputScreen):
     """Runs ``why``."""
 
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("object.unfold", Shortcut.UNFOLD, N_("Show or hide all checks and log lines"), N_("unfold")),
-        Command("object.object", Shortcut.OBJECT, N_("Show the object as YAML"), "YAML"),
-        Command("object.pods", None, N_("List its pods"), colon=("list",)),
-        Command("object.trace", Shortcut.TRACE, N_("Trace from this endpoint"), N_("trace")),
+        Command("object.unfold", Shortcut.UNFOLD, N_("Show or hide all checks and log lines")),
+        Command("object.object", Shortcut.OBJECT, N_("Show the object of this page as YAML")),
+        Command("object.pods", None, N_("List the pods of this page's object"), colon=("list",)),
+        Command("object.trace", Shortcut.TRACE, N_("Trace from this page's endpoint")),
         FIND,
     )
     report: ObjectReport | ServiceReport | None = None
@@ -65,11 +65,22 @@ class ObjectScreen(OutputScreen):
             )
 
     def activate_line(self) -> None:
-        names = {f"{each.kind}/{each.name}" for each in self.report.view.neighbours} if self.report else set()
-        if named := names.intersection(self.copy_text().split()):
-            self.run_line(shlex.join(["why", min(named)]))
-        else:
-            super().activate_line()
+        words = self.copy_text().split()
+        neighbours = self.report.view.neighbours if self.report else ()
+        open_line_menu(
+            self,
+            [object_at(each.kind, each.name) for each in neighbours if f"{each.kind}/{each.name}" in words][
+                :1
+            ],
+        )
+
+    def offers(self, command: Command) -> bool:
+        shown = self.report.view.object if self.report else None
+        applies = {
+            "object.trace": self._output.source or (shown and shown.kind == "Node"),
+            "object.pods": shown and (shown.kind in POLICY_KINDS or rows_of(shown.kind, shown.path)),
+        }
+        return bool(applies.get(command.id, True)) and super().offers(command)
 
     def action_unfold(self) -> None:
         if self.report is None:

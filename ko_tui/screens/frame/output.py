@@ -1,17 +1,15 @@
-"""The output of a command, as a shell shows it. Enter opens what a line names."""
+"""The output of a command, as a shell shows it. The menu of a line has the objects that it names."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import TYPE_CHECKING, ClassVar
 
 from msgspec.structs import replace
 
-from ko_tui.backend.commands.whois.owners import Owner, read_index
+from ko_tui.backend.commands.whois.owners import read_index
 from ko_tui.backend.model.crashes import collecting_crashes
 from ko_tui.render.folding import FRAME, is_table
 from ko_tui.render.lines import Line
-from ko_tui.screens.frame.named_objects import open_owner
 from ko_tui.screens.frame.prompt.inline_query import LineCollector, run_inline
 from ko_tui.screens.frame.text import FIND, TextScreen, line_count_text
 from ko_tui.texts.i18n import N_, tr
@@ -35,7 +33,7 @@ class OutputScreen(TextScreen):
     activity = N_("running")
     commands: ClassVar[tuple[Command, ...]] = (
         object_command("output"),
-        Command("output.all", Shortcut.UNFOLD, N_("Show the complete output"), N_("all")),
+        Command("output.all", Shortcut.UNFOLD, N_("Show the complete output")),
         FIND,
     )
 
@@ -61,9 +59,6 @@ class OutputScreen(TextScreen):
         if self._is_shortened and self.topic not in self.tasks:
             command = self.command._replace(query=replace(self.command.query, all=True))
             self.app.push_screen(OutputScreen(self.mode, command))
-
-    def hints(self) -> Sequence[tuple[str, str]]:
-        return (("enter", tr("open")), ("esc", tr("back")))
 
     def load(self, *, fresh: bool = False) -> None:
         if fresh or self.topic not in self.tasks:
@@ -96,20 +91,3 @@ class OutputScreen(TextScreen):
     def current_object(self) -> ObjectLookup:
         text = self.copy_text()
         return lambda session: next((owner.ref for owner in read_index(session).named_in(text)), None)
-
-
-class NamesScreen(TextScreen):
-    """The objects of a line that names several."""
-
-    heading = N_("Choose an object")
-
-    def __init__(self, mode: str, owners: Sequence[Owner]) -> None:
-        width = max(len(owner.kind) for owner in owners)
-        super().__init__(mode, "", "\n".join(f"{owner.kind:<{width}}  {owner.name}" for owner in owners))
-        self._owners = owners
-
-    def hints(self) -> Sequence[tuple[str, str]]:
-        return (("enter", tr("open")), ("esc", tr("back")))
-
-    def activate_line(self) -> None:
-        open_owner(self, self._owners[self.view.cursor])

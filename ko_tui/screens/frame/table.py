@@ -10,7 +10,8 @@ from textual.widget import Widget
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.commands import Command
-from ko_tui.widgets.line_table import LineTable
+from ko_tui.widgets.line_table import SORTING, LineTable
+from ko_tui.widgets.menu import Menu, command_actions
 from ko_tui.widgets.panel import Group, ListPanel
 from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
@@ -23,25 +24,39 @@ BORDER_LINES = 2  # of a panel
 
 def filter_command(prefix: str, summary: str = N_("Filter: text, ~regex or !text")) -> Command:
     """Return the command ``PREFIX.filter``, which filters the table of a screen."""
-    return Command(f"{prefix}.filter", Shortcut.FILTER, summary, N_("/filter"))
+    return Command(f"{prefix}.filter", Shortcut.FILTER, summary)
 
 
 def pane_command(prefix: str) -> Command:
     """Return the command ``PREFIX.pane``, which moves the focus between the table and its details."""
     return Command(
-        f"{prefix}.pane", Shortcut.PANE, N_("Switch between list and details"), action="other_pane"
+        f"{prefix}.pane",
+        Shortcut.PANE,
+        N_("Show the details in a pane that follows the cursor"),
+        action="other_pane",
     )
 
 
 class TableScreen[R](BaseScreen):
-    """A screen with one table. Subclasses implement :meth:`open_row` and :meth:`object_of`."""
+    """A screen with one table. Subclasses implement :meth:`menu_of` and :meth:`object_of`."""
 
     @property
     def table(self) -> LineTable[R]:
         return self.query_one(LineTable)
 
-    def open_row(self, row: R) -> None:
-        """Open what a row stands for (Enter)."""
+    def menu_of(self, row: R) -> Menu:
+        """Return the menu of a row, without the actions for the whole table."""
+        raise NotImplementedError
+
+    def row_menu(self) -> Menu | None:
+        row = self.table.current
+        return None if row is None else self.with_table_actions(self.menu_of(row))
+
+    def with_table_actions(self, menu: Menu) -> Menu:
+        """Return a menu with the commands of the screen that it lacks, and that apply to every row."""
+        listed = {action.command for action in menu.actions}
+        others = (each.id for each in (*self.commands, *SORTING) if not each.of_row and each.id not in listed)
+        return menu._replace(actions=[*menu.actions, *command_actions("app.copy", *others)])
 
     def object_of(self, row: R) -> ObjectLookup:
         """Return the object behind a row, or a function that finds it."""
@@ -52,10 +67,6 @@ class TableScreen[R](BaseScreen):
         if self.table.current is None:
             self.notices.warn(tr("No row selected."))
         return self.table.current
-
-    def activate_line(self) -> None:
-        if (row := self.selected_row()) is not None:
-            self.open_row(row)
 
     def current_object(self) -> ObjectLookup:
         return self.object_of(self.table.current) if self.table.current is not None else None
@@ -113,12 +124,6 @@ class DetailsScreen[R](TableScreen[R]):
 
     def on_resize(self) -> None:
         self.call_after_refresh(self.share_height)
-
-    def activate_line(self) -> None:
-        if self.is_pane_open:
-            self.pane.focus()
-        elif self.selected_row() is not None:
-            self.open_pane()
 
     def open_details_of(self, is_wanted: Callable[[R], bool]) -> None:
         """Select the first row that passes a test, and open its details."""

@@ -9,16 +9,18 @@ from textual.widget import Widget
 
 from ko_tui.render.folding import FRAME
 from ko_tui.render.highlight import colour_for
-from ko_tui.render.lines import Line
+from ko_tui.render.lines import Line, text_lines
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.widgets.commands import Command
+from ko_tui.widgets.menu import Action, Menu, command_actions
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
 
-FIND = Command("text.filter", Shortcut.FILTER, N_("Find; n: next, N: previous"), N_("/find"), action="filter")
+FIND = Command("text.filter", Shortcut.FILTER, N_("Find a text"), N_("/find"), action="filter")
 SCANNED_LINES = 1000  # a text can have millions of lines, so only this many are inspected
+MAX_FACT_CHARACTERS = 10_000
 _HEADINGS = {"raw": N_("Raw output")}  # by crumb
 
 
@@ -46,9 +48,20 @@ class TextScreen(BaseScreen):
         self.lines = lines
 
     def activate_line(self) -> None:
-        from ko_tui.screens.frame.named_objects import open_named  # not before the first paint
+        from ko_tui.screens.frame.named_objects import open_line_menu  # not before the first paint
 
-        open_named(self, self.copy_text())
+        open_line_menu(self)
+
+    def row_menu(self) -> Menu | None:
+        """Return the line with the commands of the screen. Enter adds the objects that the line names."""
+        line = self.copy_text()
+        actions = [
+            *command_actions(*(command.id for command in self.commands)),
+            Action(tr("Copy this line"), command="app.copy"),
+            Action(tr("Save the whole text to a file"), command="app.save"),
+        ]
+        title = tr("Line {number:,}", number=self.view.cursor + 1)
+        return Menu(title, actions, lambda _: text_lines(line.strip()[:MAX_FACT_CHARACTERS]), (line,))
 
     def body(self) -> Iterable[Widget]:
         view = TextView(id="text")
@@ -61,10 +74,10 @@ class TextScreen(BaseScreen):
         yield ListPanel(view, title=self.heading or _HEADINGS.get(self.crumb, self.crumb))
 
     def hints(self) -> Sequence[tuple[str, str]]:
-        """Return the keys for reading long lines, if any line is cut off."""
+        """Add the keys for reading long lines, if any line is cut off."""
         texts = (text for view in self.query(TextView) for text in view.texts[:SCANNED_LINES])
         is_cut = any(len(text) > self.app.size.width - FRAME for text in texts)
-        return (("h l", tr("scroll")), ("y", tr("copy the line"))) if is_cut else ()
+        return *super().hints(), *((("← →", tr("scroll")),) if is_cut else ()), ("esc", tr("back"))
 
     def load(self, *, fresh: bool = False) -> None:
         if self.topic:
@@ -98,7 +111,7 @@ class CommandsScreen(TextScreen):
         self.update_title()
 
     def hints(self) -> Sequence[tuple[str, str]]:
-        return (("y", tr("copy the command")),)
+        return ("y", tr("copy the command")), *super().hints()
 
 
 def line_count_text(count: int) -> str:

@@ -22,8 +22,9 @@ if TYPE_CHECKING:
 _HEALTHY_PHASES = frozenset({"Running", "Ready", "Succeeded", "Completed", ""})
 _AFTER_ALL_ADDRESSES = (9, 0)
 _WIDE = 110
-_NARROW_CELLS = (4, 4, 4, 4, 8)
-_WIDE_CELLS = (5, 7, 4, 4, 14)
+_CELL_WIDTHS = (5, 7, 4, 4, 14)
+_NARROW_NODE = 8
+_STATE_WIDTH = 16
 _SHOWN_BY_GROUPS = {
     "node": ("NODE",),
     "namespace": ("NAMESPACE",),
@@ -51,27 +52,16 @@ def default_columns(states: Mapping[str, PodCells]) -> list[Column[Endpoint]]:
             N_("IP"),
             lambda row: ", ".join((*row.ips, *row.outside)),
             "name",
-            15,
+            12,
             39,
-            rank=2,
             key=_address_key,
             shown=lambda row: row.ips[0] if row.ips else "",
         ),
         node_column(lambda row: row.node, rank=0),
         *(_cell_column(states, name) for name in CELL_TITLES),
-        Column(N_("STATE"), _phase, _phase_tone, 9, 12, rank=3),
+        Column(N_("STATE"), problem, key=lambda row: state_rank(state(row))),
         Column(N_("SUBNET"), lambda row: row.switch, "", 11, 24, rank=3),
         Column(N_("VPC"), lambda row: row.vpc, "", 11, 20, rank=4),
-        Column(
-            N_("NETWORK"),
-            problem,
-            lambda row: state_piece(state(row))[1],
-            40,
-            40,
-            rank=10,
-            shown=lambda row: state_piece(state(row))[0].ljust(40),
-            key=lambda row: state_rank(state(row)),
-        ),
     ]
 
 
@@ -99,10 +89,17 @@ def _cell_column(states: Mapping[str, PodCells], name: str) -> Column[Endpoint]:
     return Column(CELL_TITLES[name], lambda row: cell_of(states.get(row.key), name)[0], key=rank, is_id=True)
 
 
-def sized_columns(columns: Sequence[Column[Endpoint]], by: str, width: int) -> list[Column[Endpoint]]:
-    """Return the columns for a layout: cells have fixed widths, and what the groups show has none."""
-    sizes = dict(zip(CELL_TITLES.values(), _WIDE_CELLS if width >= _WIDE else _NARROW_CELLS, strict=True))
-    sizes |= dict.fromkeys(_SHOWN_BY_GROUPS.get(by, ()), 0)
+def sized_columns(
+    columns: Sequence[Column[Endpoint]], by: str, width: int, *, is_custom: bool
+) -> list[Column[Endpoint]]:
+    """Return the columns for a layout. Cells and the state have fixed widths, and what the groups show has none.
+
+    A narrow table has cells only if its columns are chosen by the user.
+    """
+    has_cells = is_custom or width >= _WIDE
+    sizes = {title: size * has_cells for title, size in zip(CELL_TITLES.values(), _CELL_WIDTHS, strict=True)}
+    sizes["STATE"] = max(_STATE_WIDTH, (width - _WIDE) * 2 // 3)
+    sizes |= dict.fromkeys(() if is_custom else _SHOWN_BY_GROUPS.get(by, ()), 0)
     return [
         _fixed(column, sizes[column.title]) if column.title in sizes else _scaled(column, width)
         for column in columns
@@ -113,6 +110,8 @@ def _scaled(column: Column[Endpoint], width: int) -> Column[Endpoint]:
     """Return a column with limits that give the spare room to the names of pods before those of nodes."""
     if column.title == "NAME" and width >= _WIDE:
         return replace(column, least=width // 5)
+    if column.is_host and width < _WIDE:
+        return replace(column, least=_NARROW_NODE, most=max(_NARROW_NODE, width // 7))
     return replace(column, most=max(column.least, width // 7)) if column.is_host else column
 
 
@@ -123,6 +122,7 @@ def _fixed(column: Column[Endpoint], size: int) -> Column[Endpoint]:
 def optional_columns() -> list[Column[Endpoint]]:
     """Return the columns that are shown only if they are chosen."""
     return [
+        Column(N_("PHASE"), phase_of, _phase_tone, 9, 12),
         Column(N_("PORTS"), lambda row: ", ".join(row.ports), "dim", 8, 24),
         Column(N_("MAC"), lambda row: row.mac, "dim", 17, 17, is_id=True),
         Column(N_("LSP"), lambda row: row.lsp, "dim", 12, 40, middle=True),
@@ -137,7 +137,8 @@ def optional_columns() -> list[Column[Endpoint]]:
     ]
 
 
-def _phase(endpoint: Endpoint) -> str:
+def phase_of(endpoint: Endpoint) -> str:
+    """Return the phase of a pod or the condition of a node, as kubectl shows it; "" for a Service."""
     if endpoint.kind == "service":
         return ""
     if endpoint.kind in ("pod", "vm") and endpoint.phase == "Running" and not endpoint.ready:
@@ -146,7 +147,7 @@ def _phase(endpoint: Endpoint) -> str:
 
 
 def _phase_tone(endpoint: Endpoint) -> Tone:
-    return "dim" if _phase(endpoint) in _HEALTHY_PHASES else "warn"
+    return "dim" if phase_of(endpoint) in _HEALTHY_PHASES else "warn"
 
 
 def _address_key(endpoint: Endpoint) -> tuple[int, int]:

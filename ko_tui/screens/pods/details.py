@@ -1,26 +1,26 @@
-"""The pane with the details of an endpoint."""
+"""The details of an endpoint, for its menu and for the pane below the list."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from textual.timer import Timer
 
 from ko_tui.errors import KoError
-from ko_tui.render.endpoint import endpoint_lines, labelled, other_fact_lines
+from ko_tui.render.endpoint import endpoint_lines, labelled, related_lines, state_piece
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import Line
+from ko_tui.render.lines import Line, text_lines
 from ko_tui.screens.frame.worker import WorkerScreen
 from ko_tui.texts.i18n import N_, tr
-from ko_tui.widgets.link_pane import LinkPane
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.cluster.endpoints import Endpoint
     from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.model.finding import Finding
+    from ko_tui.backend.commands.pod_states.cells import PodCells
+    from ko_tui.backend.network.services.related_objects import RelatedObject
 
 REST_SECONDS = 0.2  # that the cursor stays on a row before its details are read
 SECTIONS = {
@@ -35,77 +35,76 @@ _POD_SECTIONS = {"detail-services", "detail-policies"}
 _SECTIONS_BY_KIND = {"service": {"detail-backends"}, "address": set(), "node": set()}
 
 
-class EndpointDetails(LinkPane):
-    """Shows an endpoint at once, and each section as it arrives. The tasks run on ``worker``."""
+class Section(NamedTuple):
+    """What was read about an endpoint: objects that relate to it, or else ``lines``."""
 
-    def __init__(self, worker: WorkerScreen) -> None:
-        super().__init__(id="details", title=tr("Details"))
+    lines: Sequence[Line] = ()
+    related: Sequence[RelatedObject] = ()
+
+
+class EndpointDetails:
+    """Reads the sections of one endpoint on ``worker``, and calls ``on_change`` as each arrives."""
+
+    def __init__(self, worker: WorkerScreen, on_change: Callable[[], None]) -> None:
         self._worker = worker
+        self._on_change = on_change
         self._endpoint: Endpoint | None = None
-        self._state: Finding | None = None  # of the endpoint's network
-        self._sections: dict[str, Sequence[Line]] = {}  # those that have arrived
+        self._sections: dict[str, Section] = {}  # those that have arrived
         self._rest_timer: Timer | None = None
 
-    def show_sentence(self, title: str, sentence: Line) -> None:
-        """Show one sentence in place of an endpoint."""
-        self._stop_reading()
-        self.show_titled([[(title, "")], sentence])
-
-    def show_endpoint(self, endpoint: Endpoint | None, state: Finding | None = None) -> None:
-        """Show another endpoint, or a change of the same one. A closed pane reads nothing."""
-        if not self.display:
-            self._stop_reading()
+    def follow(self, endpoint: Endpoint | None) -> None:
+        """Read another endpoint, or a changed one again. With None, stop reading."""
+        previous = self._endpoint
+        if endpoint == previous:
             return
-        if endpoint is None:
-            self.show_sentence(tr("Details"), [(tr("No row selected."), "dim")])
-            return
-        if state != self._state:
-            self._state = state
-            self._draw()
-        if endpoint == self._endpoint:
-            return
-        is_update = self._endpoint is not None and self._endpoint.key == endpoint.key
-        self._stop_reading(keep_sections=is_update)
         self._endpoint = endpoint
-        self._draw(stay=is_update)
-        self._rest_timer = self.set_timer(REST_SECONDS, partial(self._read, endpoint))
-
-    def _stop_reading(self, *, keep_sections: bool = False) -> None:
         if self._rest_timer is not None:
             self._rest_timer.stop()
-            self._rest_timer = None
-        if self._endpoint is not None:
-            for section in sections_of(self._endpoint):
-                self._worker.cancel_task(section)
-        self._endpoint = None
-        if not keep_sections:
+        for section in sections_of(previous) if previous else ():
+            self._worker.cancel_task(section)
+        if not (endpoint and previous and endpoint.key == previous.key):
             self._sections.clear()
+        if endpoint is not None:
+            self._rest_timer = self._worker.set_timer(REST_SECONDS, partial(self._read, endpoint))
 
     def _read(self, endpoint: Endpoint) -> None:
         for section in sections_of(endpoint):
             self._worker.run_task(
                 section,
                 partial(_read_section, section, endpoint),
-                partial(self._show_section, section),
-                on_error=partial(self._show_error, section),
+                partial(self._keep, section),
+                on_error=partial(self._keep_error, section),
             )
 
-    def _show_section(self, section: str, lines: Sequence[Line]) -> None:
-        self._sections[section] = lines
-        self._draw()
+    def _keep(self, name: str, section: Section) -> None:
+        self._sections[name] = section
+        self._on_change()
 
-    def _show_error(self, section: str, error: KoError) -> None:
+    def _keep_error(self, name: str, error: KoError) -> None:
         problem: Line = [(f"{glyphs().warn} {tr(error.title)}: ", "warn"), (tr(error.what), "")]
-        self._show_section(section, [problem, [(tr(error.next_step), "dim")]])
+        self._keep(name, Section([problem, [(tr(error.next_step), "dim")]]))
 
-    def _draw(self, *, stay: bool = True) -> None:
-        if self._endpoint is None:
-            return
-        waiting: Line = [(f"{tr('loading')}{glyphs().ellipsis}", "dim")]
-        lines = endpoint_lines(self._endpoint, self._state)
-        for section in sections_of(self._endpoint):
-            lines += labelled(tr(SECTIONS[section]), self._sections.get(section, [waiting]))
-        self.show_titled([*lines, *other_fact_lines(self._endpoint)], stay=stay)
+    def related(self, endpoint: Endpoint) -> list[RelatedObject]:
+        """Return the objects of an endpoint that were read so far."""
+        names = SECTIONS if endpoint == self._endpoint else ()
+        return [item for name in names for item in self._sections.get(name, Section()).related]
+
+    def lines(
+        self, endpoint: Endpoint, state: PodCells | None, width: int, *, is_menu: bool = False
+    ) -> list[Line]:
+        """Return all facts of an endpoint. A menu has the related objects among its actions instead."""
+        from ko_tui.render.pod_cells import cell_lines  # not before the first paint
+
+        lines: list[Line] = [[state_piece(state.state)]] if state else []
+        lines += endpoint_lines(endpoint, width)
+        waiting = Section([[(f"{tr('loading')}{glyphs().ellipsis}", "dim")]])
+        for name in sections_of(endpoint):
+            section = self._sections.get(name, waiting)
+            lines += labelled(
+                tr(SECTIONS[name]), [*section.lines, *(() if is_menu else related_lines(section.related))]
+            )
+        uid = labelled("UID", text_lines(endpoint.uid))
+        return [*lines, *(cell_lines(state, only_exceptions=is_menu) if state else ()), *uid]
 
 
 def sections_of(endpoint: Endpoint) -> list[str]:
@@ -116,7 +115,7 @@ def sections_of(endpoint: Endpoint) -> list[str]:
     return [section for section in SECTIONS if section in sections]
 
 
-def _read_section(section: str, endpoint: Endpoint, session: Cluster, _cancel: Cancel) -> Sequence[Line]:
+def _read_section(section: str, endpoint: Endpoint, session: Cluster, _cancel: Cancel) -> Section:
     from ko_tui.screens.pods.queries import read_section  # loads the backend
 
     return read_section(section, endpoint, session)

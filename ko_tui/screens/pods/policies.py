@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
@@ -13,13 +14,14 @@ from ko_tui.backend.network.policies.selected_pods import selected_pods
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.render.columns import Column
 from ko_tui.render.lines import Line, points, section, text_lines
-from ko_tui.render.links import link
+from ko_tui.screens.frame.links import object_at
+from ko_tui.screens.frame.object_menu import object_actions, object_row, object_title
 from ko_tui.screens.frame.table import DetailsScreen, filter_command, pane_command
-from ko_tui.screens.pods.links import rows_of
 from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_table import LineTable
-from ko_tui.widgets.link_pane import LinkPane
+from ko_tui.widgets.menu import Action, Menu
+from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
@@ -31,7 +33,6 @@ class PoliciesScreen(DetailsScreen["Owner"]):
     """NetworkPolicies and cluster-wide policies."""
 
     mode = "netpol"
-    enter_hint = N_("details")
     topic = "policies"
     activity = N_("listing policies")
     heading = N_("Policies, with what they select and allow")
@@ -46,9 +47,7 @@ class PoliciesScreen(DetailsScreen["Owner"]):
         """With ``only``, it shows that policy with its details."""
         super().__init__()
         self._only = only
-
-    def hints(self) -> Sequence[tuple[str, str]]:
-        return (*self.query_one(LinkPane).hints(), *super().hints())
+        self._pods: dict[tuple[str, str], Sequence[str]] = {}  # by the key of the policy that selects them
 
     def body(self) -> Iterable[Widget]:
         columns: list[Column[Owner]] = [
@@ -60,7 +59,7 @@ class PoliciesScreen(DetailsScreen["Owner"]):
         empty = tr("Waiting for the policies.")
         yield from self.panes(
             LineTable(columns, identity=lambda policy: policy.name, empty=empty),
-            LinkPane(id="policy", title=tr("Details")),
+            SidePane(id="policy", title=tr("Details")),
             self.heading,
         )
 
@@ -79,36 +78,43 @@ class PoliciesScreen(DetailsScreen["Owner"]):
         )
         if self._only and not self.caveats:
             self.table.empty = tr("{name} does not exist.", name=self._only.path)
+        self._pods.clear()
         self.table.show(result)
         if self._only and result and not self.taken_at:
             self.open_pane()
-            self.pane.focus()
         self.mark_loaded(plural(len(result), "{count} item", "{count:,} items"))
         self.show_details()
 
     def show_details(self) -> None:
+        """Show the policy in the pane. While that or its menu is open, read its pods."""
         policy = self.table.current
-        if policy is None or not self.pane.display:
+        if policy is None or not (self.pane.display or self.menus.is_open):
             self.pane.show_titled(())
             return
         title: Line = [(f"{policy.ref.kind} ", "dim"), (policy.name, "strong")]
-        lines = [
-            title,
-            *section(tr("Selects"), text_lines(policy.selects))[1:],
-            *section(tr("Rules"), points(policy.rules)),
-        ]
-        self.pane.show_titled(lines)
+        pods = self._pods.get(policy.ref.key)
+        self.pane.show_titled([title, *_policy_lines(policy), *section(tr("Pods"), text_lines(*pods or ()))])
 
-        self.run_task(
-            "selected",
-            lambda session, _cancel: selected_pods(session, policy.ref),
-            lambda pods: self.pane.show_titled(
-                [*lines, *section(tr("Pods"), ([link("Pod", pod)] for pod in pods))], stay=True
-            ),
-        )
+        def show(selected: Sequence[str]) -> None:
+            self._pods[policy.ref.key] = selected
+            self.show_details()
 
-    def on_link_pane_opened(self, event: LinkPane.Opened) -> None:
-        self.navigator.open_above("pods", rows_of(event.link.kind, event.link.path))
+        if pods is None:
+            self.run_task("selected", lambda session, _cancel: selected_pods(session, policy.ref), show)
+
+    def menu_opened(self) -> None:
+        self.show_details()
+
+    def menu_of(self, row: Owner) -> Menu:
+        pods = self._pods.get(row.ref.key, ())
+        _rules, *actions = object_actions(self, row.ref)
+        if pods:
+            text = plural(
+                len(pods), "List the pod that it selects", "List the {count:,} pods that it selects"
+            )
+            listed = partial(_pod_menu, self, row, pods)
+            actions.insert(1, Action(text, submenu=listed))
+        return Menu(object_title(row.ref), actions, lambda _: _policy_lines(row))
 
     async def action_back(self) -> None:
         await (self.navigator.back() if self._only else super().action_back())
@@ -123,3 +129,15 @@ class GroupsScreen(PoliciesScreen):
     mode = "sg"
     heading = N_("Security groups, with what they select and allow")
     kinds = POLICY_KINDS[-1:]
+
+
+def _policy_lines(policy: Owner) -> list[Line]:
+    return [
+        *section(tr("Selects"), text_lines(policy.selects))[1:],
+        *section(tr("Rules"), points(policy.rules)),
+    ]
+
+
+def _pod_menu(screen: PoliciesScreen, policy: Owner, pods: Sequence[str]) -> Menu:
+    actions = [object_row(screen, object_at("Pod", pod)) for pod in pods]
+    return Menu(tr("Pods of {name}", name=policy.name), actions)

@@ -21,12 +21,13 @@ from ko_tui.backend.model.facts.switch_ports import interface_of
 from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.model.names.selection import pod_filter
 from ko_tui.backend.model.names.syntax import parse_resource
-from ko_tui.backend.network.services.related_objects import backends_of, services_of
+from ko_tui.backend.network.services.related_objects import RelatedObject, backends_of, services_of
 from ko_tui.errors import KoError
-from ko_tui.render.endpoint import interface_lines, related_lines
-from ko_tui.render.lines import Line, plain, text_lines
+from ko_tui.render.endpoint import interface_lines
+from ko_tui.render.lines import plain, text_lines
 from ko_tui.render.whois import whois_lines
 from ko_tui.screens.frame.tasks import TYPING_PAUSE
+from ko_tui.screens.pods.details import Section
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
@@ -120,33 +121,39 @@ def subnets_by_name(session: Cluster) -> dict[str, Subnet]:
     return {item.name: item for item in list_optional(session, Subnet)}
 
 
-def read_section(section: str, endpoint: Endpoint, session: Cluster) -> Sequence[Line]:
+def read_section(section: str, endpoint: Endpoint, session: Cluster) -> Section:
     """Return a section of ``details.SECTIONS`` for an endpoint. Raises KoError if it cannot be read."""
     return _SECTION_READERS[section](session, endpoint)
 
 
-def _backends(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:
-    return related_lines(backends_of(session, endpoint), tr("No backends: connections are refused."))
+def _related(objects: Sequence[RelatedObject], none: str) -> Section:
+    return Section(related=objects) if objects else Section(text_lines(none, tone="dim"))
 
 
-def _services(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:
-    return related_lines(services_of(session, endpoint), tr("none"))
+def _backends(session: Cluster, endpoint: Endpoint) -> Section:
+    return _related(backends_of(session, endpoint), tr("No backends: connections are refused."))
 
 
-def _policies(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:
-    return related_lines(policies_of(session, endpoint), tr("none"))
+def _services(session: Cluster, endpoint: Endpoint) -> Section:
+    return _related(services_of(session, endpoint), tr("none"))
 
 
-def _interface(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:
-    return interface_lines(interface_of(session, endpoint), endpoint.node)
+def _policies(session: Cluster, endpoint: Endpoint) -> Section:
+    return _related(policies_of(session, endpoint), tr("none"))
 
 
-def _router(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:
+def _interface(session: Cluster, endpoint: Endpoint) -> Section:
+    return Section(interface_lines(interface_of(session, endpoint), endpoint.node))
+
+
+def _router(session: Cluster, endpoint: Endpoint) -> Section:
     port = port_bindings(session).gateway(endpoint.lsp, f"{endpoint.vpc}-{endpoint.switch}")
-    return text_lines(tr("MAC {mac} on port {name}", mac=port.mac, name=port.name) if port else tr("none"))
+    return Section(
+        text_lines(tr("MAC {mac} on port {name}", mac=port.mac, name=port.name) if port else tr("none"))
+    )
 
 
-_SECTION_READERS: dict[str, Callable[[Cluster, Endpoint], Sequence[Line]]] = {
+_SECTION_READERS: dict[str, Callable[[Cluster, Endpoint], Section]] = {
     "detail-backends": _backends,
     "detail-services": _services,
     "detail-policies": _policies,

@@ -1,19 +1,19 @@
-"""The lines of the Pods table, and the sentence below it."""
+"""The lines of the Pods table, and the facts of a group."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from itertools import accumulate, takewhile
+from itertools import takewhile
 from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
 from ko_tui.backend.commands.pod_states.row_state import CELL_TITLES
 from ko_tui.render.cells import CellWriter
-from ko_tui.render.endpoint import state_piece
+from ko_tui.render.endpoint import labelled, state_piece
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import Line, Piece, Tone, cut, cut_line, padded, plain
-from ko_tui.screens.pods.columns import cell_of
+from ko_tui.render.lines import Line, Piece, cut, cut_line, padded, plain
+from ko_tui.screens.pods.columns import cell_of, phase_of
 from ko_tui.screens.pods.groups import PodGroup
 from ko_tui.texts.i18n import tr
 
@@ -33,49 +33,32 @@ class RowWriter:
     def __init__(self, writer: CellWriter[Endpoint], widths: Mapping[str, int]) -> None:
         self._writer = writer
         self._widths = widths
-        self.cell_names = [_CELL_NAMES[title] for title in widths if title in _CELL_NAMES]
+        self._cell_names = [_CELL_NAMES[title] for title in widths if title in _CELL_NAMES]
         self._leading = list(takewhile(lambda title: title not in _CELL_NAMES, widths))
         self._trailing = list(widths)[len(self._leading) :]
-        self._span = list(takewhile(_CELL_NAMES.__contains__, self._trailing))
 
-    def cell_at(self, x: int) -> str:
-        """Return the key of the cell at a position; "" for another column."""
-        ends = zip(self._widths, accumulate(self._widths.values()), strict=True)
-        return next((_CELL_NAMES.get(title, "") for title, end in ends if x < MARGIN + end), "")
+    @property
+    def has_cells(self) -> bool:
+        return bool(self._cell_names)
 
-    def header(self, titles: Mapping[str, str], selected: str) -> Line:
-        """Return the headings, with that of the selected cell marked."""
+    def header(self, titles: Mapping[str, str]) -> Line:
+        """Return the headings."""
         line: list[Piece] = [(" " * MARGIN, "")]
         for title, width in self._widths.items():
-            tone: Tone = "match" if _CELL_NAMES.get(title) == selected else "head"
-            indent = " " if title in _CELL_NAMES and titles[title] == titles[title].lstrip("^v") else ""
-            line += _filled([(indent, ""), (titles[title], tone)], width)
+            line += _filled([(titles[title], "head")], width)
         return line
 
-    def row(self, end: Endpoint, state: PodCells | None, selected: str) -> Line:
-        """Return a row. Without cells, it has a note in their place."""
+    def row(self, end: Endpoint, state: PodCells | None) -> Line:
+        """Return a row, with the sign of its problem in the margin."""
         columns = dict(zip(self._widths, self._writer.columns(end), strict=True))
-        for name in self.cell_names:
+        for name in self._cell_names:
             width = self._widths[CELL_TITLES[name]]
-            text, tone = cell_of(state, name)
-            piece = (cut(text, width - 2, middle=True), tone)  # the end has the number of policies
-            columns[CELL_TITLES[name]] = _cell(piece, width, is_selected=name == selected)
-        if self._span and not (state and state.cells):
-            width = sum(self._widths[title] for title in self._span)
-            columns |= dict.fromkeys(self._span, ())
-            columns[self._span[0]] = _cell(self._note(end, state), width, is_selected=bool(selected))
+            text, tone = cell_of(state, name)  # the end has the number of policies
+            columns[CELL_TITLES[name]] = _filled([(cut(text, width - 1, middle=True), tone)], width)
+        if width := self._widths.get("STATE", 0):
+            columns["STATE"] = [*_filled([_state_in_words(end, state, width - 1)], width - 1), (" ", "")]
         text, tone = state_piece(state.state) if state and state.is_marked else ("", "")
         return [(padded(text[:1], MARGIN), tone), *(piece for pieces in columns.values() for piece in pieces)]
-
-    def _note(self, end: Endpoint, state: PodCells | None) -> Piece:
-        if state and state.state.severity not in ("ok", "skipped"):
-            return state_piece(state.state)
-        if end.kind == "service":
-            address = () if "IP" in self._widths else end.ips[:1]
-            return " ".join([*address, *(port.partition(" ")[0] for port in end.ports)]), "dim"
-        if end.phase not in ("Running", "Ready", ""):
-            return end.phase, "dim"
-        return tr("host network") if end.host_network else "", "dim"
 
     def group(self, group: PodGroup) -> Line:
         """Return the line of a group: its name, facts and cause, and the sum of each cell."""
@@ -84,9 +67,7 @@ class RowWriter:
             return _label(group, sum(self._widths.values()))
         line = _filled(_label(group, width), width)
         for title in self._trailing:
-            line += _filled(
-                [(" ", ""), group.sums.get(_CELL_NAMES.get(title, ""), ("", ""))], self._widths[title]
-            )
+            line += _filled([group.sums.get(_CELL_NAMES.get(title, ""), ("", ""))], self._widths[title])
         return line
 
 
@@ -95,9 +76,17 @@ def _filled(line: Line, width: int) -> list[Piece]:
     return [*shown, (" " * (width - cell_len(plain(shown))), "")]
 
 
-def _cell(piece: Piece, width: int, *, is_selected: bool) -> Line:
-    left, right = "[]" if is_selected else "  "
-    return _filled([(left, ""), (cut(piece[0], width - 2), piece[1]), (right, "")], width)
+def _state_in_words(end: Endpoint, state: PodCells | None, width: int) -> Piece:
+    """Return what was found for an endpoint. Without a problem or a port to check, return what it is instead."""
+    if state and (state.cells or state.state.severity not in ("ok", "skipped")):
+        from ko_tui.render.pod_cells import brief_state  # not before the first paint
+
+        return brief_state(state, width)
+    if end.kind == "service":
+        return " ".join(port.partition(" ")[0] for port in end.ports), "dim"
+    if phase_of(end) not in ("Running", "Ready", ""):
+        return phase_of(end), "dim"
+    return tr("host network") if end.host_network else "", "dim"
 
 
 def _label(group: PodGroup, width: int) -> Line:
@@ -117,18 +106,15 @@ def _label(group: PodGroup, width: int) -> Line:
     return line
 
 
-def cell_sentence(state: PodCells, cell: str) -> Line:
-    """Return the title of a cell, and the reason for its outcome."""
-    from ko_tui.render import pod_cells  # not before the first paint
+def group_lines(group: PodGroup) -> list[Line]:
+    """Return the facts and the cause of a group, and how many members have each outcome in each cell."""
+    from ko_tui.render.pod_cells import sum_sentence  # not before the first paint
 
-    return [(f"{tr(CELL_TITLES[cell])}  ", "dim"), *pod_cells.cell_sentence(state.cells[cell])]
-
-
-def group_sentence(group: PodGroup, cell: str) -> Line:
-    """Return the counts of the selected cell, or else the facts and the cause of a group."""
-    from ko_tui.render.pod_cells import sum_sentence  # as above
-
-    return sum_sentence(group.cells[cell]) if cell else _spaced([*group.facts(brief=False), group.cause])
+    sums = ((CELL_TITLES[name], sum_sentence(cells)) for name, cells in group.cells.items())
+    return [
+        _spaced([*group.facts(brief=False), group.cause]),
+        *(line for title, text in sums if text for line in labelled(tr(title), [text])),
+    ]
 
 
 def _spaced(pieces: Sequence[Piece]) -> Line:

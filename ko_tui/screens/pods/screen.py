@@ -4,35 +4,36 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace  # noqa: TID251  # msgspec is loaded after the first paint
+from functools import partial
 from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
 from textual.timer import Timer
 from textual.widget import Widget
 
 from ko_tui.errors import KoError
-from ko_tui.render.endpoint import state_piece
+from ko_tui.render.endpoint import endpoint_title, state_piece
+from ko_tui.render.folding import FRAME
 from ko_tui.render.lines import Piece
 from ko_tui.screens.frame.demo_guide import FIRST_POD, show_hint
-from ko_tui.screens.frame.links import object_of_endpoint
+from ko_tui.screens.frame.links import object_at, object_of_endpoint
 from ko_tui.screens.frame.pacing import is_shown
 from ko_tui.screens.frame.table import DetailsScreen, filter_command, pane_command
 from ko_tui.screens.pods.commands import EndpointCommands, shell_commands
 from ko_tui.screens.pods.details import EndpointDetails
 from ko_tui.screens.pods.filter import PodFilter, PodTableFilter, parse_pod_filter
-from ko_tui.screens.pods.groups import problem_count
-from ko_tui.screens.pods.links import open_policy, rows_of
-from ko_tui.screens.pods.rows import cell_sentence, group_sentence
+from ko_tui.screens.pods.groups import PodGroup, problem_count
+from ko_tui.screens.pods.rows import group_lines
 from ko_tui.screens.pods.states import StateReader
 from ko_tui.screens.pods.table import PodTable
 from ko_tui.screens.pods.updates import InventoryChanged, InventoryUpdates
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.clock import now
-from ko_tui.widgets.bars import KeyBar
 from ko_tui.widgets.commands import ALL_NAMESPACES, Command, logs_command, object_command
 from ko_tui.widgets.line_table import haystack_of
-from ko_tui.widgets.link_pane import LinkPane
+from ko_tui.widgets.menu import Action, Menu
 from ko_tui.widgets.panel import Group, ListPanel
 from ko_tui.widgets.shortcuts import Shortcut
+from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
@@ -41,7 +42,6 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.kinds.subnets import Subnet
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.commands.pod_states.cells import PodCells
-    from ko_tui.ovn.object_ref import ObjectRef
     from ko_tui.screens.frame.links import ObjectLookup
 
 HEADINGS = {
@@ -51,7 +51,6 @@ HEADINGS = {
     "namespace": N_("Pods by namespace"),
     "workload": N_("Pods by workload"),
 }
-_ENTER_HINTS = {"": N_("details"), "port": N_("why"), "policy": N_("policy")}
 SUBNET_SECONDS = 30.0  # between two readings of the free addresses
 COMPLETION_DELAY = 10.0  # seconds until new endpoints are offered for completion
 FIRST_ROWS = 100  # of a long list are shown while the rest is loading
@@ -84,13 +83,17 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         "▸ ▾": N_("folded, unfolded"),
     }
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("pods.trace-from", Shortcut.TRACE, N_("Trace from this endpoint"), N_("trace from")),
-        Command("pods.trace-to", Shortcut.TRACE_TO, N_("Trace to this endpoint"), N_("trace to")),
-        Command("pods.why-not", Shortcut.WHY, N_("Show why its network fails"), N_("why"), action="why"),
-        Command("pods.problems", Shortcut.PROBLEMS, N_("Show only problems, or all"), N_("problems")),
-        Command("pods.unfold", Shortcut.UNFOLD, N_("Unfold or fold")),
-        Command("pods.logical", Shortcut.LOGICAL_FLOWS, N_("Show its logical flows"), N_("flows")),
-        Command("pods.openflow", Shortcut.OPENFLOW, N_("Show its OpenFlow flows")),
+        Command("pods.trace-from", Shortcut.TRACE, N_("Trace from it"), of_row=True),
+        Command("pods.trace-to", Shortcut.TRACE_TO, N_("Trace to it"), of_row=True),
+        Command(
+            "pods.why-not", Shortcut.WHY, N_("Check its setup, events and logs"), action="why", of_row=True
+        ),
+        Command("pods.problems", Shortcut.PROBLEMS, N_("Show only problems, or all")),
+        Command(
+            "pods.unfold", Shortcut.UNFOLD, N_("Unfold or fold the groups, or the pods on the host network")
+        ),
+        Command("pods.logical", Shortcut.LOGICAL_FLOWS, N_("Show its logical flows"), of_row=True),
+        Command("pods.openflow", Shortcut.OPENFLOW, N_("Show its OpenFlow flows"), of_row=True),
         logs_command("pods"),
         object_command("pods"),
         filter_command("pods", N_("Filter: text, ~regex, -l LABELS")),
@@ -102,9 +105,14 @@ class PodsScreen(DetailsScreen["Endpoint"]):
             colon=("group",),
             usage="[node | subnet | namespace | workload | none]",
         ),
-        Command("pods.capture", None, N_("Capture its packets"), colon=("capture", "tcpdump")),
+        Command("pods.capture", None, N_("Capture its packets"), colon=("capture", "tcpdump"), of_row=True),
         Command(
-            "pods.since", None, N_("Show the changes that affect it"), action="changes", colon=("history",)
+            "pods.since",
+            None,
+            N_("Show the changes that affect it"),
+            action="changes",
+            colon=("history",),
+            of_row=True,
         ),
     )
 
@@ -119,12 +127,12 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         self._filter = PodTableFilter(self, self.states, self._describe_rows)
         self.add_commands(EndpointCommands(self))
         self._notice_is_on_list = False  # so it may be cleared, unlike a message from another screen
-        self._hints: Sequence[tuple[str, str]] = ()
+        self._details = EndpointDetails(self, self.show_details)
         self._is_card_open = False
         self._completion_timer: Timer | None = None
 
     def body(self) -> Iterable[Widget]:
-        details = EndpointDetails(self)
+        details = SidePane(id="details", title=tr("Details"))
         details.display = False
         panel = ListPanel(PodTable(self.states), title=HEADINGS[""])
         yield Group(panel, details)
@@ -134,18 +142,12 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         return self.query_one(PodTable)
 
     def hints(self) -> Sequence[tuple[str, str]]:
-        if hints := self.query_one(LinkPane).hints():
-            return (*hints, *super().hints())
-        action = _ENTER_HINTS.get(self.table.cell, N_("trace"))
-        if self._is_card_open and not self.table.cell:
-            action = N_("links")
-        if group := self.table.current_group:
-            action = N_("fold") if group.is_open else N_("unfold")
-        return (("enter", tr(action)), ("← →", tr("cell")))
+        is_on_group = self.focused is self.table and self.table.current_group
+        return *super().hints(), *((("→", tr("actions")),) if is_on_group else ())
 
     @property
     def is_pane_open(self) -> bool:
-        return self._is_card_open or bool(self.table.cell)
+        return self._is_card_open
 
     def share_height(self) -> None:
         """Leave it to the style sheet: the card is below the list, and as high as its text."""
@@ -216,7 +218,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         self.show_details()
 
     def _select_initial_rows(self) -> None:
-        """Filter by the namespace of ``-n``. Without one, the demo starts on the pod of its first fault."""
+        """Filter by the namespace of ``-n``. Without one, the demo starts on the pod of its guide."""
         if self.session is None or self.table.narrowed:
             return
         options = self.session.options
@@ -279,7 +281,8 @@ class PodsScreen(DetailsScreen["Endpoint"]):
             title += f" · {problem_count(len(keys), common)}"
         distinct = {id(state): state for state in self.states.values()}
         folded = tr("[z] {count:,} on the host network", count=table.folded) if table.folded else ""
-        self.query_one(ListPanel).set_titles(title, f"{folded}  {legend(distinct.values())}".strip())
+        signs = legend(distinct.values()) if table.has_cells else ""
+        self.query_one(ListPanel).set_titles(title, f"{folded}  {signs}".strip())
 
     def on_screen_resume(self) -> None:
         show_hint(self, "pods")
@@ -323,7 +326,8 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         self.filter_changed(str(replace(pod_filter, problems=not pod_filter.problems)))
 
     def action_groups(self) -> None:
-        self._group_by("" if self.table.by else "node")
+        actions = [Action(tr(title), partial(self._group_by, by)) for by, title in HEADINGS.items()]
+        self.menus.open(lambda: Menu(tr("Group the list"), [*actions[1:], actions[0]]))
 
     def take_groups(self, by: str) -> None:
         if by in (*HEADINGS, "none"):
@@ -365,32 +369,41 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         self._describe_rows()
 
     def show_details(self) -> None:
-        """Show the reason for the selected cell in the card, or else the opened row, or else the row's problem."""
-        table = self.table
-        row = table.current
+        """Show the details of the row in the card if that is open, or else the row's problem in full."""
+        row = self.table.current
         state = self.states.get(row.key) if row is not None else None
-        card = self.query_one(EndpointDetails)
-        card.display = self.is_pane_open or bool(state and state.cells and state.has_problem)
-        if group := table.current_group:
-            card.show_sentence(group.title, group_sentence(group, table.cell))
-        elif row and state and table.cell in state.cells:
-            card.show_sentence(row.display_key, cell_sentence(state, table.cell))
-        elif row and state and not self.is_pane_open:
-            card.show_sentence(row.display_key, [state_piece(state.state)])
-        else:
-            card.show_endpoint(row, state.state if state else None)
-        if (hints := self.hints()) != self._hints:
-            self._hints = hints
-            self.query_one(KeyBar).lay_out()
+        card = self.pane
+        card.display = self._is_card_open or bool(state and state.is_marked)
+        self._details.follow(row if self._is_card_open or self.menus.is_open else None)
+        if row and self._is_card_open:
+            lines = self._details.lines(row, state, self.size.width - FRAME)
+            card.show_titled([[(endpoint_title(row), "")], *lines], stay=True)
+        elif row and state and card.display:
+            card.show_titled([[(row.display_key, "")], [state_piece(state.state)]])
+        elif group := self.table.current_group:
+            card.show_titled([[(group.title, "")], *group_lines(group)])
+        elif card.display:
+            card.show_titled([[(tr("Details"), "")], [(tr("No row selected."), "dim")]])
+
+    def menu_opened(self) -> None:
+        self.show_details()
+
+    def row_menu(self) -> Menu | None:
+        if self.table.entry is None:
+            return None
+        from ko_tui.screens.pods.menus import endpoint_menu, group_menu  # loads the backend
+
+        entry = self.table.entry
+        if isinstance(entry, PodGroup):
+            return self.with_table_actions(group_menu(self, entry))
+        return self.with_table_actions(endpoint_menu(self, entry, self.states.get(entry.key), self._details))
 
     def open_pane(self) -> None:
         self._is_card_open = True
-        self.table.select_cell("")
         self.show_details()
 
     def close_pane(self) -> None:
         self._is_card_open = False
-        self.table.select_cell("")
         self.show_details()
 
     def selected_row(self) -> Endpoint | None:
@@ -403,31 +416,8 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         if group := self.table.current_group:
             self.table.toggle_group(group)
             self.show_details()
-        elif self.table.cell and (row := self.table.current) is not None:
-            self._open_cell(row, self.table.cell)
         else:
             super().activate_line()
-
-    def _open_cell(self, row: Endpoint, name: str) -> None:
-        from ko_tui.screens.frame.jumps import open_trace  # loads the backend
-
-        cell = self.states[row.key].cells.get(name) if row.key in self.states else None
-        if cell is None or name == "port":
-            self.action_why()
-        elif name == "policy" and cell.policies:
-            open_policy(self, cell.policies[0])
-        elif request := cell.request(row):
-            open_trace(self, request, lambda: self.run_line(f"why {row.key}"))
-        elif name == "policy" and cell.outcome is None:
-            self.notices.explain_key(cell.text)
-        else:
-            self.action_why()
-
-    def on_link_pane_opened(self, event: LinkPane.Opened) -> None:
-        if text := rows_of(event.link.kind, event.link.path):
-            self.navigator.open_above("pods", text)
-        else:
-            open_policy(self, _reference(event.link.kind, event.link.path))
 
     def action_why(self) -> None:
         """Run ``:why`` for the selected endpoint, node or subnet."""
@@ -439,7 +429,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
 
     def current_object(self) -> ObjectLookup:
         group = self.table.current_group
-        return _reference(group.kind, group.key[-1]) if group and group.kind else super().current_object()
+        return object_at(group.kind, group.key[-1]) if group and group.kind else super().current_object()
 
     def current_node(self) -> str:
         group = self.table.current_group
@@ -465,10 +455,3 @@ def _grouping(pod_filter: PodFilter) -> str:
     if pod_filter.by:
         return pod_filter.by if pod_filter.by in HEADINGS else ""
     return "subnet" if pod_filter.subnet or pod_filter.vpc else ""
-
-
-def _reference(kind: str, path: str) -> ObjectRef:
-    from ko_tui.ovn.object_ref import ObjectRef
-
-    namespace, _, name = path.rpartition("/")
-    return ObjectRef(kind, name, namespace=namespace)

@@ -1,12 +1,10 @@
-"""The table of the Pods screen: rows with cells that can be selected, alone or in groups."""
+"""The table of the Pods screen: its rows, alone or in groups."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace  # noqa: TID251  # msgspec is loaded after the first paint
 from typing import TYPE_CHECKING
-
-from textual import events
 
 from ko_tui.backend.commands.pod_states.row_state import CELL_TITLES
 from ko_tui.render.cells import CellWriter
@@ -27,7 +25,6 @@ if TYPE_CHECKING:
 
 REGROUP_SECONDS = 3.0  # until the groups of a long list follow its changes
 _KIND_ORDER = {"node": 1, "service": 2}  # pods come first
-_SHORT_TITLES = {"GATEWAY": N_("GW")}
 
 
 class PodTable(LiveTable["Endpoint"]):
@@ -50,7 +47,6 @@ class PodTable(LiveTable["Endpoint"]):
         self.by = ""  # a key of GROUP_FIELDS, or "" for a plain list
         self.subnets: Mapping[str, Subnet] = {}
         self.entries: Sequence[PodGroup | Endpoint] = ()
-        self.cell = ""  # the key of the selected cell; "" for the whole row
         self._choices: dict[GroupKey, bool] = {}
         self._writer = RowWriter(self._cells, {})
         self._is_regroup_due = False
@@ -162,52 +158,33 @@ class PodTable(LiveTable["Endpoint"]):
             return super().visible_rows()
         return [entry for entry in self.entries[self.visible_lines] if not isinstance(entry, PodGroup)]
 
-    def action_shift(self, columns: int) -> None:
-        """Select the next or the previous cell."""
-        self.widths()
-        names = ["", *self._writer.cell_names]
-        index = names.index(self.cell) + (1 if columns > 0 else -1)
-        self.select_cell(names[max(0, min(index, len(names) - 1))])
-
-    def on_click(self, event: events.Click) -> None:
-        if (name := self._writer.cell_at(event.x)) != self.cell:
-            self.select_cell(name)
-            if self.row_at(event.y) == self.cursor:
-                event.prevent_default()  # only a second click opens it
-
-    def select_cell(self, name: str) -> None:
-        """Select the cell with this key; with "", the whole row."""
-        self.cell = name
-        self.refresh()
-        self.post_message(self.Moved(self, self.cursor))
-
     def widths(self) -> tuple[int, ...]:
         """Return the widths. They do not depend on states, on the order or on the filter."""
         key = self.size.width, self.columns, self.by, bool(self.rows)
         if key != self._layout_key:
             self._layout_key = key
-            columns = sized_columns(self.columns, "" if self.has_custom_columns else self.by, self.size.width)
+            columns = sized_columns(self.columns, self.by, self.size.width, is_custom=self.has_custom_columns)
             titled = [
                 replace(column, title="") if column.title in CELL_TITLES.values() else column
                 for column in columns
             ]
             sample = [*self.rows[:SAMPLE_ROWS], *self.rows[SAMPLE_ROWS :: len(self.rows) // SAMPLE_ROWS + 1]]
-            self._cells = CellWriter(titled, sample, self.size.width - MARGIN, max_gap=1)
+            self._cells = CellWriter(titled, sample, self.size.width - MARGIN - 1, max_gap=1)
             sizes = zip(columns, self._cells.widths, strict=True)
             self._writer = RowWriter(self._cells, {column.title: size + 1 for column, size in sizes if size})
-            if self.cell not in self._writer.cell_names:
-                self.cell = ""
         return self._cells.widths
 
+    @property
+    def has_cells(self) -> bool:
+        """Whether it shows the cells of its rows."""
+        self.widths()
+        return self._writer.has_cells
+
     def header(self, row: int) -> Line:
+        self.widths()
         arrows = {self.sorted_by: "v" if self.reversed else "^"}
-        titles = {}
-        for number, (column, width) in enumerate(zip(self.columns, self.widths(), strict=True)):
-            title = (
-                column.title if len(column.title) <= width else _SHORT_TITLES.get(column.title, column.title)
-            )
-            titles[column.title] = arrows.get(number, "") + tr(title)
-        return self._writer.header(titles, self.cell)
+        titles = {column.title: arrows.get(n, "") + tr(column.title) for n, column in enumerate(self.columns)}
+        return self._writer.header(titles)
 
     def line_count(self) -> int:
         return len(self.entries) or super().line_count()
@@ -219,7 +196,7 @@ class PodTable(LiveTable["Endpoint"]):
         entry = self.entries[index] if self.entries else self.rows[self.matching[index]]
         if isinstance(entry, PodGroup):
             return self._writer.group(entry)
-        return self._writer.row(entry, self.states.get(entry.key), self.cell if index == self.cursor else "")
+        return self._writer.row(entry, self.states.get(entry.key))
 
     def plain(self, index: int) -> str:
         return "".join(text for text, _ in self.line(index)) if self.by else super().plain(index)

@@ -14,6 +14,7 @@ from ko_tui.command_line.query_parser import CommandLineParser
 from ko_tui.render.changes import detail_lines
 from ko_tui.render.columns import Column
 from ko_tui.render.database_log import log_caveats, moment_text
+from ko_tui.screens.frame.object_menu import object_actions, object_title
 from ko_tui.screens.frame.prompt.words import split_filter, split_words
 from ko_tui.screens.frame.screen_query import run_query
 from ko_tui.screens.frame.table import TableScreen, filter_command
@@ -22,6 +23,7 @@ from ko_tui.texts.i18n import N_, join, plural, tr
 from ko_tui.util.clock import now
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets.commands import Command, object_command
+from ko_tui.widgets.menu import Menu
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.shortcuts import Shortcut
 
@@ -39,7 +41,6 @@ class ChangesScreen(TableScreen["ObjectChange"]):
     """A row for each changed object. With ``subject``, a pod or Service, it opens over Pods and shows only that."""
 
     mode = "changes"
-    enter_hint = N_("details")
     topic = "changes"
     activity = N_("reading the log of the northbound database")
     commands: ClassVar[tuple[Command, ...]] = (
@@ -47,7 +48,6 @@ class ChangesScreen(TableScreen["ObjectChange"]):
             "changes.unfold",
             Shortcut.UNFOLD,
             N_("Show or hide pods that were created and deleted"),
-            N_("all"),
             action="pods",
         ),
         object_command("changes"),
@@ -142,9 +142,14 @@ class ChangesScreen(TableScreen["ObjectChange"]):
         if self.session and self.session.live and 0 < self.taken_at < now() - RELOAD_SECONDS:
             self.load()
 
-    def open_row(self, row: ObjectChange) -> None:
-        if self._loaded is not None:
-            self.show_text(tr("Details"), lines=detail_lines(row, self._loaded.now))
+    def menu_of(self, row: ObjectChange) -> Menu:
+        read_at = self._loaded.now if self._loaded else 0.0
+        return Menu(
+            object_title(row.object),
+            list(object_actions(self, row.object)),
+            lambda _: detail_lines(row, read_at),
+            (row.time, row.object.key),
+        )
 
     def action_pods(self) -> None:
         self.shows_pods = not self.shows_pods

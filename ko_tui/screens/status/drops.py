@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
@@ -16,10 +17,12 @@ from ko_tui.command_line.query_parser import CommandLineParser
 from ko_tui.render.columns import Column, node_column
 from ko_tui.render.drops import age_text, drop_lines, drop_tone, top_rule, uncounted_text
 from ko_tui.render.flows.traffic import rate_text
-from ko_tui.render.lines import Piece
+from ko_tui.render.lines import Piece, plain
 from ko_tui.screens.frame.age import age_piece, is_old
+from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.jumps import open_logical_flow
 from ko_tui.screens.frame.links import flow_object
+from ko_tui.screens.frame.object_menu import logs_action, object_row
 from ko_tui.screens.frame.prompt.words import split_filter, split_words
 from ko_tui.screens.frame.screen_query import run_query
 from ko_tui.screens.frame.table import DetailsScreen, filter_command, pane_command
@@ -28,6 +31,7 @@ from ko_tui.util.escaping import json_text
 from ko_tui.widgets import bars
 from ko_tui.widgets.commands import Command, logs_command, object_command
 from ko_tui.widgets.line_table import LineTable
+from ko_tui.widgets.menu import Action, Menu
 from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 
@@ -47,19 +51,17 @@ class DropsScreen(DetailsScreen[RuleDrops]):
 
     mode = "drops"
     topic = "drops"
-    enter_hint = N_("rule")
     activity = N_("reading the counters of all nodes")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("drops.trace", Shortcut.TRACE, N_("Trace a packet that the rule drops"), N_("trace it")),
+        Command("drops.trace", Shortcut.TRACE, N_("Trace a packet that the rule drops"), of_row=True),
         Command(
             "drops.unfold",
             Shortcut.UNFOLD,
             N_("Show or hide routine drops (such as multicast)"),
-            N_("all"),
             action="all",
         ),
         Command("drops.pause", None, N_("Pause or resume automatic refresh"), colon=("pause",)),
-        Command("drops.logical", Shortcut.LOGICAL_FLOWS, N_("Open its flow"), N_("flow")),
+        Command("drops.logical", Shortcut.LOGICAL_FLOWS, N_("Show its flow"), of_row=True),
         object_command("drops"),
         logs_command("drops"),
         pane_command("drops"),
@@ -202,17 +204,8 @@ class DropsScreen(DetailsScreen[RuleDrops]):
     def crumbs(self) -> Sequence[str]:
         return (self._selected.node if self._selected else "",)
 
-    def hints(self) -> Sequence[tuple[str, str]]:
-        return (
-            (("enter", tr("flow")),) if self.pane.display and self.focused is self.table else super().hints()
-        )
-
-    def activate_line(self) -> None:
-        """Open the details of a rule, and from there its flow."""
-        if self.pane.display:
-            self.action_logical()
-        else:
-            super().activate_line()
+    def menu_of(self, row: RuleDrops) -> Menu:
+        return drop_menu(self, row, self.table.rows)
 
     async def action_back(self) -> None:
         await (self.navigator.back() if self._selected else super().action_back())
@@ -231,42 +224,15 @@ class DropsScreen(DetailsScreen[RuleDrops]):
         self.pane.show(drop_lines(row, self.table.rows), stay=True)
 
     def action_trace(self) -> None:
-        """Fill in the trace form from the match of the selected rule."""
-        drop = self.selected_row()
-        if drop is None:
-            return
-
-        def open_form(args: str) -> None:
-            if args:
-                self.navigator.begin_visit("trace", args)
-            else:
-                self.notices.warn(
-                    tr("This rule is not for a single pod or address. Press 3 to enter a packet.")
-                )
-
-        self.run_task(
-            "packet",
-            lambda session, _cancel: trace_form_line(session, drop),
-            open_form,
-            label=tr("resolving the packet"),
-            opens_screen=True,
-        )
+        if (drop := self.selected_row()) is not None:
+            _trace_dropped_packet(self, drop)
 
     def action_logical(self) -> None:
-        drop = self.selected_row()
-        if drop is None:
-            return
-        if drop.logical_match:
-            open_logical_flow(self, drop.flow.match, drop.stage, drop.flow.cookie)
-        elif drop.flow.table is not None:
-            self.navigator.begin_visit("openflow", f"{drop.node} table={drop.flow.table}")
-        else:
-            self.notices.warn(tr("This counter has no flow."))
+        if (drop := self.selected_row()) is not None:
+            _open_flow(self, drop)
 
     def object_of(self, row: RuleDrops) -> ObjectLookup:
-        if row.owner is None:
-            return None
-        return lambda session: flow_object(session, row.flow.cookie) or row.owner
+        return _owner_lookup(row)
 
     def raw_text(self) -> tuple[str, str]:
         if self.drops is None:
@@ -275,6 +241,61 @@ class DropsScreen(DetailsScreen[RuleDrops]):
 
     def exact_commands(self) -> list[str]:
         return ["ko-tui drops", *self.drops.commands] if self.drops is not None else []
+
+
+def drop_menu(screen: BaseScreen, drop: RuleDrops, rows: Sequence[RuleDrops] = ()) -> Menu:
+    """Return the menu of a rule that drops packets on a node. ``rows`` are those of all nodes."""
+    actions = [
+        Action(
+            tr("Trace a packet that the rule drops"),
+            partial(_trace_dropped_packet, screen, drop),
+            Shortcut.TRACE,
+        )
+    ]
+    if drop.logical_match or drop.flow.table is not None:
+        actions.append(Action(tr("Show its flow"), partial(_open_flow, screen, drop), Shortcut.LOGICAL_FLOWS))
+    if drop.owner:
+        actions.append(object_row(screen, drop.owner))
+        yaml = partial(screen.inspector.open_object, _owner_lookup(drop))
+        actions.append(Action(tr("Show its object as YAML"), yaml, Shortcut.OBJECT))
+    actions.append(logs_action(screen, tr("Follow the logs of {node}", node=drop.node), drop.node))
+    title = tr("Drops on {node}", node=drop.node)
+    return Menu(title, actions, lambda _: [line for line in drop_lines(drop, rows) if plain(line)], drop.key)
+
+
+def _owner_lookup(drop: RuleDrops) -> ObjectLookup:
+    if drop.owner is None:
+        return None
+    return lambda session: flow_object(session, drop.flow.cookie) or drop.owner
+
+
+def _trace_dropped_packet(screen: BaseScreen, drop: RuleDrops) -> None:
+    """Fill in the trace form from the match of a rule."""
+
+    def open_form(args: str) -> None:
+        if args:
+            screen.navigator.begin_visit("trace", args)
+        else:
+            screen.notices.warn(
+                tr("This rule is not for a single pod or address. Press 3 to enter a packet.")
+            )
+
+    screen.run_task(
+        "packet",
+        lambda session, _cancel: trace_form_line(session, drop),
+        open_form,
+        label=tr("resolving the packet"),
+        opens_screen=True,
+    )
+
+
+def _open_flow(screen: BaseScreen, drop: RuleDrops) -> None:
+    if drop.logical_match:
+        open_logical_flow(screen, drop.flow.match, drop.stage, drop.flow.cookie)
+    elif drop.flow.table is not None:
+        screen.navigator.begin_visit("openflow", f"{drop.node} table={drop.flow.table}")
+    else:
+        screen.notices.warn(tr("This counter has no flow."))
 
 
 def _is_unknown(result: DropsResult) -> bool:

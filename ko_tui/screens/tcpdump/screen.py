@@ -19,6 +19,7 @@ from ko_tui.command_line.query_parser import CommandLineParser
 from ko_tui.errors import KoError, UsageError
 from ko_tui.ovn.packet import split_port
 from ko_tui.render.ko.tcpdump import packet_details, trace_line
+from ko_tui.render.lines import text_lines
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.form import FormScreen
 from ko_tui.screens.frame.prompt.command_routes import qualified
@@ -31,6 +32,7 @@ from ko_tui.util.prefixes import common_prefix
 from ko_tui.widgets.choice_list import ChoiceList, matches_title
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.form import Field, FieldInput
+from ko_tui.widgets.menu import Action, Menu, command_actions
 from ko_tui.widgets.panel import ListPanel, Panel
 from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
@@ -60,8 +62,8 @@ class TcpdumpScreen(FormScreen):
 
     mode = "tcpdump"
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("capture.trace", Shortcut.TRACE, N_("Trace the packet under the cursor"), N_("trace it")),
-        Command("capture.fields", Shortcut.EDIT, N_("Edit fields"), N_("fields")),
+        Command("capture.trace", Shortcut.TRACE, N_("Trace this packet"), of_row=True),
+        Command("capture.fields", Shortcut.EDIT, N_("Edit fields")),
         Command("capture.filter", Shortcut.FILTER, N_("Find in captured packets"), N_("/find")),
     )
 
@@ -104,7 +106,7 @@ class TcpdumpScreen(FormScreen):
         if isinstance(self.focused, FieldInput):
             enter = tr("accept match") if self.choices.current else tr("start")
             return (("enter", enter), ("tab", tr("next field")))
-        return (("enter", tr("the packet")),) if self.packets.by_line else ()
+        return super().hints()
 
     def list_view(self) -> TextView:
         return self.view
@@ -276,9 +278,20 @@ class TcpdumpScreen(FormScreen):
             self.notices.warn(tr("Select a packet first, or press r to start a capture."))
         return packet
 
-    def activate_line(self) -> None:
-        if self.focused is self.view and (packet := self._selected_packet()) is not None:
-            self.show_text(tr("packet"), "\n".join(map(tr, packet_details(packet).split("\n"))))
+    def row_menu(self) -> Menu:
+        actions = [
+            Action(tr("Start the capture"), command="app.refresh"),
+            *command_actions("capture.fields", "capture.filter", "app.copy", "app.save"),
+        ]
+        packet = self.packets.by_line.get(self.view.cursor)
+        if packet is None:
+            return Menu(tr("Packets"), actions)
+        return Menu(
+            tr("Packet"),
+            [Action(command="capture.trace"), *actions],
+            lambda _: text_lines(*packet_details(packet).split("\n")),
+            self.view.cursor + 1,
+        )
 
     async def action_trace(self) -> None:
         """Trace a packet like the selected one, from the endpoint that has its source address."""

@@ -208,7 +208,7 @@ class BuilderScreen(FormScreen):
             self.form.focus("destination")
         elif keyword in ("from", "to") and rest:
             self.form.fill_endpoint("source" if keyword == "from" else "destination", rest)
-            show_hint(self, "form", self.field("destination").value)
+            show_hint(self, "form", self.field("source").value)
             self._update_preview()
         elif keyword == "edit":
             if self._fill_from_line(rest):

@@ -25,6 +25,7 @@ from ko_tui.screens.frame.screen_query import TaskFrontend
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.content import content
+from ko_tui.widgets.menu import Menu, command_actions
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
@@ -57,7 +58,7 @@ class ForkScreen(BaseScreen):
         "├": N_("start of a pipeline"),
     }
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("fork.unfold", Shortcut.UNFOLD, N_("Unfold or fold the equivalent stages"), N_("unfold")),
+        Command("fork.unfold", Shortcut.UNFOLD, N_("Unfold or fold the equivalent stages")),
         Command("fork.path", Shortcut.FORK, N_("Stop comparing the traces"), N_("one trace")),
     )
 
@@ -86,6 +87,9 @@ class ForkScreen(BaseScreen):
     def action_unfold(self) -> None:
         self._is_unfolded = not self._is_unfolded
         self.on_resize()
+
+    def row_menu(self) -> Menu:
+        return Menu(tr("Two traces"), command_actions("fork.unfold", "fork.path", "app.copy", "app.save"))
 
     def action_path(self) -> None:
         self.app.pop_screen()

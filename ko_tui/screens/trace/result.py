@@ -24,10 +24,11 @@ from ko_tui.render.trace import export
 from ko_tui.render.trace.watches import Watch, watchable_names
 from ko_tui.render.trace.whole_path import path_line
 from ko_tui.screens.flows.datapath_links import datapath_object
-from ko_tui.screens.frame.demo_guide import GUIDED_REGISTER, show_hint
+from ko_tui.screens.frame.demo_guide import GUIDED_REGISTER
 from ko_tui.screens.frame.jumps import open_logical_flow, open_traced_flows
 from ko_tui.screens.frame.links import flow_object
 from ko_tui.screens.trace.fork import COPY_WIDTH
+from ko_tui.screens.trace.menus import TraceMenus
 from ko_tui.screens.trace.packet_commands import PacketCommands
 from ko_tui.screens.trace.real_packets import TOPIC, RealPackets
 from ko_tui.screens.trace.rivals import StageRivals
@@ -35,6 +36,7 @@ from ko_tui.screens.trace.saving import ConnectionExporter
 from ko_tui.screens.trace.verdict import VerdictScreen
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.commands import Command, logs_command, object_command
+from ko_tui.widgets.menu import Menu, command_actions
 from ko_tui.widgets.rail_view import RailView
 from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.trace_view import TraceView
@@ -63,18 +65,17 @@ class TraceScreen(VerdictScreen):
         "◆": N_("differs from the last trace"),
     }
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("trace.why-not", Shortcut.WHY, N_("Show why other flows lost"), N_("rivals")),
+        Command("trace.why-not", Shortcut.WHY, N_("Show why the other rules lost"), of_row=True),
         Command("trace.left", Shortcut.LEFT, N_("Follow the previous register"), action="register(-1)"),
         Command("trace.right", Shortcut.RIGHT, N_("Follow the next register"), action="register(1)"),
-        Command("trace.unfold", Shortcut.UNFOLD, N_("Unfold or fold the stages")),
-        Command("trace.probe", Shortcut.PROBE, N_("Try the connection"), N_("probe"), colon=("probe",)),
-        Command("trace.edit", Shortcut.EDIT, N_("Edit the packet"), N_("edit")),
-        Command("trace.swap", Shortcut.SWAP, N_("Swap the source and the destination"), N_("swap")),
+        Command("trace.unfold", Shortcut.UNFOLD, N_("Unfold or fold the stages"), of_row=True),
+        Command("trace.probe", Shortcut.PROBE, N_("Try the connection"), colon=("probe",)),
+        Command("trace.edit", Shortcut.EDIT, N_("Edit the packet")),
+        Command("trace.swap", Shortcut.SWAP, N_("Swap the source and the destination")),
         Command(
             "trace.compare",
             Shortcut.FORK,
             N_("Compare with another trace"),
-            N_("compare"),
             colon=("compare",),
             usage="SOURCE | PACKET",
             complete="trace",
@@ -84,13 +85,13 @@ class TraceScreen(VerdictScreen):
         ),
         Command("trace.previous", Shortcut.PREVIOUS_ENDPOINT, N_("Previous endpoint"), action="endpoint(-1)"),
         object_command("trace"),
-        Command("trace.logical", Shortcut.LOGICAL_FLOWS, N_("Show its logical flows"), N_("table")),
+        Command("trace.logical", Shortcut.LOGICAL_FLOWS, N_("Show its logical flows"), of_row=True),
         Command(
             "trace.openflow",
             Shortcut.OPENFLOW,
             N_("Show or hide OpenFlow"),
-            N_("OpenFlow"),
             colon=("ofproto",),
+            of_row=True,
         ),
         logs_command("trace"),
         Command("trace.filter", Shortcut.FILTER, N_("Find in the stages"), N_("/find")),
@@ -122,6 +123,7 @@ class TraceScreen(VerdictScreen):
         self.trace_view = TraceView(WholePath(self.result))
         self.rivals = StageRivals(self, self.trace_view)
         self.add_commands(PacketCommands(self), RealPackets(self), self.rivals)
+        self._menus = TraceMenus(self)
         self._logical = result  # before the hosts are read
         self._pending_endpoint = 0  # its index, while its trace runs
 
@@ -136,32 +138,33 @@ class TraceScreen(VerdictScreen):
     def hints(self) -> Sequence[tuple[str, str]]:
         view = self.stages
         if self.rivals.current:
-            return ("enter", tr("trace a packet that takes it")), ("esc", tr("path"))
-        if view.current_step:
-            return (("enter", tr("open")),)
+            return ("enter", tr("try this rule")), ("esc", tr("back"))
         keys = self.first_keys()
-        enter = ("enter", tr("less") if self.trace_view.shows_flow else tr("flow"))
-        register = (f"{keys.get('left', '')} {keys.get('right', '')}", tr("register"))
+        register = (f"{keys['left']} {keys['right']}", tr("register"))
         if view.followed:
-            return register, (keys.get("next-match", ""), tr("next use")), ("esc", tr("clear")), enter
-        fold = (keys.get("unfold", ""), tr("fold") if view.is_unfolded else tr("unfold"))
-        return enter, register, *([fold] if view.is_unfolded or view.folded_count else ())
+            return *super().hints(), register, (keys["next-match"], tr("next use")), ("esc", tr("clear"))
+        has_registers = view.selected_stage and watchable_names(view.selected_stage)
+        return *super().hints(), *([register] if has_registers else ())
 
-    def main_actions(self) -> Sequence[str]:
-        """Return the actions for the footer that suit the selected row, the most useful first."""
-        if self.rivals.current:
-            return ("object", "logical", "openflow")
-        if self.stages.current_step:
-            return ("probe", "edit", "swap", "openflow", "logs")
-        return ("why_not", "edit", "probe", "logical", "object", "swap")
+    def row_menu(self) -> Menu:
+        if self.rivals.current:  # Enter tries it, so this is only for the key bar and for help
+            return Menu("", command_actions("trace.object", "trace.logical", "trace.openflow"))
+        return self._menus.of_row()
 
-    def unavailable_actions(self) -> Sequence[str]:
-        """Return the actions that cannot work for this connection. The key bar leaves them out."""
+    def offers(self, command: Command) -> bool:
         session = self.session
         plan = self.result.plan
-        if session is None or session.options.mode == STRICT or not plan.can_be_probed:
-            return ("probe",)
-        return () if session.live or recorded_packets(session, plan).probe else ("probe",)
+        if command.id in ("trace.next", "trace.previous"):
+            return len(self.result.endpoints) > 1
+        if command.id not in ("trace.probe", "trace.follow", "trace.record"):
+            return super().offers(command)
+        if session is None or session.options.mode == STRICT:
+            return False
+        if command.id == "trace.probe":
+            return plan.can_be_probed and (session.live or bool(recorded_packets(session, plan).probe))
+        return session.live or (
+            command.id == "trace.follow" and bool(recorded_packets(session, plan).capture)
+        )
 
     def action_record(self) -> None:
         ConnectionExporter(self).propose_snapshot()
@@ -180,7 +183,7 @@ class TraceScreen(VerdictScreen):
         self._show_path()
         self.rivals.counter.start()
         self.show_verdict()
-        show_hint(self, "trace", self.result.plan.destination.key)
+        self.show_hint("allowed" if self.previous_result else "trace")
 
     def load(self, *, fresh: bool = False) -> None:
         if fresh:
@@ -255,24 +258,22 @@ class TraceScreen(VerdictScreen):
     def show_details(self) -> None:
         self.rivals.follow_cursor()
         self.trace_view.show_stage()
-        self.refresh_bindings()
+        if self.is_verdict_selected != self.stages.is_on_verdict:
+            self.is_verdict_selected = self.stages.is_on_verdict
+            self.show_verdict()
+        self.row_changed()
 
     def on_rail_view_refitted(self) -> None:
         self.show_details()
 
     def activate_line(self) -> None:
-        """Show or hide the flow of the selected stage, or trace a packet for the selected rival."""
+        """Trace a packet for the selected rival, or unfold the stages that a row stands for, or open the row."""
         if flow := self.rivals.current:
             self.rivals.trace_nearest(flow.rival)
-        elif self.stages.current_step:
-            title, lines = self.trace_view.step_card()
-            self.show_text(title, lines=lines)
+        elif self.stages.current_row.kind in ("summary", "copies") and not self.stages.is_on_verdict:
+            self.action_unfold()
         else:
-            self._toggle_flow()
-
-    def _toggle_flow(self) -> None:
-        self.trace_view.shows_flow = not self.trace_view.shows_flow
-        self.show_details()
+            super().activate_line()
 
     def action_unfold(self) -> None:
         self.stages.toggle_folding()
@@ -280,29 +281,36 @@ class TraceScreen(VerdictScreen):
     def action_register(self, step: int) -> None:
         """Follow the next or the previous register of the selected stage along the path."""
         view = self.stages
-        names = [] if view.current is None or view.current_step else watchable_names(view.current)
+        names = watchable_names(view.selected_stage) if view.selected_stage else []
         if not names:
             self.notices.show(tr("This row sets and reads no register."))
             return
         watched = view.followed.name if view.followed else ""
         position = names.index(watched) + step if watched in names else min(step, 0)
-        name = names[position % len(names)]
+        self.follow_register(names[position % len(names)])
+
+    def follow_register(self, name: str) -> None:
+        """Mark the stages that set or read a register or field of the selected stage."""
+        view = self.stages
         if self.filter_text():  # both use n
             self.filter_changed("")
         self.notices.clear()
         view.follow(Watch.of(view.rail.stages, view.current_number, name))
         if name == GUIDED_REGISTER:
-            show_hint(self, "register", self.result.plan.destination.key)
+            self.show_hint("register")
 
     def action_endpoint(self, step: int) -> None:
         result = self.result
-        choices = list(result.endpoints)
-        if not choices:
+        if not result.endpoints:
             self.notices.show(tr("This trace has no other endpoints to choose from."))
             return
         current = self._pending_endpoint if "trace" in self.tasks else result.shown
-        self._pending_endpoint = (current + step) % len(choices)
-        endpoint = choices[self._pending_endpoint]
+        self.show_endpoint((current + step) % len(result.endpoints))
+
+    def show_endpoint(self, index: int) -> None:
+        """Show the path to another endpoint of the Service."""
+        self._pending_endpoint = index
+        endpoint = list(self.result.endpoints)[index]
         self.previous_result = None  # it went to the endpoint that was shown
 
         def trace(session: Cluster, cancel: Cancel) -> Connection:
@@ -345,7 +353,7 @@ class TraceScreen(VerdictScreen):
             open_logical_flow(self, lookup.rule.match, lookup.stage, lookup.uuid)
         elif lookup:  # only the node has this flow
             self.navigator.begin_visit("openflow", f"{self.current_node()} table={lookup.rule.table}")
-        elif stage is None or not stage.stage.uuid or self.stages.current_step:
+        elif stage is None or not stage.stage.uuid or not self.stages.selected_stage:
             self.notices.warn(tr("No flow matched here."))
         else:
             open_traced_flows(self, stage, self.stages.rail.locate(self.stages.current_number)[0].stages)
@@ -398,7 +406,7 @@ class TraceScreen(VerdictScreen):
             self.with_datapath(lambda _: self._unfold_tables())
 
     async def action_back(self) -> None:
-        """First leave the rivals, the search, the register, the flow, or the OpenFlow tables that the cursor is in."""
+        """First leave the rivals, the search, the register, or the OpenFlow tables that the cursor is in."""
         if self.rivals.current:
             self.rivals.action_why_not()
         elif self.filter_text():
@@ -406,8 +414,6 @@ class TraceScreen(VerdictScreen):
             self.notices.clear()
         elif self.stages.followed:
             self.stages.follow(None)
-        elif self.trace_view.shows_flow:
-            self._toggle_flow()
         elif self.stages.current_row.table:
             self.action_openflow()
         else:

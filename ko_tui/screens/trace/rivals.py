@@ -27,7 +27,6 @@ from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.simulate.rivals import Rival
 from ko_tui.render.trace.rivals import ShownRivals
-from ko_tui.screens.frame.demo_guide import show_hint
 from ko_tui.screens.frame.flow_counter import FlowCounter
 from ko_tui.screens.trace.verdict import VerdictScreen
 from ko_tui.texts.i18n import tr
@@ -59,8 +58,7 @@ class StageRivals:
 
     @property
     def _stage(self) -> ExplainedStage | None:
-        path = self._view.rail_view
-        return None if path.current_step else path.current
+        return self._view.rail_view.selected_stage
 
     def follow_cursor(self) -> None:
         """Remove the rivals if another stage is selected, and list those of that stage if a rule decided there."""
@@ -79,7 +77,7 @@ class StageRivals:
         elif not self._list(is_asked=True):
             self._screen.notices.show(self._why_missing())
         elif self._view.rail_view.current_number == self._view.rail_view.rail.request.culprit:
-            show_hint(self._screen, "rivals", self._screen.result.plan.destination.key)
+            self._screen.show_hint("rivals")
 
     def trace_nearest(self, rival: Rival) -> None:
         """Open the trace of the nearest packet that takes a flow."""

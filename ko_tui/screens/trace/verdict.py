@@ -19,10 +19,13 @@ from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.outdated import trace_requested_datapath
 from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.explain.model import Weight
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import padded, plain
 from ko_tui.render.trace import export
 from ko_tui.render.trace.commands import shell_commands
 from ko_tui.render.trace.head import head_lines
 from ko_tui.screens.frame.base import BaseScreen
+from ko_tui.screens.frame.demo_guide import Step, show_hint
 from ko_tui.screens.frame.screen_query import TaskFrontend
 from ko_tui.screens.registry import make_screen
 from ko_tui.screens.trace.recent import remember_trace
@@ -56,6 +59,7 @@ class VerdictScreen(BaseScreen):
         self.previous_result: Connection | None = None  # before the trace was repeated or edited
         self.failed_probe: Finding | None = None  # the verdict of the last one
         self.packets = RecordedPackets()  # the last probe and the last capture
+        self.is_verdict_selected = False
         self.is_provisional = False  # until the whole path is read
         self._completed = result  # the whole connection, without real packets
         self._waiting: Callable[[Connection], None] | None = None
@@ -66,6 +70,10 @@ class VerdictScreen(BaseScreen):
             remember_trace(self, result.plan.request, result.outcome)
         self.result = result
         self.show_verdict()
+
+    def show_hint(self, step: Step) -> None:
+        """Show a step of the demo's guide, if it is about this connection."""
+        show_hint(self, step, self.result.plan.source.key, self.result.plan.destination.key)
 
     def open_other(
         self, find_request: Callable[[Cluster], TraceRequest], first: Connection | None = None, flow: str = ""
@@ -100,6 +108,8 @@ class VerdictScreen(BaseScreen):
             self.first_keys(),
             is_provisional=self.is_provisional,
         )
+        if self.is_verdict_selected:
+            lines[0] = [(padded(glyphs().crumb + plain(lines[0])[1:], width), "cursor")]
         show_folded(self.query_one("#verdict", Static), lines)
 
     def on_resize(self) -> None:

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from ko_tui.screens.frame.help import palette_rows
 from textual._context import visible_screen_stack
 from textual.app import ScreenStackError, UnknownModeError
 from textual.events import Key, Paste
@@ -29,7 +30,6 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.config import Settings
 from ko_tui.render.glyphs import use_glyphs
 from ko_tui.screens.frame.app.timing import Timing
-from ko_tui.screens.frame.help import palette_rows
 from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.texts.i18n import set_language
 from ko_tui.widgets.bars import KeyBar, age_text

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import pytest
-
 from ko_tui.screens.frame.help import palette_rows
+
 from ko_tui.screens.registry import commands_of, keys_of
 from tests.integration.screens.conftest import Running, open_demo
 

@@ -8,6 +8,7 @@ import time
 from typing import Any
 
 import pytest
+from ko_tui.screens.frame.help import palette_rows
 from msgspec.structs import replace
 
 from ko_tui.backend.access import priority
@@ -30,7 +31,6 @@ from ko_tui.ovn.output.cluster_status import RaftStatus
 from ko_tui.render.lines import plain
 from ko_tui.render.sparkline import sparkline
 from ko_tui.render.status.health import health_lines
-from ko_tui.screens.frame.help import palette_rows
 from ko_tui.screens.frame.tasks import TaskResult
 from ko_tui.screens.status.screen import StatusScreen
 from ko_tui.terminal.shown_cells import ShownCells

@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from ko_tui.screens.frame.app.timing import Timing
     from ko_tui.terminal.key_order import KeyOrder
     from ko_tui.widgets.input_history import InputHistory
+    from ko_tui.widgets.keymap import ShortcutKeys
 
 
 class AppState(Protocol):
@@ -25,6 +26,7 @@ class AppState(Protocol):
     skips_form: bool
     session_holder: SessionHolder
     key_order: KeyOrder
+    keys: ShortcutKeys
     last_key_at: float
     status_mark: str
     reopen: Callable[[str], Callable[[], Cluster]] | None

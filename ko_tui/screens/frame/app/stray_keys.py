@@ -48,4 +48,4 @@ def _why_no_effect(screen: WorkerScreen, event: Key) -> str:
             key=key,
             last=max(screen_mode.key for screen_mode in SCREEN_MODES),
         )
-    return tr("{key} has no effect on this screen. Press ? for its keys.", key=key)
+    return tr("{key} has no effect here. Press ? for all actions.", key=key)

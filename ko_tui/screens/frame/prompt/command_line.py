@@ -34,8 +34,8 @@ if TYPE_CHECKING:
 
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.screens.frame.app.state import AppState
-    from ko_tui.screens.frame.app_commands import AppCommands
     from ko_tui.screens.frame.inspector import Inspector
+    from ko_tui.screens.frame.menus import Menus
     from ko_tui.screens.frame.navigator import Navigator
     from ko_tui.screens.frame.notices import Notices
     from ko_tui.screens.frame.prompt.command_prompt import TypedCommand
@@ -53,7 +53,7 @@ class CommandHost(Protocol):
     mode: str
     navigator: Navigator
     inspector: Inspector
-    app_commands: AppCommands
+    menus: Menus
 
     @property
     def app(self) -> App[Any]: ...
@@ -114,7 +114,7 @@ def _run_other(screen: CommandHost, typed: TypedCommand) -> None:
     if typed.name == "help" and typed.args in QUERIES:
         screen.run_line(f"--help {typed.args}")
     elif typed.name == "help" or _HELP & set(typed.before):
-        screen.app_commands.action_help()
+        screen.menus.action_help()
     elif not typed.name:
         _run_query(screen, typed, "status")
     elif view := next((view for view, command in every_command() if typed.name in command.colon), ""):

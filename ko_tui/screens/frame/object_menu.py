@@ -1,0 +1,98 @@
+"""What can be done with an object, whichever screen names it."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Callable, Iterator
+from functools import partial
+from typing import TYPE_CHECKING
+
+from ko_tui.render.lines import Line, text_lines
+from ko_tui.screens.frame.links import open_policy, rows_of
+from ko_tui.screens.registry import make_screen
+from ko_tui.texts.i18n import tr
+from ko_tui.widgets.menu import Action, Menu
+from ko_tui.widgets.shortcuts import Shortcut
+
+if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.connection import Cluster
+    from ko_tui.ovn.object_ref import ObjectRef
+    from ko_tui.screens.frame.base import BaseScreen
+
+_ENDPOINT_PREFIXES = {"Pod": "", "Node": "node/", "Service": "svc/"}
+
+
+def object_title(ref: ObjectRef) -> str:
+    """Return a text such as ``NetworkPolicy prod/np1``; for a northbound row, that of its owner."""
+    from ko_tui.backend.model.names.kinds import kubernetes_owner  # not before the first paint
+
+    ref = kubernetes_owner(ref) or ref
+    return f"{ref.kind} {ref.path or ref.uuid[:8]}".strip()
+
+
+def object_menu(screen: BaseScreen, ref: ObjectRef, note: str = "") -> Menu:
+    """Return the menu of an object. ``note`` is how it relates to the selected row."""
+    return Menu(object_title(ref), list(object_actions(screen, ref)), lambda _: text_lines(note))
+
+
+def object_row(screen: BaseScreen, ref: ObjectRef, note: str = "") -> Action:
+    """Return an action that leads to :func:`object_menu`."""
+    beside: Line = [(note, "dim")] if note else ()
+    return Action(object_title(ref), note=beside, submenu=partial(object_menu, screen, ref, note))
+
+
+def open_object_menu(screen: BaseScreen, find: Callable[[Cluster], ObjectRef | None]) -> None:
+    """Find an object in a thread, and open its menu."""
+
+    def show(ref: ObjectRef | None) -> None:
+        if ref is None:
+            screen.notices.warn(tr("Its object was not found."))
+        else:
+            screen.menus.open_row(partial(object_menu, screen, ref))
+
+    screen.run_task(
+        "object", lambda session, _: find(session), show, label=tr("finding the object"), opens_screen=True
+    )
+
+
+def object_actions(screen: BaseScreen, ref: ObjectRef, endpoint: str = "") -> Iterator[Action]:
+    """Yield the actions for a Kubernetes object or a northbound row. ``endpoint`` names one NIC of a pod."""
+    from ko_tui.backend.access.kinds.registry import KINDS  # not before the first paint
+    from ko_tui.backend.model.names.kinds import kubernetes_owner
+
+    ref = kubernetes_owner(ref) or ref
+    if ref.kind in _ENDPOINT_PREFIXES:
+        endpoint = endpoint or _ENDPOINT_PREFIXES[ref.kind] + ref.path
+    if ref.kind.endswith(("NetworkPolicy", "SecurityGroup")):
+        yield Action(tr("Show its rules and pods"), partial(open_policy, screen, ref))
+    if ref.kind in KINDS and ref.kind != "Namespace":
+        why = shlex.join(["why", endpoint or f"{ref.kind}/{ref.path}"])
+        yield Action(tr("Check its setup, events and logs"), partial(screen.run_line, why), Shortcut.WHY)
+    yield from _jumps(screen, ref, endpoint)
+    if ref.kind in KINDS or ref.uuid or "_" in ref.kind:
+        text = tr("Show its YAML") if ref.kind in KINDS else tr("Show its database row")
+        yield Action(text, partial(screen.inspector.open_object, ref), Shortcut.OBJECT)
+
+
+def _jumps(screen: BaseScreen, ref: ObjectRef, endpoint: str) -> Iterator[Action]:
+    jump = screen.navigator.jump
+    if endpoint and ref.kind != "Service":
+        yield Action(tr("Trace from it"), partial(jump, "trace", f"from {endpoint}"), Shortcut.TRACE)
+    if endpoint:
+        yield Action(tr("Trace to it"), partial(jump, "trace", f"to {endpoint}"), Shortcut.TRACE_TO)
+    if rows := rows_of(ref.kind, ref.path):
+        text = tr("Show it in Pods") if ref.kind in ("Pod", "Service") else tr("List its pods")
+        yield Action(text, partial(screen.navigator.open_above, "pods", rows))
+    if endpoint or ref.kind in ("Subnet", "Vpc"):
+        flows = f"/{endpoint}" if endpoint else ref.name
+        yield Action(tr("Show its logical flows"), partial(jump, "flows", flows), Shortcut.LOGICAL_FLOWS)
+    if ref.kind == "Node":
+        yield Action(tr("Show its OpenFlow flows"), partial(jump, "openflow", ref.name), Shortcut.OPENFLOW)
+        yield logs_action(screen, tr("Follow its logs"), ref.name)
+
+
+def logs_action(screen: BaseScreen, text: str, subject: str, port: str = "") -> Action:
+    """Return an action that follows logs; see NodeLogsScreen for ``subject`` and ``port``."""
+    return Action(
+        text, lambda: screen.app.push_screen(make_screen("logs", screen.mode, subject, port)), Shortcut.LOGS
+    )

@@ -1,0 +1,95 @@
+"""The menus of the Pods screen: that of an endpoint, and that of a group."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import partial
+from typing import TYPE_CHECKING
+
+from ko_tui.render.endpoint import endpoint_title
+from ko_tui.render.lines import Line
+from ko_tui.render.outcome import outcome_piece
+from ko_tui.screens.frame.jumps import open_trace
+from ko_tui.screens.frame.links import object_at, rows_of
+from ko_tui.screens.frame.object_menu import object_actions, object_row
+from ko_tui.screens.pods.rows import group_lines
+from ko_tui.texts.i18n import N_, tr
+from ko_tui.widgets.menu import Action, Menu, command_actions
+
+if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.endpoints import Endpoint
+    from ko_tui.backend.commands.pod_states.cells import PodCells
+    from ko_tui.screens.frame.base import BaseScreen
+    from ko_tui.screens.pods.details import EndpointDetails
+    from ko_tui.screens.pods.groups import PodGroup
+
+_TARGETS = {
+    "gateway": N_("Trace to its gateway"),
+    "dns": N_("Trace to DNS"),
+    "api": N_("Trace to the API server"),
+}
+
+
+def endpoint_menu(
+    screen: BaseScreen, end: Endpoint, state: PodCells | None, details: EndpointDetails
+) -> Menu:
+    """Return the menu of a pod, NIC, node or Service. The objects that it relates to are added as they are read."""
+    can_send = end.kind != "service" and (not end.why_untraceable or any(nic.lsp for nic in end.attached))
+    actions = [
+        *command_actions(*(["pods.trace-from"] if can_send else []), "pods.trace-to", "pods.why-not"),
+        *(_target_actions(screen, end, state) if state and state.cells else ()),
+        *_related_actions(screen, end, state, details),
+        *command_actions(*_inspecting_commands(screen, end)),
+    ]
+    return Menu(
+        endpoint_title(end), actions, partial(details.lines, end, state, is_menu=True), (end.kind, end.key)
+    )
+
+
+def _target_actions(screen: BaseScreen, end: Endpoint, state: PodCells) -> Iterator[Action]:
+    for name, text in _TARGETS.items():
+        cell = state.cells[name]
+        if cell.outcome and (request := cell.request(end)):
+            trace = partial(open_trace, screen, request, partial(screen.run_line, f"why {end.key}"))
+            note: Line = () if cell.is_pending else [outcome_piece(cell.outcome)]
+            yield Action(tr(text), trace, note=note)
+
+
+def _related_actions(
+    screen: BaseScreen, end: Endpoint, state: PodCells | None, details: EndpointDetails
+) -> Iterator[Action]:
+    related = {(item.kind, item.name): item.words for item in details.related(end)}
+    policies = (
+        {policy.key: policy for policy in state.cells["policy"].policies} if state and state.cells else {}
+    )
+    places = {"Node": end.node if end.kind != "node" else "", "Subnet": end.switch, "Vpc": end.vpc}
+    for kind, path in dict.fromkeys([*policies, *related, *places.items()]):
+        words = related.get((kind, path), "")
+        if kind == "Backend":
+            show = partial(screen.navigator.open_above, "pods", rows_of(kind, path))
+            yield Action(tr("Backend {address}", address=path), show, note=[(words, "dim")])
+        elif path or (kind, path) in policies:
+            yield object_row(screen, policies.get((kind, path)) or object_at(kind, path), words)
+    if end.kind == "node":
+        yield Action(
+            tr("List its pods"), partial(screen.navigator.open_above, "pods", rows_of("Node", end.name))
+        )
+
+
+def _inspecting_commands(screen: BaseScreen, end: Endpoint) -> Iterator[str]:
+    has_port = not end.host_network and any(nic.lsp for nic in (end, *end.attached))
+    if has_port or end.kind == "service":
+        yield "pods.logical"
+    if has_port and end.node:
+        yield "pods.openflow"
+    if end.node:
+        yield "pods.logs"
+    yield from ("pods.object", "pods.since")
+    if end.kind != "service" and screen.session and screen.session.live:
+        yield "pods.capture"
+
+
+def group_menu(screen: BaseScreen, group: PodGroup) -> Menu:
+    """Return the menu of a group, with the actions of its node, namespace, subnet or VPC."""
+    actions = object_actions(screen, object_at(group.kind, group.key[-1])) if group.kind else ()
+    return Menu(group.title, list(actions), lambda _: group_lines(group), group.key)

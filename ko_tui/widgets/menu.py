@@ -1,0 +1,144 @@
+"""The menu of a row: its facts, and below them all that can be done with it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Sequence
+from typing import NamedTuple
+
+from rich.cells import cell_len
+from textual import events
+from textual.geometry import Region
+from textual.strip import Strip
+
+from ko_tui.render.folding import folded
+from ko_tui.render.glyphs import adapt_glyphs, glyphs
+from ko_tui.render.lines import BLANK, Line, cut, cut_line, padded, plain, sized_line
+from ko_tui.texts.i18n import plural, tr
+from ko_tui.util.escaping import one_line
+from ko_tui.widgets.line_view import LineView, paint_line
+from ko_tui.widgets.panel import border_label
+from ko_tui.widgets.shortcuts import Shortcut
+
+BORDER_ROWS = 2
+BORDER_CELLS = 4  # with the padding
+MIN_ACTIONS = 7  # that long facts leave room for
+MIN_ROWS_BELOW = 14  # with which a long menu stays below its row, and scrolls
+
+
+class Action(NamedTuple):
+    """A row of a menu. It runs the ``command`` with this id, or calls ``run``, or opens a ``submenu``.
+
+    A command supplies the ``text`` if that is empty, and the ``shortcut``. ``note`` is shown beside the text, and
+    ``key`` at the right edge.
+    """
+
+    text: str = ""
+    run: Callable[[], object] | None = None
+    shortcut: Shortcut | None = None
+    note: Line = ()
+    command: str = ""
+    submenu: Callable[[], Menu] | None = None
+    key: str = ""
+
+
+class Menu(NamedTuple):
+    """``facts`` returns the lines above the actions, for a width in cells.
+
+    ``subject`` identifies the row if its ``title`` can change. An open menu closes when another row takes its place.
+    """
+
+    title: str
+    actions: Sequence[Action]
+    facts: Callable[[int], Sequence[Line]] = lambda _width: ()
+    subject: Hashable = None
+
+
+def command_actions(*ids: str) -> list[Action]:
+    """Return an action for each of these commands."""
+    return [Action(command=command) for command in ids]
+
+
+class MenuView(LineView, can_focus=False):
+    """Draws a menu over the screen. It never has the focus, so the list below it keeps its cursor and its keys."""
+
+    actions: Sequence[Action] = ()
+    facts: Sequence[Line] = ()
+    _text_cells = 0  # before the notes
+
+    def show(self, menu: Menu, room: Region, top: int, show_facts: Callable[[], object]) -> None:
+        """Show a menu within ``room``, from the line ``top`` on if it fits there.
+
+        If facts are left out, the first action calls ``show_facts``.
+        """
+        facts = folded(menu.facts(room.width - BORDER_CELLS), room.width - BORDER_CELLS)
+        wanted = len(facts) + bool(facts) + max(1, len(menu.actions)) + BORDER_ROWS
+        if room.bottom - top < min(wanted, MIN_ROWS_BELOW):
+            top = max(room.y, room.bottom - wanted)
+        height = min(wanted, room.bottom - top)
+        rows = max(0, height - BORDER_ROWS - 1 - min(len(menu.actions), MIN_ACTIONS))
+        self.actions = menu.actions
+        self.facts = [*facts, BLANK] if facts else ()
+        if len(facts) > rows:
+            more = plural(
+                len(facts) - rows, "Show all details: 1 more line", "Show all details: {count:,} more lines"
+            )
+            self.actions = [Action(f"{glyphs().ellipsis} {more}", show_facts), *menu.actions]
+            self.facts = facts[:rows]
+        self.header_rows = len(self.facts)
+        self._text_cells = max((cell_len(each.text) for each in self.actions if each.note), default=0)
+        self.border_title = border_label(menu.title)
+        self.styles.offset = (room.x, top)
+        self.styles.width = room.width
+        self.styles.height = height
+        self.display = True
+
+    @property
+    def current(self) -> Action | None:
+        """The action under the cursor."""
+        return self.actions[self.cursor] if self.cursor < len(self.actions) else None
+
+    def line_count(self) -> int:
+        return max(1, len(self.actions))
+
+    def header(self, row: int) -> Line:
+        return self.facts[row]
+
+    def line(self, index: int) -> Line:
+        if not self.actions:
+            return [(f"  {tr('No action matches.')}", "dim")]
+        action = self.actions[index]
+        key = f"  {adapt_glyphs(glyphs().closed if action.submenu else action.key)}"
+        room = self.size.width - cell_len(key)
+        text = padded(one_line(action.text), min(self._text_cells, room // 2)) if action.note else action.text
+        mark = glyphs().crumb if index == self.cursor else " "
+        left: Line = [(f"{mark} {cut(one_line(text), room - 2)}", ""), ("  " if action.note else "", "")]
+        note = cut_line(action.note, room - cell_len(plain(left)))
+        return [*sized_line([*left, *note], room), (key, "accent")]
+
+    def render_line(self, y: int) -> Strip:
+        if y < self.header_rows:
+            return paint_line(self, self.header(y), self.visual_style.rich_style)
+        return super().render_line(y)
+
+    @property
+    def is_cursor_active(self) -> bool:
+        return True
+
+    def keep_cursor_in_sight(self) -> None:
+        """Also show in the border how many actions are out of sight."""
+        super().keep_cursor_in_sight()
+        below = len(self.actions) - round(self.scroll_target_y) - self.page if self.size else 0
+        label = border_label(tr("↓ {count:,} more", count=below) if below > 0 else "")
+        if (label.plain if label else None) != self.border_subtitle:
+            self.border_subtitle = label
+
+    def action_step(self, step: int) -> None:
+        self.move_to((self.cursor + step) % self.line_count())
+
+    def on_click(self, event: events.Click) -> None:
+        event.prevent_default()
+        event.stop()
+        offset = event.get_content_offset(self)
+        if offset is not None and (index := self.row_at(offset.y)) is not None:
+            self.move_to(index)
+            self.action_choose()
