@@ -7,7 +7,8 @@ from typing import NamedTuple
 
 from rich.cells import cell_len
 from textual import events
-from textual.geometry import Region
+from textual.geometry import Region, Size
+from textual.reactive import Reactive
 from textual.strip import Strip
 
 from ko_tui.render.folding import folded
@@ -61,12 +62,13 @@ def command_actions(*ids: str) -> list[Action]:
 class MenuView(LineView, can_focus=False):
     """Draws a menu over the screen. It never has the focus, so the list below it keeps its cursor and its keys."""
 
+    virtual_size = Reactive(Size(0, 0), layout=False)
     actions: Sequence[Action] = ()
     facts: Sequence[Line] = ()
     _text_cells = 0  # before the notes
 
     def show(self, menu: Menu, room: Region, top: int, show_facts: Callable[[], object]) -> None:
-        """Show a menu within ``room``, from the line ``top`` on if it fits there.
+        """Show a menu in ``room``, which is as high as the parent, from the screen's line ``top`` if it fits.
 
         If facts are left out, the first action calls ``show_facts``.
         """
@@ -87,10 +89,10 @@ class MenuView(LineView, can_focus=False):
         self.header_rows = len(self.facts)
         self._text_cells = max((cell_len(each.text) for each in self.actions if each.note), default=0)
         self.border_title = border_label(menu.title)
-        self.styles.offset = (room.x, top)
+        self.styles.offset = (room.x, top - room.y)
         self.styles.width = room.width
         self.styles.height = height
-        self.display = True
+        self.visible = True
 
     @property
     def current(self) -> Action | None:

@@ -188,8 +188,8 @@ class BaseScreen(ContentScreen):
         yield Banner()
         with Group(id="body"):
             yield from self.body()
+            yield self.menus.view
         prompt = PromptLine()
-        yield self.menus.view
         yield prompt.candidates
         yield prompt
         yield KeyBar()

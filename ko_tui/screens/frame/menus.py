@@ -124,9 +124,9 @@ class Menus:
 
     def close(self) -> None:
         """Close all menus."""
-        if self.view.display:
+        if self.view.visible:
             self._levels = []
-            self.view.display = False
+            self.view.visible = False
             self._show_keys()
 
     def update(self) -> None:

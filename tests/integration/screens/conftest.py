@@ -13,7 +13,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from ko_tui.screens.frame.help import palette_rows
 from textual._context import visible_screen_stack
 from textual.app import ScreenStackError, UnknownModeError
 from textual.events import Key, Paste
@@ -209,11 +208,28 @@ class Driven:
         await self.paste(line)
         await self.press("enter")
 
-    async def choose(self, summary: str) -> None:
-        """Run the command of the palette that has this text in its summary."""
-        (row,) = (row for row in palette_rows(self.app.screen) if summary in row.title)
-        self.app.call_later(row.callback)
-        await self.handled()
+    def actions(self) -> list[str]:
+        """Return the texts of the open menu's actions; none if it is closed."""
+        menus = self.app.screen.menus
+        return [action.text for action in menus.view.actions] if menus.is_open else []
+
+    async def run(self, *texts: str) -> None:
+        """Run the first action with each text, by the arrows and Enter. Enter opens the row first, if needed."""
+        for text in texts:
+            if not self.actions():
+                await self.press("enter")
+            await self.until(
+                lambda text=text: any(text in each for each in self.actions()), f"the action {text}"
+            )
+            view = self.app.screen.menus.view
+            while text not in view.current.text:
+                await self.press("down")
+            await self.press("enter")
+
+    async def choose(self, text: str) -> None:
+        """Run the action with this text from the list of all actions."""
+        await self.press("ctrl+p", "escape")
+        await self.run(text)
 
     async def traced(self, line: str) -> TraceScreen:
         """Trace what a line says; gives its result when nothing is asked any more."""
