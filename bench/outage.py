@@ -26,7 +26,7 @@ from tests.support.lab.running import RunningLab
 
 USERS = int(os.environ.get("USERS", "10"))
 SECONDS = 60 * float(os.environ.get("MINUTES", "3"))
-TICK = "✔ SB"
+TICK = "✔ Southbound DB"
 
 
 def execs_since(lab: RunningLab, start: float) -> list[Audit]:

@@ -19,7 +19,7 @@ PROGRAM = (sys.executable, "-m", "ko_tui")
 def control_plane(env: Mapping[str, str]) -> tuple[float, float]:
     """Return the seconds of CPU until Status shows the databases, and until it shows its first result."""
     with Pty(PROGRAM, env=env) as terminal:
-        terminal.wait("NB 3/3", 600)
+        terminal.wait("Northbound DB  3/3", 600)
         first = terminal.cpu()
         terminal.wait("Dropping now", 600)
         return first, terminal.cpu()

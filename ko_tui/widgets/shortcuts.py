@@ -66,7 +66,7 @@ class Shortcut(Enum):
     FORK = "equals_sign", N_("Compare two traces"), N_("compare")
     PANE = "tab", N_("Next pane"), N_("next pane")
     COMMAND = "colon", N_("Type a command"), N_(":command")
-    HELP = "question_mark", N_("Help"), N_("help")
+    HELP = "question_mark", N_("List all actions"), N_("help")
 
     def __init__(self, keys: str, meaning: str, label: str = "") -> None:
         self.label = label

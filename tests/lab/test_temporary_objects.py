@@ -145,7 +145,7 @@ def test_the_screen_tells_of_a_killed_run_and_diagnose_cleans_up_when_the_termin
     save(gone)
     argv = [*PROGRAM, "--kubeconfig", str(lab.kubeconfig), "--context", "admin", "--allow-write"]
     with Terminal(argv, tmp_path, width=120, height=40) as terminal:
-        terminal.wait("Leftover objects", "2026-01-02T03:04:05Z", "NB 3/3")
+        terminal.wait("Leftover objects", "2026-01-02T03:04:05Z", "Northbound DB  3/3")
     with Terminal([*argv, "diagnose", "subnet", SUBNET], tmp_path, width=120, height=40) as terminal:
         terminal.wait("Creates a DaemonSet", f"Type {SUBNET} to continue")
         assert ours(lab) == []

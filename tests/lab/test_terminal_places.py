@@ -31,7 +31,7 @@ def test_the_console_refuses_what_changes_something(running_lab: RunningLab, tmp
 def test_a_dashboard_takes_no_acting_keys(running_lab: RunningLab, tmp_path: Path) -> None:
     command = [*PROGRAM, "--dashboard"]
     with Terminal(command, tmp_path, width=120, height=40, environment=running_lab.environment()) as terminal:
-        terminal.wait("NB 3/3", "✔ northd", "Dropping now")
+        terminal.wait("Northbound DB  3/3", "✔ ovn-northd", "Dropping now")
         terminal.keys("2", ":", "4")
         assert "Status" in terminal.wait("4 is turned off").splitlines()[0]
 

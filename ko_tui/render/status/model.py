@@ -118,7 +118,7 @@ class StatusModel:
     def drop_blocks(self, width: int, most: int) -> Iterator[Block]:
         """Yield the rules that drop packets now, below their heading."""
         drops = self.assessment.overview.drops
-        title = tr("Drops at the last result") if self.is_old else tr("Drops")
+        title = tr("Dropping at the last result") if self.is_old else tr("Dropping now")
         notes = ("" if drops.listed else no_drops_text(drops), drops_note(drops, most))
         yield StatusItem("drops"), [_heading(title, join(", ", filter(None, notes)), width)]
         for (trend, _), row in zip(drops.listed[:most], drop_rows(drops, width), strict=False):

@@ -17,7 +17,7 @@ from ko_tui.backend.model.unread import read_or
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.render.columns import Column
 from ko_tui.render.flows.traffic import nodes_read_text
-from ko_tui.screens.flows.datapath_links import datapath_object, place_object, sbctl_command
+from ko_tui.screens.flows.datapath_links import place_object, sbctl_command
 from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.flows.logical_filter import FlowSearch
 from ko_tui.screens.flows.openflow import NodeFlowsScreen
@@ -27,7 +27,7 @@ from ko_tui.screens.frame.tasks import TYPING_PAUSE
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.clock import now
 from ko_tui.util.short_names import matching_names
-from ko_tui.widgets.commands import Command, logs_command, object_command
+from ko_tui.widgets.commands import Command, logs_command
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.menu import Action, Menu
 from ko_tui.widgets.panel import Panel
@@ -36,7 +36,6 @@ from ko_tui.widgets.shortcuts import Shortcut
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
-    from ko_tui.screens.frame.links import ObjectLookup
 
 
 class NodeRow(NamedTuple):
@@ -61,7 +60,6 @@ class PipelineScreen(TableScreen[Place]):
     activity = N_("listing switches and routers")
     commands: ClassVar[tuple[Command, ...]] = (
         logs_command("datapaths"),
-        object_command("datapaths"),
         filter_command("datapaths", N_("Filter: a name, or a pod, address or text in the flows")),
     )
 
@@ -274,13 +272,6 @@ class PipelineScreen(TableScreen[Place]):
         )
         screen.mode = self.mode
         self.app.push_screen(screen)
-
-    def object_of(self, row: Place) -> ObjectLookup:
-        return (
-            ObjectRef("Node", row.name)
-            if isinstance(row, NodeRow)
-            else partial(datapath_object, name=row.name)
-        )
 
     def current_node(self) -> str:
         return self.table.current.name if isinstance(self.table.current, NodeRow) else ""

@@ -17,7 +17,7 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
-    from ko_tui.screens.frame.links import ObjectLookup
+    pass
 
 BORDER_LINES = 2  # of a panel
 
@@ -38,7 +38,7 @@ def pane_command(prefix: str) -> Command:
 
 
 class TableScreen[R](BaseScreen):
-    """A screen with one table. Subclasses implement :meth:`menu_of` and :meth:`object_of`."""
+    """A screen with one table. Subclasses implement :meth:`menu_of`."""
 
     @property
     def table(self) -> LineTable[R]:
@@ -58,18 +58,11 @@ class TableScreen[R](BaseScreen):
         others = (each.id for each in (*self.commands, *SORTING) if not each.of_row and each.id not in listed)
         return menu._replace(actions=[*menu.actions, *command_actions("app.copy", *others)])
 
-    def object_of(self, row: R) -> ObjectLookup:
-        """Return the object behind a row, or a function that finds it."""
-        return None
-
     def selected_row(self) -> R | None:
         """Return the row under the cursor. If there is none, show a warning and return None."""
         if self.table.current is None:
             self.notices.warn(tr("No row selected."))
         return self.table.current
-
-    def current_object(self) -> ObjectLookup:
-        return self.object_of(self.table.current) if self.table.current is not None else None
 
     def current_node(self) -> str:
         return getattr(self.table.current, "node", "")

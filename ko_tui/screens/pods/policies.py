@@ -18,7 +18,7 @@ from ko_tui.screens.frame.links import object_at
 from ko_tui.screens.frame.object_menu import object_actions, object_row, object_title
 from ko_tui.screens.frame.table import DetailsScreen, filter_command, pane_command
 from ko_tui.texts.i18n import N_, plural, tr
-from ko_tui.widgets.commands import Command, object_command
+from ko_tui.widgets.commands import Command
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.menu import Action, Menu
 from ko_tui.widgets.side_pane import SidePane
@@ -26,7 +26,6 @@ from ko_tui.widgets.side_pane import SidePane
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
-    from ko_tui.screens.frame.links import ObjectLookup
 
 
 class PoliciesScreen(DetailsScreen["Owner"]):
@@ -38,7 +37,6 @@ class PoliciesScreen(DetailsScreen["Owner"]):
     heading = N_("Policies, with what they select and allow")
     kinds: ClassVar[tuple[str, ...]] = POLICY_KINDS[:-1]
     commands: ClassVar[tuple[Command, ...]] = (
-        object_command("policies"),
         filter_command("policies"),
         pane_command("policies"),
     )
@@ -118,9 +116,6 @@ class PoliciesScreen(DetailsScreen["Owner"]):
 
     async def action_back(self) -> None:
         await (self.navigator.back() if self._only else super().action_back())
-
-    def object_of(self, row: Owner) -> ObjectLookup:
-        return row.ref
 
 
 class GroupsScreen(PoliciesScreen):

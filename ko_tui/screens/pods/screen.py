@@ -15,7 +15,7 @@ from ko_tui.render.endpoint import endpoint_title, state_piece
 from ko_tui.render.folding import FRAME
 from ko_tui.render.lines import Piece
 from ko_tui.screens.frame.demo_guide import FIRST_POD, show_hint
-from ko_tui.screens.frame.links import object_at, object_of_endpoint
+from ko_tui.screens.frame.links import object_of_endpoint
 from ko_tui.screens.frame.pacing import is_shown
 from ko_tui.screens.frame.table import DetailsScreen, filter_command, pane_command
 from ko_tui.screens.pods.commands import EndpointCommands, shell_commands
@@ -420,23 +420,15 @@ class PodsScreen(DetailsScreen["Endpoint"]):
             super().activate_line()
 
     def action_why(self) -> None:
-        """Run ``:why`` for the selected endpoint, node or subnet."""
-        group = self.table.current_group
-        if group and group.kind in ("Node", "Subnet"):
-            self.run_line(f"why {group.kind.lower()} {group.key[-1]}")
-        elif (endpoint := self.selected_row()) is not None:
+        if (endpoint := self.selected_row()) is not None:
             self.run_line(f"why {endpoint.key}")
 
     def current_object(self) -> ObjectLookup:
-        group = self.table.current_group
-        return object_at(group.kind, group.key[-1]) if group and group.kind else super().current_object()
+        return object_of_endpoint(self.table.current) if self.table.current else None
 
     def current_node(self) -> str:
         group = self.table.current_group
         return group.key[0] if group and group.kind == "Node" else super().current_node()
-
-    def object_of(self, row: Endpoint) -> ObjectLookup:
-        return object_of_endpoint(row)
 
     def action_raw(self) -> None:
         self.inspector.action_object()

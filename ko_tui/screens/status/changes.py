@@ -22,7 +22,7 @@ from ko_tui.screens.frame.timeline import TimeLine
 from ko_tui.texts.i18n import N_, join, plural, tr
 from ko_tui.util.clock import now
 from ko_tui.util.escaping import json_text
-from ko_tui.widgets.commands import Command, object_command
+from ko_tui.widgets.commands import Command
 from ko_tui.widgets.menu import Menu
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.shortcuts import Shortcut
@@ -31,7 +31,6 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.ovn.explain.changes.northbound import ObjectChange
-    from ko_tui.screens.frame.links import ObjectLookup
 
 RELOAD_SECONDS = 5.0  # the age from which the list is read again when it is opened
 HEADING = N_("Changes, newest first")
@@ -50,7 +49,6 @@ class ChangesScreen(TableScreen["ObjectChange"]):
             N_("Show or hide pods that were created and deleted"),
             action="pods",
         ),
-        object_command("changes"),
         filter_command("changes"),
     )
 
@@ -154,9 +152,6 @@ class ChangesScreen(TableScreen["ObjectChange"]):
     def action_pods(self) -> None:
         self.shows_pods = not self.shows_pods
         self.load(fresh=True)
-
-    def object_of(self, row: ObjectChange) -> ObjectLookup:
-        return row.object
 
     def raw_text(self) -> tuple[str, str]:
         if self._loaded is None:

@@ -29,7 +29,7 @@ from ko_tui.screens.frame.table import DetailsScreen, filter_command, pane_comma
 from ko_tui.texts.i18n import N_, join, plural, tr
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets import bars
-from ko_tui.widgets.commands import Command, logs_command, object_command
+from ko_tui.widgets.commands import Command, logs_command
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.menu import Action, Menu
 from ko_tui.widgets.shortcuts import Shortcut
@@ -38,7 +38,6 @@ from ko_tui.widgets.side_pane import SidePane
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
-    from ko_tui.screens.frame.links import ObjectLookup
 
 FIRST_SECONDS = 2.0  # until the second reading, which is the first with rates
 REFRESH_SECONDS = 5  # between two readings
@@ -53,7 +52,6 @@ class DropsScreen(DetailsScreen[RuleDrops]):
     topic = "drops"
     activity = N_("reading the counters of all nodes")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("drops.trace", Shortcut.TRACE, N_("Trace a packet that the rule drops"), of_row=True),
         Command(
             "drops.unfold",
             Shortcut.UNFOLD,
@@ -61,8 +59,6 @@ class DropsScreen(DetailsScreen[RuleDrops]):
             action="all",
         ),
         Command("drops.pause", None, N_("Pause or resume automatic refresh"), colon=("pause",)),
-        Command("drops.logical", Shortcut.LOGICAL_FLOWS, N_("Show its flow"), of_row=True),
-        object_command("drops"),
         logs_command("drops"),
         pane_command("drops"),
         filter_command("drops"),
@@ -223,17 +219,6 @@ class DropsScreen(DetailsScreen[RuleDrops]):
             return
         self.pane.show(drop_lines(row, self.table.rows), stay=True)
 
-    def action_trace(self) -> None:
-        if (drop := self.selected_row()) is not None:
-            _trace_dropped_packet(self, drop)
-
-    def action_logical(self) -> None:
-        if (drop := self.selected_row()) is not None:
-            _open_flow(self, drop)
-
-    def object_of(self, row: RuleDrops) -> ObjectLookup:
-        return _owner_lookup(row)
-
     def raw_text(self) -> tuple[str, str]:
         if self.drops is None:
             return "", "plain"
@@ -256,17 +241,13 @@ def drop_menu(screen: BaseScreen, drop: RuleDrops, rows: Sequence[RuleDrops] = (
         actions.append(Action(tr("Show its flow"), partial(_open_flow, screen, drop), Shortcut.LOGICAL_FLOWS))
     if drop.owner:
         actions.append(object_row(screen, drop.owner))
-        yaml = partial(screen.inspector.open_object, _owner_lookup(drop))
+        yaml = partial(
+            screen.inspector.open_object, lambda session: flow_object(session, drop.flow.cookie) or drop.owner
+        )
         actions.append(Action(tr("Show its object as YAML"), yaml, Shortcut.OBJECT))
     actions.append(logs_action(screen, tr("Follow the logs of {node}", node=drop.node), drop.node))
     title = tr("Drops on {node}", node=drop.node)
     return Menu(title, actions, lambda _: [line for line in drop_lines(drop, rows) if plain(line)], drop.key)
-
-
-def _owner_lookup(drop: RuleDrops) -> ObjectLookup:
-    if drop.owner is None:
-        return None
-    return lambda session: flow_object(session, drop.flow.cookie) or drop.owner
 
 
 def _trace_dropped_packet(screen: BaseScreen, drop: RuleDrops) -> None:
@@ -292,10 +273,8 @@ def _trace_dropped_packet(screen: BaseScreen, drop: RuleDrops) -> None:
 def _open_flow(screen: BaseScreen, drop: RuleDrops) -> None:
     if drop.logical_match:
         open_logical_flow(screen, drop.flow.match, drop.stage, drop.flow.cookie)
-    elif drop.flow.table is not None:
-        screen.navigator.begin_visit("openflow", f"{drop.node} table={drop.flow.table}")
     else:
-        screen.notices.warn(tr("This counter has no flow."))
+        screen.navigator.begin_visit("openflow", f"{drop.node} table={drop.flow.table}")
 
 
 def _is_unknown(result: DropsResult) -> bool:

@@ -155,11 +155,13 @@ class TraceMenus:
         reads = read_items(view.rail.stages, view.current_number)
         writes = [register_pieces(register, "") for register in registers_set(stage)]
         items = {item[0][0]: item for item in (*reads, *writes)}
-        for name in watchable_names(stage):
+        names = watchable_names(stage)
+        keys = dict(zip((*names[-1:], *names[:1]), (Shortcut.LEFT, Shortcut.RIGHT), strict=False))
+        for name in names:
             item = items.get(name, [(name, "")])
             note: Line = [(plain(item[2:]).strip(), "dim")]
             follow = partial(self._screen.follow_register, name)
-            yield Action(tr("Follow {name}", name=plain(item[:2])), follow, note=note)
+            yield Action(tr("Follow {name}", name=plain(item[:2])), follow, keys.get(name), note)
 
     def _node_actions(self) -> Iterator[Action]:
         if node := self._screen.current_node():

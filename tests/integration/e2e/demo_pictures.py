@@ -18,12 +18,13 @@ REGULAR, BOLD = (ImageFont.truetype(f"DejaVuSansMono{style}.ttf", 15) for style 
 
 ANIMATION = (
     Step("ko-tui --demo", (), "2 problems"),
-    Step("2: the pods, and what each can reach", ("2",), "NAMESPACE"),
-    Step("t: trace from the selected pod", ("/server", "Enter", "t"), "[default/server", 1.5),
+    Step("2: the pods, and the state of each", ("2",), "NAMESPACE"),
+    Step("Enter: its facts, and all that can be done with it", ("Enter",), "Trace from it"),
+    Step("Enter: trace from this pod", ("Enter",), "[default/server", 1.5),
     Step("Type the destination", ("prod/api",), "[prod/api", 1.5),
     Step("The preview shows the verdict", ("Enter",), "prod/np1", 2),
     Step("Enter: the path, and the rule that drops the packet", ("Enter",), "reg8", 5),
-    Step("w: the flows that lost, and the clause that failed", ("w",), "takes it", 5),
+    Step("w: the flows that lost, and the clause that failed", ("w",), "try this rule", 5),
     Step("Enter: a packet that takes this flow, and where the two diverge", ("Enter",), "Allowed", 6),
 )
 TUTORIAL = (

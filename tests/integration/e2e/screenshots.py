@@ -55,13 +55,13 @@ class Step(NamedTuple):
 
 SCREENS = (
     Step("status", (), "cannot reach DNS"),
-    Step("", ("2",), "web-0"),
-    Step("pods", (":group", "Enter", "z", "z", "g", "j", "Right", "Right", "Right"), "cluster-internal"),
+    Step("pods", ("2",), "no problem found"),
     Step("", ("3",), "From"),
     Step("builder", ("default/client", "Enter", "kube-dns", "Enter"), "coredns-7d9c4"),
     Step("trace", ("Enter",), "Allowed"),
     Step("dropped", (":trace default/server prod/api tcp 80", "Enter"), "Blocked"),
-    Step("why-not", ("w",), "takes it"),
+    Step("menu", ("Enter",), "Follow reg8[17]"),
+    Step("why-not", ("w",), "try this rule"),
     Step("fork", ("Enter",), "Allowed"),
     Step("flows", (":flows ovn-default ls_out_acl_eval", "Enter"), "Match"),
 )

@@ -22,7 +22,7 @@ async def test_options_are_honoured(running: Running) -> None:
 async def test_a_key_without_effect_says_why_and_the_guide_returns(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         await driven.press("x")
-        await driven.sees("x has no effect on this screen.")
+        await driven.sees("x has no effect here.")
         await driven.press("9")
         await driven.sees("The tabs are 1 to 4.")
         await driven.press("k", "j")

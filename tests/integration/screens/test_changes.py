@@ -28,7 +28,7 @@ def open_with_history() -> Cluster:
 
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("size", [(80, 24), (160, 48)])
-@drives("go.changes", "changes.unfold", "changes.filter", "changes.object")
+@drives("go.changes", "changes.unfold", "changes.filter")
 async def test_changes_with_their_details(running: Running, size: tuple[int, int]) -> None:
     async with running(size, open_session=open_with_history) as driven:
         await driven.command("changes")
@@ -37,7 +37,7 @@ async def test_changes_with_their_details(running: Running, size: tuple[int, int
         await driven.type("8080")
         await driven.press("enter", "enter")
         await driven.sees("ingress rule 1 now allows TCP 8080, no longer TCP 80")
-        assert "CHANGE" not in driven.text(), "the details replace the row"
+        assert "Show its YAML" in driven.actions()
         await driven.press("escape", "o")
         await driven.sees("kind: NetworkPolicy")
         await driven.press("escape", "escape", "z")
@@ -87,10 +87,10 @@ async def test_the_question_about_a_large_log_ends_with_the_program(
 async def test_status_reads_the_last_change_again(running: Running, monkeypatch: pytest.MonkeyPatch) -> None:
     async with running((80, 24), open_session=open_with_history) as driven:
         await driven.press("1")
-        await driven.sees("Changed", "Vpc ovn-cluster: route")
+        await driven.sees("Changes", "Vpc ovn-cluster: route")
         monkeypatch.setattr(
             "ko_tui.backend.commands.status.overview.read_changes", lambda *_: RecentChanges()
         )
         monkeypatch.setattr("ko_tui.screens.status.screen.CHANGE_SECONDS", 0.0)
         driven.app.screen.load()  # as its timer does
-        await driven.sees("No changes in the log.")
+        await driven.sees("none in the log")

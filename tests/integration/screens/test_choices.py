@@ -40,4 +40,4 @@ async def test_a_click_in_the_key_bar_presses_its_key(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         bar = (await driven.sees("? help")).splitlines()[-1]
         await driven.pilot.click("KeyBar", offset=(bar.index("help"), 0))
-        await driven.sees("Anywhere")
+        await driven.sees("All actions")

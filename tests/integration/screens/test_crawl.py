@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.integration.screens.crawler.crawl import Limits, assert_no_defects
+from tests.integration.screens.crawler.menu_rules import assert_menus_work
 from tests.integration.screens.crawler.starts import SIZES
 
 SMALL, WIDE = SIZES
@@ -18,3 +19,19 @@ async def test_the_keys_of_the_main_screens(starts: str) -> None:
 
 async def test_the_first_rows_of_a_recorded_cluster_on_a_wide_terminal() -> None:
     await assert_no_defects("recorded", WIDE, Limits(budget=0, rows=4), "status", "dns", "openflow")
+
+
+@pytest.mark.sample(cases=2)
+@pytest.mark.parametrize(
+    "screens",
+    [
+        "status",
+        "pods,groups",
+        "blocked,dns,tables,outside",
+        "datapaths,acls,openflow,logical openflow",
+        "fork,why,subnet,output",
+        "changes,drops,netpol",
+    ],
+)
+async def test_every_row_opens_and_every_action_is_listed(screens: str) -> None:
+    await assert_menus_work(SMALL, *screens.split(","))

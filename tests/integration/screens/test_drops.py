@@ -47,18 +47,17 @@ async def test_a_rule_has_its_total_on_all_nodes(running: Running) -> None:
         await driven.sees("Most drops: port security: address not allowed (27)")
         await driven.press("enter")
         await driven.sees("20 packets")
-        await driven.press("tab", "j", "j")
         await driven.sees("Total for this rule: 23 on kube-ovn-control-plane,")
 
 
-@drives("drops.pane", "drops.trace", "drops.object", "drops.logical", "drops.logs", "list.choose")
+@drives("drops.pane", "drops.logs", "list.choose")
 async def test_the_rule_behind_a_drop_and_a_packet_for_it(running: Running) -> None:
     async with running((160, 48), open_session=open_model, settings=STARTS) as driven:
         table = driven.app.screen.table
         table.move_to([drop.owner_label for drop in table.shown()].index("Pod default/multi"))
         await driven.press("enter")
         await driven.sees("Counters", "OpenFlow", "last packet")
-        await driven.press("tab", "tab", "escape")
+        await driven.press("escape", "tab", "tab", "tab", "escape")
         assert not driven.app.screen.pane.display
         await driven.press("P")
         await driven.until(lambda: type(driven.app.screen).__name__ == "NodeFlowsScreen")
@@ -66,7 +65,8 @@ async def test_the_rule_behind_a_drop_and_a_packet_for_it(running: Running) -> N
         await driven.settled()
         await driven.press("escape", "o")
         await driven.sees("kind: Pod", "name: multi")
-        await driven.press("escape", "L")
+        await driven.press("escape")
+        await driven.command("logs")
         await driven.until(lambda: driven.app.screen.crumbs()[-1:] == ("kube-ovn-worker",))
         await driven.press("escape", "t")
         await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen))

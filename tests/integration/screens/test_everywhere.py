@@ -1,4 +1,4 @@
-"""What can be done everywhere: the command line, filters, help, palette, back, copies, themes, keys and the mouse."""
+"""What can be done everywhere: the command line, filters, help, back, copies, themes, keys and the mouse."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from ko_tui.widgets.keymap import keymap_problems, textual_keymap
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.prompt import PromptLine
+from ko_tui.widgets.shortcuts import Shortcut
 from tests.integration.e2e.terminal import PROGRAM, Terminal
 from tests.integration.screens.conftest import Driven, Running
 from tests.integration.screens.driving import drives
@@ -147,7 +148,7 @@ async def test_a_list_is_filtered_by_expression_inverted_and_let_go(running: Run
         await driven.until(lambda: "([" in table.filter.text)
 
 
-# -- help, palette ------------------------------------------------------------------------------------------------
+# -- help ---------------------------------------------------------------------------------------------------------
 
 
 @drives("app.help")
@@ -156,9 +157,10 @@ async def test_help_lists_the_current_keys(running: Running) -> None:
         (120, 40), open_session=open_model, settings=Settings(start="pods", keys={"why": "W"})
     ) as driven:
         await driven.press("question_mark")
-        summaries = [command.summary for command in PodsScreen.commands if command.shortcut]
-        await driven.sees(*summaries, "⊘ Blocked")
-        assert [row.keys for row in driven.app.screen.rows if row.brief == "Why"] == ["W"]
+        await driven.sees("⊘ Blocked")
+        keys = {action.shortcut: action.key for action in driven.app.screen.menus.view.actions}
+        assert {command.shortcut for command in PodsScreen.commands} <= keys.keys()
+        assert keys[Shortcut.WHY] == "W"
 
 
 @drives("text.filter")
@@ -170,13 +172,13 @@ async def test_a_long_line_is_cut_with_a_mark_and_searched_to_its_end(running: R
         await driven.sees("1 line matches")
 
 
-async def test_the_palette_gives_every_command_of_the_place(running: Running) -> None:
+@drives("app.search-actions")
+async def test_all_actions_are_searched_and_run(running: Running) -> None:
     async with running(open_session=open_model) as driven:
-        await driven.press("ctrl+p")
-        await driven.until(lambda: len(driven.app.screen_stack) == 2)
-        await driven.paste("Go to Console")
-        assert "🔎" not in await driven.sees("Go to Console", ":console")
-        await driven.press("down", "enter")
+        await driven.press("ctrl+p", *"go consolx", "backspace")
+        await driven.sees("Go to Console", ":console")
+        assert len(driven.actions()) == 1
+        await driven.press("enter")
         await driven.until(lambda: driven.app.current_mode == "console")
 
 
@@ -247,7 +249,8 @@ async def test_where_nothing_is_behind_it_that_is_said(running: Running) -> None
         await driven.until(
             lambda: len([m for m in driven.heard(TaskResult) if m.topic == "inventory"]) > before
         )
-        await driven.press("question_mark")
+        driven.app.screen.show_text("text", "a line")
+        await driven.sees("a line")
         await driven.command("raw")
         await driven.sees("No raw output")
         await driven.command("shell")
@@ -288,7 +291,7 @@ async def test_commands_without_a_key_are_given_by_name(running: Running) -> Non
         ({"probe": "f11"}, []),
         ({"probe": "t"}, ["t is assigned to trace and probe"]),
         ({"probe": "t", "trace": "c"}, []),
-        ({"probe": "?"}, ["question_mark is assigned to help and probe"]),
+        ({"probe": "?"}, ["question_mark is assigned to probe and help"]),
         ({"pods.probe": "K"}, ["'pods.probe'. Did you mean probe?"]),
         ({"probe": "notakey"}, ["Unknown key for probe in [keys]: 'notakey'"]),
         ({"probe": "ctrl+b"}, ["ctrl+b for probe is reserved for tmux"]),
@@ -353,7 +356,7 @@ def test_the_mouse_is_left_to_the_terminal_when_that_is_wanted(tmp_path: Path) -
     settings = tmp_path / "config.toml"
     settings.write_text("mouse = false")
     with Terminal([*PROGRAM, ON_MODEL, "--config", str(settings)], tmp_path) as terminal:
-        terminal.wait("NB 3/3", "snapshot")
+        terminal.wait("Northbound DB", "snapshot")
         assert terminal.flag("mouse_any_flag") == "0"
         terminal.type(":mouse")
         terminal.keys("Enter")

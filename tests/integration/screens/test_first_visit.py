@@ -17,7 +17,7 @@ async def test_each_row_of_an_advised_command_gives_all_of_it(running: Running) 
         await driven.command("why web-0")
         await driven.sees("cannot reach DNS")
         await driven.press("slash", *"udp", "enter")  # the last row of the command
-        await driven.press("enter")
+        await driven.run("Type :trace")
         assert driven.app.screen.prompt.field.value == "trace default/web-0 svc/kube-system/kube-dns udp 53"
 
 
@@ -34,7 +34,7 @@ async def test_from_the_problems_to_the_pods_of_a_subnet(running: Running) -> No
         assert "web-0" not in await driven.sees("tenant-a")
         screen = driven.app.screen
         screen.table.select("vpc2/tenant-a")
-        await driven.press("right", "right", "right", "enter")
+        await driven.run("Check its setup")
         await driven.sees(":why vpc2/tenant-a")
 
 

@@ -44,7 +44,7 @@ async def test_enter_leads_from_the_list_to_the_rule_that_blocks(running: Runnin
         assert driven.app.screen is screen
         assert shown.count("reg0[9] == 1") == 1
         await driven.press("escape")
-        assert (screen.browser.is_open, screen.in_rules) == (False, True)
+        assert (screen.menus.is_open, screen.in_rules) == (False, True)
 
 
 @drives("flows.unfold")

@@ -13,7 +13,7 @@ from tests.integration.screens.driving import drives
 from tests.support.saved import open_model
 
 
-@drives("pods.object", "datapaths.object")
+@drives("pods.object")
 async def test_o_opens_any_object_as_yaml_and_esc_returns(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         for place, row, words in (
@@ -79,7 +79,7 @@ async def test_the_logs_of_the_right_node_are_followed(
         await driven.sees("kubectl logs -f -n kube-system ovs-ovn-")
         await driven.press("escape", "escape")
         await driven.go(BY_MODE["openflow"])
-        await driven.press("L")
+        await driven.command("logs")
         await driven.sees("logs › kube-ovn-control-plane")
         await driven.press("escape", "enter")
         await driven.until(lambda: isinstance(driven.app.screen, NodeFlowsScreen))
@@ -87,6 +87,8 @@ async def test_the_logs_of_the_right_node_are_followed(
         await driven.sees("logs › kube-ovn-control-plane")
         await driven.traced("default/client default/web-0 icmp")
         await driven.press("G", "L")
+        await driven.sees("logs › kube-ovn-worker2")
+        await driven.press("escape", "up", "L")
         await driven.sees("logs › kube-ovn-worker2")
         await driven.press("1")
         await driven.opened("status")
@@ -107,8 +109,8 @@ async def test_the_view_of_an_object_leads_to_its_yaml_its_pods_and_other_object
         await driven.press("escape")
         view = driven.app.screen.focused
         view.move_to(next(at for at, text in enumerate(view.texts) if "podSelector" in text))
-        await driven.press("enter")
-        await driven.sees(":why Pod/prod/api", "Setup")
+        await driven.run("Check its setup")
+        await driven.sees(":why prod/api", "Setup")
         await driven.command("list")
         await driven.until(lambda: "api" in driven.app.screen.filter_text(), "its row")
         await driven.press("escape", "t")

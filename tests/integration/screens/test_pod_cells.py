@@ -15,27 +15,31 @@ async def opens(driven: Driven, name: str) -> None:
     await driven.settled()
 
 
-async def test_columns_stay_and_enter_opens_a_cell(running: Running) -> None:
-    async with running((80, 24), open_session=open_model, timing=ALL_POD_STATES) as driven:
+@pytest.mark.parametrize("width", [80, 160])
+async def test_columns_stay_and_the_menu_opens_a_cell(running: Running, width: int) -> None:
+    async with running((width, 24), open_session=open_model, timing=ALL_POD_STATES) as driven:
         screen = driven.app.screen
         table = screen.table
         widths = table.widths()
         await driven.until(lambda: "connections" in screen.state_reader.parts_read)
         assert table.widths() == widths
-        await driven.sees("NODE", "POLICY")
+        assert ("POLICY" in await driven.sees("NODE", "STATE", "10.16.0.12", "no problem found")) == (
+            width > 80
+        )
         table.select("default/web-0")
-        await driven.press("right", "right", "right")
-        await driven.sees("[✖]", "203.0.113.1")
         await driven.press("enter")
+        await driven.sees("✖ Fails")
+        await driven.run("Trace to DNS")
         await opens(driven, "TraceScreen")
+        await driven.sees("203.0.113.1")
         await driven.press("escape")
         await opens(driven, "PodsScreen")
         screen.filter_changed("api")
         assert "default/underlay" not in [row.key for row in table.shown()]
         table.select("prod/api-6b9f7")
-        await driven.press("right", "right", "enter")
+        await driven.run("NetworkPolicy prod/np1", "Show its rules and pods")
         await opens(driven, "PoliciesScreen")
-        await driven.until(lambda: driven.app.screen.pane.selected == "prod/api-6b9f7")
+        await driven.sees("prod/api-6b9f7")
         await driven.press("escape")
         await opens(driven, "PodsScreen")
 
@@ -44,7 +48,7 @@ async def test_columns_stay_and_enter_opens_a_cell(running: Running) -> None:
 async def test_groups_fold_and_keep_the_cursor(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         table = driven.app.screen.table
-        await driven.command("group")
+        await driven.run("Group by", "Pods by node")
         await driven.press("z")
         assert len(table.entries) == 4
         await driven.press("enter", "down")
@@ -62,7 +66,7 @@ async def test_names_open_their_pods_and_escape_returns(running: Running) -> Non
     async with running((80, 24), open_session=open_model) as driven:
         table = driven.app.screen.table
         table.select("vpc2/tenant-a")
-        await driven.press("enter", "enter", "enter")  # the card, its links, its switch
+        await driven.run("Subnet vpc2-net", "List its pods")
         await driven.until(
             lambda: {row.name for row in driven.app.screen.table.shown()} == {"tenant-a", "tenant-b"}
         )
@@ -73,9 +77,7 @@ async def test_names_open_their_pods_and_escape_returns(running: Running) -> Non
         await driven.command("sg")
         await opens(driven, "GroupsScreen")
         driven.app.screen.filter_changed("sg1")
-        await driven.press("enter", "tab")
-        await driven.until(lambda: driven.app.screen.pane.selected)
-        await driven.press("enter")
+        await driven.run("that it selects", "Pod prod/db-0", "Show it in Pods")
         await opens(driven, "PodsScreen")
         await driven.until(lambda: [row.key for row in driven.app.screen.table.shown()] == ["prod/db-0"])
 
@@ -84,7 +86,7 @@ async def test_names_open_their_pods_and_escape_returns(running: Running) -> Non
 async def test_why_on_a_healthy_pod_leads_to_a_trace(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         driven.app.screen.table.select("vpc2/tenant-a")
-        await driven.press("right", "enter")
+        await driven.run("Check its setup")
         await driven.sees("✔ Setup", "INFO", "t trace")  # its VPC has no default route
         await driven.press("t")
         await driven.opened("trace")

@@ -17,6 +17,8 @@ async def test_pods_details_open_get_the_focus_and_close(running: Running) -> No
         pod = driven.app.screen.table.current
         await driven.press("enter")
         await driven.sees(pod.ips[0], pod.mac, pod.lsp, pod.switch)
+        await driven.press("escape", "tab")
+        await driven.sees(pod.ips[0], pod.mac, pod.lsp, pod.switch)
         await driven.press("tab")
         assert driven.app.focused is pane
         await driven.press("escape")
@@ -80,6 +82,6 @@ async def test_pods_trace_and_capture_take_the_pod_along(running: Running) -> No
         ):
             await (driven.command(key[1:]) if key[1:] else driven.press(key))
             await driven.opened(place)
-            await driven.until(lambda f=field: driven.app.screen.field(f).value == "vpc2/tenant-b")
+            await driven.until(lambda f=field: driven.app.screen.field(f).value == "default/server")
             await driven.press("escape", "2")
             await driven.opened("pods")

@@ -56,15 +56,14 @@ async def test_enter_opens_what_a_line_names_and_escape_returns(running: Running
         output = driven.app.screen
         await driven.press("o")
         await driven.sees("kind: Pod")
-        await driven.press("escape", "down", "enter")
-        await driven.sees("Choose an object")
-        await driven.press("G", "enter")
-        await driven.sees(":why Node/kube-ovn-worker2", "Related objects")
+        await driven.press("escape", "down")
+        await driven.run("Node kube-ovn-worker2", "Check its setup")
+        await driven.sees(":why node/kube-ovn-worker2", "Related objects")
         view = driven.app.screen.view
         view.move_to(next(at for at, text in enumerate(view.texts) if "Pod/vpc2/tenant-b" in text))
-        await driven.press("enter")
-        await driven.sees(":why Pod/vpc2/tenant-b", "has no network")
-        await driven.press("escape", "escape", "escape")
+        await driven.run("Check its setup")
+        await driven.sees(":why vpc2/tenant-b", "has no network")
+        await driven.press("escape", "escape")
         await driven.until(lambda: driven.app.screen is output)
 
 
@@ -72,7 +71,7 @@ async def test_enter_opens_what_a_line_names_and_escape_returns(running: Running
 async def test_a_key_shows_what_the_option_all_would(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         await driven.command("diagnose")
-        await driven.sees("checks are listed (press z)", "z all")
+        await driven.sees("checks are listed (press z)", "z unfold")
         short = driven.app.screen
         await driven.press("z")
         await driven.until(lambda: driven.app.screen is not short and driven.app.screen.taken_at)
@@ -94,7 +93,7 @@ async def test_an_error_leads_to_the_command_for_its_destination(running: Runnin
     async with running((120, 24), open_session=open_model) as driven:
         await driven.command(ERROR)
         await driven.sees("10.16.0.20: Pod prod/api-6b9f7", " :why 10.16.0.20 tcp 80")
-        await driven.press("down", "enter")
+        await driven.press("down", "enter", "enter")
         assert driven.app.screen.prompt.field.value == "why 10.16.0.20 tcp 80"
 
 
@@ -104,7 +103,7 @@ async def test_the_form_has_help_and_replaces_an_abandoned_value(running: Runnin
         await driven.until(lambda: getattr(driven.app.screen, "focused_field", "") == "destination")
         form = driven.app.screen
         await driven.press("x", "question_mark")
-        await driven.sees("Anywhere")
+        await driven.sees("All actions")
         await driven.press("escape", "escape")
         await driven.command("trace from default/server")
         await driven.until(lambda: driven.app.screen is form)

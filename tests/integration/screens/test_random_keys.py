@@ -6,7 +6,6 @@ import asyncio
 from pathlib import Path
 
 import pytest
-from textual.command import CommandList
 from textual.events import Key
 from textual.screen import Screen
 from textual.widget import Widget
@@ -67,11 +66,11 @@ async def test_a_key_for_the_command_line_while_the_program_ends(running: Runnin
 
 async def test_two_quick_keys_close_one_window(running: Running) -> None:
     async with running() as driven:
-        await driven.press("ctrl+p")
-        palette = driven.app.screen
-        palette.dismiss()
-        palette.dismiss()
-        await driven.until(lambda: driven.app.screen_stack == [driven.app.screen] != [palette])
+        await driven.press("q")
+        window = driven.app.screen
+        window.dismiss()
+        window.dismiss()
+        await driven.until(lambda: driven.app.screen_stack == [driven.app.screen] != [window])
 
 
 async def test_a_message_waits_until_its_screen_is_built(running: Running, building: asyncio.Event) -> None:
@@ -81,32 +80,6 @@ async def test_a_message_waits_until_its_screen_is_built(running: Running, build
         driven.app.screen.notices.show("Capture stopped.")
         building.set()
         await driven.sees("Capture stopped.")
-
-
-async def test_a_page_key_before_the_palette_is_drawn(running: Running) -> None:
-    async with running() as driven:
-        await driven.press("ctrl+p")
-        palette = driven.app.screen
-        await driven.until(lambda: palette.query_one(CommandList).option_count)
-        palette.query_one(CommandList).display = False
-        await driven.until(lambda: not palette.query_one(CommandList).scrollable_content_region)
-        palette.query_one(CommandList)._line_cache.clear()
-        await driven.press("pagedown")
-
-
-async def test_a_palette_that_opens_behind_another_mode(running: Running, building: asyncio.Event) -> None:
-    building.set()
-    async with running() as driven:
-        here, screen = driven.app.current_mode, driven.app.screen
-        building.clear()
-        driven.app.action_command_palette()
-        screen.navigator.begin_visit("trace", "")
-        while driven.app.current_mode != "trace":
-            await asyncio.sleep(0)
-        building.set()
-        await driven.until(lambda: driven.app.screen.is_mounted)
-        await driven.app.switch_mode(here)
-        await driven.until(lambda: len(driven.app.screen_stack) == 1)
 
 
 @pytest.mark.parametrize(

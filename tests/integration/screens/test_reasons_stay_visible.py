@@ -26,7 +26,7 @@ async def test_a_followed_field_does_not_cut_the_deciding_stage() -> None:
 
 async def test_the_selected_broken_pod_shows_its_reason() -> None:
     async with demo() as program:
-        assert "has no iface-id" in (await program.do(":pods")).text
+        assert "has no iface-id" in (await program.do(":pods", "home", "down")).text
         assert "10.16.0.11" in (await program.do("enter")).text
         assert "has no iface-id" in (await program.do("escape")).text
         assert "has no iface-id" not in (await program.do("down")).text

@@ -20,7 +20,6 @@ async def mode(driven: Driven, name: str) -> None:
 @drives(
     "go.netpol",
     "go.sg",
-    "policies.object",
     "policies.filter",
     "policies.pane",
     "app.back",
@@ -29,7 +28,7 @@ async def test_policies_and_groups_are_listed_with_their_rules(running: Running)
     async with running((80, 24), open_session=open_model) as driven:
         await driven.command("netpol")
         await driven.sees("prod/np1", "app=api", "TCP 80 from", "1 item")
-        await driven.press("enter")
+        await driven.press("tab")
         await driven.sees("TCP 80 from pods with role=client in namespace default", "prod/api-6b9f7")
         await driven.press("tab", "tab", "o")
         await driven.sees("kind: NetworkPolicy")

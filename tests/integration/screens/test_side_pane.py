@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.render.endpoint import other_fact_lines
+from ko_tui.render.endpoint import endpoint_lines
 from ko_tui.render.lines import plain
 from ko_tui.screens.frame.text import TextScreen
 from ko_tui.screens.pods.commands import shell_commands
@@ -18,28 +18,19 @@ from tests.support.saved import open_model
 
 async def test_vim_keys_scroll_the_details(running: Running) -> None:
     async with running((80, 20), open_session=open_model) as driven:
-        await driven.press("enter", "tab")
+        await driven.press("tab", "tab")
         pane = driven.app.screen.query_one(SidePane)
         await driven.sees("scroll", "back to the list")
-        await driven.sees("selects it")  # the sections are read after a pause, and add names
+        await driven.sees("selects it")  # the sections are read after a pause
         await driven.settled()
         await driven.until(lambda: pane.max_scroll_y > 2, "more than fits")
-        for keys, state in (  # a step selects the next visible name, and scrolls if there is none
-            ("jjjj", ("default/web", 0)),
-            ("jj", ("default/web", 2)),
-            ("kkkk", ("ovn-default", 2)),
-            ("k", ("ovn-default", 1)),
-            ("g", ("ovn-default", 0)),
-        ):
+        for keys, top in (("jj", 2), ("k", 1), ("g", 0)):
             await driven.press(*keys)
-            await driven.until(lambda at=state: (pane.selected, pane.scroll_y) == at, f"{keys} to {state}")
+            await driven.until(lambda top=top: pane.scroll_y == top, f"{keys} to {top}")
         await driven.press("space")
         await driven.until(lambda: pane.scroll_y >= min(pane.max_scroll_y, pane.size.height - 1))
         await driven.press("G")
         await driven.until(lambda: pane.scroll_y == pane.max_scroll_y, "the end")
-        await driven.press("question_mark")
-        await driven.sees("Anywhere")
-        assert "Switch between list and details" in (row.summary for row in driven.app.screen.rows)
 
 
 @pytest.mark.sample(cases=1)
@@ -73,5 +64,5 @@ def test_addresses_of_both_families_are_apart() -> None:
     endpoint = Endpoint(
         "pod", "a", "b", gateway="10.16.0.1,fd00::1", cidr="10.16.0.0/16,fd00::/112", lsp="a.b"
     )
-    told = "\n".join(plain(line) for line in other_fact_lines(endpoint))
+    told = "\n".join(plain(line) for line in endpoint_lines(endpoint, 80))
     assert "10.16.0.1, fd00::1" in told and "10.16.0.0/16, fd00::/112" in told

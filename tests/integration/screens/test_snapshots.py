@@ -106,7 +106,7 @@ async def test_looks_in_chinese(running: Running, snapshot: SnapshotAssertion) -
         await driven.until(lambda: type(driven.app.screen).__name__ == "TraceScreen", "a result")
         await pictures.take("trace-result", "允许：", "ls_in_lb")
         await driven.press("question_mark")
-        await pictures.take("help", "帮助", "寄存器")
+        await pictures.take("help", "全部操作", "寄存器")
         assert not pictures.differ, f"look at them, then make record: {', '.join(pictures.differ)}"
 
 

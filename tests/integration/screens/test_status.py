@@ -8,7 +8,6 @@ import time
 from typing import Any
 
 import pytest
-from ko_tui.screens.frame.help import palette_rows
 from msgspec.structs import replace
 
 from ko_tui.backend.access import priority
@@ -234,14 +233,14 @@ async def test_the_control_plane_comes_first_and_a_hidden_check_loses_its_priori
     monkeypatch.setattr("ko_tui.backend.commands.status.overview.collect_health", check_slowly)
     async with running((80, 24), open_session=Looked().open) as driven:
         driven.app.screen.navigator.begin_visit("status", "")
-        shown = await driven.sees("Partial result", "NB 3/3", "2/3 ready", "number 0")
+        shown = await driven.sees("Partial result", "Northbound DB  3/3", "2/3 ready", "number 0")
         assert "✔" not in shown and "No problems" not in shown
         await driven.until(lambda: has_priority and has_priority[0]())
         driven.app.screen.show_text("other", "text")
         await driven.until(lambda: not has_priority[0]())
         await driven.app.pop_screen()
         may_end.set()
-        assert "number 0" not in await driven.sees("✔ NB 3/3", "Dropping now")
+        assert "number 0" not in await driven.sees("✔ Northbound DB  3/3", "Dropping now")
 
 
 async def test_a_snapshot_cannot_be_paused(running: Running) -> None:
@@ -278,7 +277,7 @@ async def test_a_new_look_leaves_the_cursor_and_a_failed_one_all_that_is_there(r
         assert screen.entries.selected.problem.check.key == "f2"
         looked.error = ApiUnavailableError("The connection was refused.")
         await driven.press("r")
-        await driven.sees("The connection was refused", "Something is wrong, number 0", "NB 3/3")
+        await driven.sees("The connection was refused", "Something is wrong, number 0", "Northbound DB  3/3")
         assert "✔" not in await driven.sees("No new result since")
         looked.error = None
         await driven.press("r")
@@ -295,7 +294,8 @@ async def test_a_dashboard_takes_no_keys_that_act(running: Running) -> None:
         assert "Something is wrong, number 0" in driven.text()
         assert "dashboard" in driven.text()
         assert "2 Pods" not in driven.text(), "no key is shown that goes nowhere"
-        offered = [row.title for row in palette_rows(driven.app.screen)]
+        await driven.press("question_mark")
+        offered = driven.actions()
         assert offered and not any(title.startswith(("Go to", "Copy")) for title in offered)
 
 
@@ -303,7 +303,22 @@ async def test_the_dashboard_of_the_demo_suggests_no_key_that_it_refuses(running
     async with running(open_session=open_demo, dashboard=True) as driven:
         assert "Tour 1/7" not in driven.text()
         await driven.press("question_mark")
-        assert ":why" not in await driven.sees("Anywhere")
+        await driven.sees("All actions")
+        assert not any(action.key.startswith(":") for action in driven.app.screen.menus.view.actions)
+
+
+async def test_a_dashboard_opens_facts_and_no_other_screen(running: Running) -> None:
+    async with running(open_session=open_demo, dashboard=True) as driven:
+        screen = driven.app.screen
+        for number, item in enumerate(screen.entries.items):
+            screen.entries.select(number)
+            await driven.press("enter")
+            actions = screen.menus.view.actions
+            assert screen.menus.is_open and {each.key for each in actions if each.run} <= {"", "o", "L"}
+            assert not any(each.command.startswith("go.") or each.key == "y" for each in actions)
+            if item.part == "nb":
+                await driven.sees("follower")
+            await driven.press("escape")
 
 
 async def test_another_look_sends_the_cells_that_changed_alone(running: Running) -> None:
@@ -333,10 +348,11 @@ async def test_another_look_sends_the_cells_that_changed_alone(running: Running)
         assert len({*sent()}) == 1
 
 
-@drives("status.tables")
 async def test_a_small_terminal_shows_every_member_whole(running: Running) -> None:
     async with running((80, 30), open_session=open_model, settings=Settings(start="status")) as driven:
-        await driven.command("tables")
+        await driven.sees("Northbound DB")
+        await driven.press("tab")
+        await driven.run("Show all tables")
         await driven.until(lambda: any("NORTHD" in text for text in driven.app.screen.view.texts))
         rows = [line.split() for line in driven.app.screen.view.texts if line.startswith(" ovn-centr")]
         rows = [row for row in rows if row[1] in ("leader", "follower")]
@@ -346,10 +362,10 @@ async def test_a_small_terminal_shows_every_member_whole(running: Running) -> No
 async def test_what_is_old_has_no_tick(running: Running) -> None:
     async with running((100, 30), open_session=Looked().open) as driven:
         screen = await at_status(driven)
-        await driven.sees("✔ NB 3/3")
+        await driven.sees("✔ Northbound DB  3/3")
         screen.taken_at -= 180
         screen.update_title()  # as its timer does
-        assert "✔" not in await driven.sees("No new result since", "NB 3/3")
+        assert "✔" not in await driven.sees("No new result since", "Northbound DB  3/3")
         assert screen.has_class("-old")
         await driven.press("2")
         await driven.sees("client")

@@ -27,17 +27,21 @@ async def test_the_dashboard_by_its_keys(running: Running) -> None:
 
 @drives("status.section")
 async def test_drops_and_changes_open_from_the_first_screen(running: Running) -> None:
-    async with running(open_session=open_demo, settings=Settings()) as driven:
+    async with running((80, 30), open_session=open_demo, settings=Settings()) as driven:
         status = driven.app.screen
-        await driven.press("tab", "enter")
+        await driven.press("tab", "tab", "enter")
         await driven.sees("Counters")
-        assert driven.app.screen.table.current.key == status.entries.selected.drops.key
-        await driven.press("escape", "tab", "down", "enter")
+        await driven.run("List the drops of its node")
         await driven.until(lambda: driven.app.screen is not status and driven.app.screen.taken_at)
-        assert driven.app.screen.table.current.first == status.entries.selected.change.first
+        assert driven.app.screen.table.current.key == status.entries.selected.drops.key
+        await driven.press("escape", "tab")
+        await driven.run("in the list of all changes")
+        await driven.until(lambda: driven.app.screen is not status and driven.app.screen.taken_at)
+        assert driven.app.screen.table.current.first == status.entries.selected.changes[0].first
         await driven.press("escape")
-        for keys, mode in ((("g", "tab", "up"), "drops"), (("tab", "tab", "up"), "changes")):
-            await driven.press(*keys, "enter")  # on its heading
+        for keys, mode in ((("g", "tab", "tab", "up"), "drops"), (("tab", "tab", "up"), "changes")):
+            await driven.press(*keys)  # to its heading
+            await driven.run("List all")
             await driven.opened(mode)
             await driven.press("escape")
             assert driven.app.screen is status

@@ -325,7 +325,7 @@ async def test_enter_shows_the_flow_in_place_and_esc_hides_it(running: Running) 
         await driven.press("enter")
         lines = (await driven.sees("Action")).splitlines()
         (row,) = (number for number, line in enumerate(lines) if " ls_in_lb " in line)
-        assert "ip4.dst == 10.96.0.10" in lines[row + 1] and driven.app.screen is screen
+        assert "ip4.dst == 10.96.0.10" in "".join(lines[row + 1 : row + 5]) and driven.app.screen is screen
         await driven.press("escape")
         assert "Action" not in driven.text() and driven.app.screen is screen
 
@@ -409,7 +409,7 @@ async def test_a_stage_is_explained_in_one_language(running: Running) -> None:
     async with running((100, 40), open_session=open_model, settings=chinese) as driven:
         await driven.traced("default/server prod/api-6b9f7 tcp 80")
         await driven.press("enter")
-        shown = await driven.sees("匹配", "读取", "在表 3 中设置")
+        shown = await driven.sees("匹配", "动作", "在表 3 中设置")
         assert not any(word in shown for word in (" Match", " Reads", "table 4"))
 
 
@@ -481,27 +481,24 @@ async def test_an_answer_belongs_to_the_trace_that_it_was_asked_for(running: Run
         assert screen.result.path.reply_leg is not asked.path.reply_leg
 
 
-async def test_the_demo_guide_follows_the_first_problem_through_all_screens(running: Running) -> None:
+async def test_the_demo_guide_follows_the_drop_of_the_policy(running: Running) -> None:
     async with running(open_session=open_demo, settings=Settings(start="status")) as driven:
-        await driven.sees("Tour 1/7", "tenant-b has no network")
-        assert "vpc2/tenant-b" in next(
-            line for line in driven.text().splitlines() if "has no" in line or "cannot" in line
-        )
+        await driven.sees("Tour 1/7", "NetworkPolicy prod/np1")
         await driven.press("2")
         await driven.sees("Tour 2/7")
-        await driven.press("enter")
-        await driven.sees("tenant-b.vpc2", "Tour 2/7")
-        await driven.press("T")
+        await driven.press("enter", "enter")
         await driven.sees("Tour 3/7")
         await driven.settled()
-        await driven.press(*"tenant-a", "enter", "enter")
-        await driven.sees("Tour 4/7", "✖ 12 ls_out_apply_port_sec")
+        await driven.press(*"prod/api", "enter", "enter")
+        await driven.sees("Tour 4/7", "Blocked by NetworkPolicy prod/np1", "reg8[17]=1")
+        await driven.press("right")
+        await driven.sees("Tour 5/7", "sets reg8[17]=1")
         await driven.press("w")
-        await driven.sees("Tour 5/7", "needs reg0[15] == 1")
-        await driven.press("escape", "up", "right")
-        await driven.sees("Tour 6/7", "sets reg0[15]=0")
-        await driven.press("P")
-        await driven.sees("Tour 7/7", "check_out_port_sec")
+        await driven.sees("Tour 6/7", "needs ip4.src in {default/client}")
+        await driven.press("enter")
+        await driven.sees("Tour 7/7", "Allowed")
+        await driven.press("1")
+        await driven.sees("End of the tour")
 
 
 async def test_the_demo_guide_is_silent_on_other_traces(running: Running) -> None:

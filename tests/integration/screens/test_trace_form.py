@@ -11,7 +11,7 @@ async def test_a_new_source_clears_the_settings_of_the_last_packet(running: Runn
     async with running(open_session=open_demo) as driven:
         await driven.traced("client web-1 tcp 8080 ttl=1")
         await driven.press("2", "t")
-        await driven.sees("Preview", "[vpc2/tenant-b")
+        await driven.sees("Preview", "[default/server")
         form = driven.app.screen
         await driven.until(lambda: form.focused_field == "destination")
         assert (form.field("destination").value, form.field("ttl").value) == ("web-1", "")
@@ -45,7 +45,7 @@ async def test_the_preview_names_no_options(running: Running) -> None:
 
 async def test_a_new_source_is_not_also_the_destination(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
-        await driven.traced("vpc2/tenant-a vpc2/tenant-b")
+        await driven.traced("default/client default/server")
         await driven.press("2", "t")
-        await driven.sees("Preview", "[vpc2/tenant-b")
+        await driven.sees("Preview", "[default/server")
         assert driven.app.screen.field("destination").value == ""

@@ -52,8 +52,8 @@ async def test_each_stage_opens_with_its_explanation_and_registers(running: Runn
         view = screen.stages
         await driven.press("z", "g")
         seen = set()
-        for _ in view.rows:
-            if not view.current_step:
+        for _ in range(len(view.rows) + 1):
+            if view.selected_stage:
                 await driven.settled()
                 stage = view.current
                 await driven.sees(

@@ -127,7 +127,7 @@ async def test_a_refresh_by_the_user_ends_the_pause(running: Running, running_la
     async with running(
         open_session=lambda: open_session(options_for(running_lab)), settings=Settings(start="status")
     ) as driven:
-        await driven.sees("✔ SB")
+        await driven.sees("✔ Southbound DB")
         session = driven.app.screen.session
         session.runner.responsiveness.observe(session.leader("sb").pod, role_command("sb"), "", PATIENT.slow)
         assert session.paused_for

@@ -6,6 +6,7 @@ import pytest
 
 from tests.integration.screens.conftest import immediate_second_reading, own_files
 from tests.integration.screens.crawler.crawl import Limits, assert_no_defects
+from tests.integration.screens.crawler.menu_rules import assert_menus_work
 from tests.integration.screens.crawler.starts import CLUSTERS, SIZES
 
 __all__ = ["immediate_second_reading", "own_files"]
@@ -16,3 +17,9 @@ __all__ = ["immediate_second_reading", "own_files"]
 @pytest.mark.parametrize("cluster", CLUSTERS)
 async def test_three_keys_from_every_start(cluster: str, size: tuple[int, int]) -> None:
     await assert_no_defects(cluster, size, Limits())
+
+
+@pytest.mark.timeout(3600)
+@pytest.mark.parametrize("size", SIZES)
+async def test_every_listed_action_runs(size: tuple[int, int]) -> None:
+    await assert_menus_work(size, runs=True)

@@ -33,7 +33,8 @@ class Journey(NamedTuple):
 DROPPED = ":trace default/server prod/api-6b9f7 tcp 80"
 JOURNEYS = {
     "status": Journey(("1", "down"), "StatusScreen"),
-    "status-tables": Journey(("1", ":tables"), "OutputScreen"),
+    "status-tables": Journey(("1", ":status -o wide"), "OutputScreen"),
+    "stage-menu": Journey((DROPPED, "enter"), "TraceScreen"),
     "pods": Journey(("2", "down"), "PodsScreen"),
     "trace": Journey(("3",), "BuilderScreen"),
     "trace-dropped": Journey((DROPPED,), "TraceScreen"),
@@ -48,12 +49,13 @@ JOURNEYS = {
     "tcpdump": Journey((":capture",), "TcpdumpScreen"),
     "netpol": Journey((":netpol",), "PoliciesScreen"),
     "sg": Journey((":sg",), "GroupsScreen"),
-    "help": Journey(("question_mark",), "HelpScreen"),
+    "help": Journey(("question_mark",), "PipelineScreen"),
 }
 SECOND_VISITS = {
     "node-pods": Journey((":nodes worker2", "enter"), "PodsScreen"),
-    "pod-groups": Journey((":group",), "PodsScreen"),
+    "pod-groups": Journey((":group node",), "PodsScreen"),
     "trace-result": Journey((":trace default/client svc/kube-system/kube-dns udp 53",), "TraceScreen"),
+    "verdict-menu": Journey((DROPPED, "g", "enter"), "TraceScreen"),
     "why-not": Journey((DROPPED, "w"), "TraceScreen"),
     "fork": Journey((DROPPED, "w", "enter"), "TraceScreen"),
     "pipeline-flows": Journey((":lflow ovn-default ls_in_lb",), "FlowsScreen"),

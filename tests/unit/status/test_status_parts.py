@@ -13,7 +13,7 @@ from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.commands.status.connections import PodConnections, TargetCheck
 from ko_tui.backend.commands.status.consequences import connection_findings
 from ko_tui.backend.commands.status.model import TUNNELS, ChassisHealth, Health
-from ko_tui.backend.commands.status.overview import Overview
+from ko_tui.backend.commands.status.overview import Overview, RecentChanges
 from ko_tui.backend.model.facts.members import RaftMember
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import finding_of
@@ -25,6 +25,8 @@ from ko_tui.backend.network.objects.subject import ObjectInCluster
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.paths.connection.summary import ConnectionSummary
 from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.ovn.explain.changes.northbound import ObjectChange
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.cluster_status import RaftStatus
 from ko_tui.render.glyphs import use_glyphs
 from ko_tui.render.lines import plain
@@ -69,7 +71,9 @@ def model_of(*overviews: Overview, dns_age: str = "") -> StatusModel:
 
 
 def summary(model: StatusModel) -> str:
-    return " ".join(map(plain, model.summary(200)))
+    """Return the headline and the rows of the cluster."""
+    rows = (line for item, lines in model.blocks(200, 40) if item.part for line in lines)
+    return " ".join(" ".join(map(plain, [*model.summary(200), *rows])).split())
 
 
 def failing(count: int) -> PodConnections:
@@ -105,13 +109,13 @@ def test_what_was_not_read_has_no_tick() -> None:
     unread = dict.fromkeys(("ports", "load balancers", "chassis"), "forbidden")
     health = Health(NOW, unread=unread, databases_unknown=True)
     assert {figure.state for figure in model_of(Overview(NOW, health, health)).figures()} == {"unknown"}
-    assert "? nodes" in summary(model_of(overview(unread={TUNNELS: "forbidden"})))
+    assert "? Nodes" in summary(model_of(overview(unread={TUNNELS: "forbidden"})))
 
 
 @pytest.mark.parametrize(("age", "is_shown"), [("", True), ("3 min ago", False)])
 def test_dns_is_allowed_only_after_a_recent_trace(age: str, is_shown: bool) -> None:
     assert (
-        "DNS 10/10" in summary(model_of(overview(dns=failing(0), connections=failing(0)), dns_age=age))
+        "▷ Pods" in summary(model_of(overview(dns=failing(0), connections=failing(0)), dns_age=age))
     ) == is_shown
 
 
@@ -125,7 +129,7 @@ def test_what_is_old_has_no_tick() -> None:
 
 def test_nodes_that_were_not_queried_are_not_called_connected() -> None:
     nodes = [ChassisHealth(f"n{number}", True, lag=0) for number in range(1000)]
-    assert "· nodes 1,000 not queried" in summary(model_of(overview(chassis=nodes)))
+    assert "· Nodes 1,000 not queried" in summary(model_of(overview(chassis=nodes)))
 
 
 @pytest.mark.parametrize(
@@ -145,15 +149,30 @@ def test_a_service_that_has_just_lost_its_endpoints_is_a_warning() -> None:
     assert model_of(overview(15), overview(findings=[EMPTY])).headline().state == "ok"
 
 
-@pytest.mark.sample(cases=3)
-@pytest.mark.parametrize("height", [20, 28, 44])
-@pytest.mark.parametrize("words", [1, 40, 100, 140])
-def test_the_selected_problem_is_whole(height: int, words: int) -> None:
-    problem = replace(WARNING, next_step="step " * words)
-    model = model_of(overview(findings=[*[CRITICAL] * 30, problem]))
-    lines = [plain(line) for line in model.blocks(76, height, 30)[30][1]]
-    assert "".join(lines).count("step") == words
-    assert max(map(cell_len, lines)) <= 76
+@pytest.mark.parametrize(
+    ("title", "evidence", "rows"),
+    [
+        ("a/b has no network", "Its port is down. It was up.", ["a/b has no network", "Its port is down."]),
+        ("a/b has no network: its port is not bound", "", ["a/b has no network", "its port is not bound"]),
+        ("a/b fails: no port", "", ["a/b fails: no port"]),
+    ],
+)
+def test_a_problem_is_a_title_and_its_cause(title: str, evidence: str, rows: list[str]) -> None:
+    problem = replace(CRITICAL, title=title, evidence=evidence, next_step="ko-tui why a/b")
+    _, lines = model_of(overview(findings=[problem])).blocks(36, 40)[0]
+    assert [plain(line).strip("✖ ") for line in lines] == rows
+
+
+def test_changes_are_grouped_by_object_and_get_the_room_that_is_left() -> None:
+    model = model_of(overview())
+    objects = [ObjectRef("Service", f"s{number % 9}") for number in range(27)]
+    model.changes = RecentChanges(
+        [ObjectChange(1, 1, NOW, each, [], parts=["VIP added"]) for each in objects]
+    )
+    for height, count in ((9, 0), (12, 3), (40, 9)):
+        blocks = model.blocks(76, height)
+        assert [len(item.changes) for item, _ in blocks if item.changes] == [3] * count
+        assert sum(len(lines) for _, lines in blocks) <= height
 
 
 @pytest.mark.sample(cases=3)
@@ -170,8 +189,6 @@ def test_sparklines_start_at_zero(values: tuple[float, ...], bars: str) -> None:
     assert sparkline(values) == bars
 
 
-def test_details_are_shown_while_there_is_room() -> None:
-    findings = [replace(CRITICAL, key=f"k{number}", evidence="seen") for number in range(3)]
-    model = model_of(overview(findings=findings))
-    assert [len(lines) for _, lines in model.blocks(76, 40)[:3]] == [2, 2, 2]
-    assert [len(lines) for _, lines in model.blocks(76, 6, 2)[:3]] == [2, 1, 2]
+def test_a_cause_wraps_only_while_there_is_room() -> None:
+    model = model_of(overview(findings=[WARNING]))
+    assert [len(model.blocks(76, height)[0][1]) for height in (40, 12)] == [4, 2]

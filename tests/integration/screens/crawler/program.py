@@ -13,11 +13,13 @@ from unittest.mock import patch
 from ko_tui.app import KoTuiApp
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.config import Settings
+from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.content import ContentScreen
 from ko_tui.screens.registry import commands_here
 from ko_tui.widgets.commands import EVERYWHERE, Command
 from ko_tui.widgets.form import Field
 from ko_tui.widgets.line_view import MOVES
+from ko_tui.widgets.menu import MenuView
 from ko_tui.widgets.prompt import PromptLine
 from tests.integration.screens.conftest import ALL_POD_STATES, DEADLINE, Driven
 from tests.integration.screens.crawler.reading import read_view
@@ -37,6 +39,11 @@ class Program:
         self._app = driven.app
         self.view = View()
 
+    @property
+    def screen(self) -> BaseScreen:
+        """The screen in front."""
+        return self._app.screen
+
     def commands(self) -> list[Command]:
         """Return the commands that are available now."""
         return [command for _, command in commands_here(self._app.screen)]
@@ -46,6 +53,8 @@ class Program:
         if self.view.focus in self.view.fields:  # letters are text here
             return [NEW_DESTINATION, "enter"] if "destination" in self.view.fields else []
         if any(prompt.sign for prompt in self._app.screen.query(PromptLine)):  # and here
+            return []
+        if any(view.visible for view in self._app.screen.query(MenuView)):  # menu_rules.py runs its actions
             return []
         active = self._app.screen.active_bindings
         keys, words = [], []
@@ -60,10 +69,15 @@ class Program:
         return list(dict.fromkeys([*keys, *words]))
 
     async def do(self, *steps: str) -> View:
-        """Take steps, each after the effects of the last: a key, ``:COMMAND``, ``+TEXT`` or ``FIELD=TEXT``."""
+        """Take steps, each after the effects of the last: a key, ``:COMMAND``, ``+TEXT`` or ``FIELD=TEXT``.
+
+        ``>TEXT`` runs an action of the open menu.
+        """
         for step in steps:
             if step.startswith(":"):
                 self._app.call_later(self._app.screen.run_line, step[1:])
+            elif step.startswith(">"):
+                await self._driven.run(step[1:])
             elif step.startswith("+"):
                 await self._driven.paste(step[1:])
             elif "=" in step:

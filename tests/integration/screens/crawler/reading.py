@@ -17,6 +17,7 @@ from ko_tui.screens.frame.content import ContentScreen
 from ko_tui.widgets.bars import CrumbBar, KeyBar, ModeBar
 from ko_tui.widgets.form import Field
 from ko_tui.widgets.line_view import LineView
+from ko_tui.widgets.menu import MenuView
 from ko_tui.widgets.prompt import PromptLine
 from ko_tui.widgets.side_pane import SidePane
 from ko_tui.widgets.text_view import TextView
@@ -33,7 +34,8 @@ def read_view(app: KoTuiApp) -> View:
     visible_screen_stack.set(app._background_screens)
     strips = screen._compositor.render_strips()
     is_covered = any(prompt.sign for prompt in screen.query(PromptLine))  # by the prompt's completions
-    widgets = [] if is_covered else list(_pane_widgets(screen))
+    menus = [menu for menu in screen.query(MenuView) if menu.visible]  # it covers other panes
+    widgets = menus or ([] if is_covered else list(_pane_widgets(screen)))
     borders = [_border_of(widget) for widget in widgets]
     focused = screen.focused
     return View(
@@ -44,7 +46,7 @@ def read_view(app: KoTuiApp) -> View:
             _pane(widget, strips, border, is_alone=borders.count(border) == 1)
             for widget, border in zip(widgets, borders, strict=True)
         ),
-        focus=_name(focused) if focused else "",
+        focus=_name(menus[0] if menus else focused) if focused else "",
         cursor=focused.cursor if isinstance(focused, LineView) else 0,
         filter=screen.filter_text() if isinstance(screen, ContentScreen) else "",
         fields={field.field_name: field.value for field in screen.query(Field) if field.region.area},

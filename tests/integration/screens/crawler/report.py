@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 
 from tests.integration.screens.crawler.view import Finding
 
-RULES = ("cut", "counts", "filter", "keys", "twice", "words")
+RULES = ("cut", "counts", "filter", "keys", "menus", "twice", "words")
 
 
 @dataclass

@@ -1,0 +1,104 @@
+"""The menu of a row: its keys, its limits, and the row that it belongs to."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+
+import pytest
+
+from ko_tui.config import Settings
+from ko_tui.screens.registry import every_command
+from ko_tui.screens.trace.builder import BuilderScreen
+from ko_tui.widgets.shortcuts import Shortcut
+from tests.integration.screens.conftest import Running, open_demo
+from tests.integration.screens.recorded import open_model
+
+BLOCKED = "server prod/api tcp 80"
+
+
+async def test_the_verdict_takes_the_cursor_and_has_the_command_of_ovn_trace(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        screen = await driven.traced(BLOCKED)
+        while not screen.stages.is_on_verdict:
+            await driven.press("up")
+        await driven.sees("›⊘ Blocked")
+        await driven.run("ovn-trace command")
+        await driven.sees("ovn-trace ", 'ingress(dp="ovn-default"')
+        await driven.press("escape", "w")
+        await driven.until(lambda: screen.rivals.current, "the rule that lost")
+
+
+async def test_esc_returns_to_the_menu_that_led_here(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        screen = await driven.traced(BLOCKED)
+        await driven.run("The whole trace")
+        assert "Edit the packet" in driven.actions()
+        await driven.press("escape")
+        assert screen.menus.view.current.text.startswith("The whole trace")
+        await driven.press("escape")
+        assert not driven.actions() and driven.app.screen is screen
+
+
+async def test_a_key_runs_the_action_that_shows_it(running: Running) -> None:
+    """In the menu of its node, T is for the node, and not for the selected pod."""
+    async with running(
+        open_session=open_demo, settings=Settings(start="pods", keys={"trace-to": "X"})
+    ) as driven:
+        await driven.run("Node kube-ovn-worker")
+        assert [each.key for each in driven.app.screen.menus.view.actions if each.text == "Trace to it"] == [
+            "X"
+        ]
+        await driven.press("X")
+        await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen))
+        await driven.until(lambda: driven.app.screen.field("destination").value == "node/kube-ovn-worker")
+
+
+async def test_the_menu_closes_when_its_row_is_deleted(running: Running) -> None:
+    async with running(open_session=open_model) as driven:
+        screen = driven.app.screen
+        await driven.press("enter")
+        screen.table.apply({screen.table.group(screen.table.current): ()})
+        await driven.press("enter")  # typed before the screen has reacted
+        assert driven.app.screen is screen and driven.app.current_mode == "pods"
+
+
+@pytest.mark.parametrize("size", [(60, 15), (80, 24)])
+async def test_facts_that_do_not_fit_are_one_action_away(running: Running, size: tuple[int, int]) -> None:
+    async with running(size, open_session=open_demo) as driven:
+        screen = await driven.traced(BLOCKED)
+        await driven.press("enter")
+        menu = screen.menus.view
+        assert screen.query_one("#body").region.contains_region(menu.region)
+        await driven.sees("Match", menu.current.text)
+        await driven.run("Show all details")
+        await driven.until(lambda: driven.app.screen is not screen and driven.app.screen.is_mounted)
+        assert "Pitfall" in driven.app.screen.save_text()
+
+
+async def test_a_click_runs_an_action_and_one_outside_closes_the_menu(running: Running) -> None:
+    async with running((120, 40), open_session=open_demo) as driven:
+        menu = driven.app.screen.menus.view
+        await driven.press("enter")
+        await driven.pilot.click("CrumbBar")
+        await driven.until(lambda: not driven.actions())
+        await driven.press("question_mark")
+        await driven.painted()
+        await driven.pilot.click(
+            menu, offset=(6, 1 + menu.header_rows + driven.actions().index("Trace to it"))
+        )
+        await driven.until(lambda: driven.app.current_mode == "trace")
+
+
+def test_a_key_has_one_name() -> None:
+    """These keys have a second job, with its own name."""
+    labels = defaultdict(set)
+    for _, command in every_command():
+        if command.shortcut and command.shortcut.label and command.label:
+            labels[command.shortcut].add(command.label)
+    assert labels == {
+        Shortcut.FILTER: {"/find"},
+        Shortcut.PROBLEMS: {"drops"},
+        Shortcut.OPENFLOW: {"next node"},
+        Shortcut.PANE: {"next section"},
+        Shortcut.FORK: {"one trace"},
+    }
