@@ -67,7 +67,9 @@ def object_actions(screen: BaseScreen, ref: ObjectRef, endpoint: str = "") -> It
         yield Action(tr("Show its rules and pods"), partial(open_policy, screen, ref))
     if ref.kind in KINDS and ref.kind != "Namespace":
         why = shlex.join(["why", endpoint or f"{ref.kind}/{ref.path}"])
-        yield Action(tr("Check its setup, events and logs"), partial(screen.run_line, why), Shortcut.WHY)
+        yield Action(
+            tr("Check its setup, events and logs (why)"), partial(screen.run_line, why), Shortcut.WHY
+        )
     yield from _jumps(screen, ref, endpoint)
     if ref.kind in KINDS or ref.uuid or "_" in ref.kind:
         text = tr("Show its YAML") if ref.kind in KINDS else tr("Show its database row")

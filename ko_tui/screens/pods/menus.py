@@ -39,7 +39,7 @@ def endpoint_menu(
         *command_actions(*(["pods.trace-from"] if can_send else []), "pods.trace-to", "pods.why-not"),
         *(_target_actions(screen, end, state) if state and state.cells else ()),
         *_related_actions(screen, end, state, details),
-        *command_actions(*_inspecting_commands(screen, end)),
+        *command_actions(*_inspecting_commands(end)),
     ]
     return Menu(
         endpoint_title(end), actions, partial(details.lines, end, state, is_menu=True), (end.kind, end.key)
@@ -76,7 +76,7 @@ def _related_actions(
         )
 
 
-def _inspecting_commands(screen: BaseScreen, end: Endpoint) -> Iterator[str]:
+def _inspecting_commands(end: Endpoint) -> Iterator[str]:
     has_port = not end.host_network and any(nic.lsp for nic in (end, *end.attached))
     if has_port or end.kind == "service":
         yield "pods.logical"
@@ -85,7 +85,7 @@ def _inspecting_commands(screen: BaseScreen, end: Endpoint) -> Iterator[str]:
     if end.node:
         yield "pods.logs"
     yield from ("pods.object", "pods.since")
-    if end.kind != "service" and screen.session and screen.session.live:
+    if end.kind != "service":
         yield "pods.capture"
 
 

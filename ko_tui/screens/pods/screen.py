@@ -86,7 +86,11 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         Command("pods.trace-from", Shortcut.TRACE, N_("Trace from it"), of_row=True),
         Command("pods.trace-to", Shortcut.TRACE_TO, N_("Trace to it"), of_row=True),
         Command(
-            "pods.why-not", Shortcut.WHY, N_("Check its setup, events and logs"), action="why", of_row=True
+            "pods.why-not",
+            Shortcut.WHY,
+            N_("Check its setup, events and logs (why)"),
+            action="why",
+            of_row=True,
         ),
         Command("pods.problems", Shortcut.PROBLEMS, N_("Show only problems, or all")),
         Command(
@@ -388,6 +392,10 @@ class PodsScreen(DetailsScreen["Endpoint"]):
     def menu_opened(self) -> None:
         self.show_details()
 
+    def offers(self, command: Command) -> bool:
+        is_live = self.session is not None and self.session.live
+        return (is_live or command.id != "pods.capture") and super().offers(command)
+
     def row_menu(self) -> Menu | None:
         if self.table.entry is None:
             return None
@@ -413,7 +421,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         return None
 
     def activate_line(self) -> None:
-        if group := self.table.current_group:
+        if (group := self.table.current_group) and (group.members or group.children):
             self.table.toggle_group(group)
             self.show_details()
         else:

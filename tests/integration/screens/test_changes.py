@@ -85,7 +85,7 @@ async def test_the_question_about_a_large_log_ends_with_the_program(
 
 
 async def test_status_reads_the_last_change_again(running: Running, monkeypatch: pytest.MonkeyPatch) -> None:
-    async with running((80, 24), open_session=open_with_history) as driven:
+    async with running((80, 30), open_session=open_with_history) as driven:
         await driven.press("1")
         await driven.sees("Changes", "Vpc ovn-cluster: route")
         monkeypatch.setattr(

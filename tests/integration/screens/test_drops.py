@@ -47,6 +47,7 @@ async def test_a_rule_has_its_total_on_all_nodes(running: Running) -> None:
         await driven.sees("Most drops: port security: address not allowed (27)")
         await driven.press("enter")
         await driven.sees("20 packets")
+        await driven.run("Show all details")
         await driven.sees("Total for this rule: 23 on kube-ovn-control-plane,")
 
 

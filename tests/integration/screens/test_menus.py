@@ -11,7 +11,7 @@ from ko_tui.screens.registry import every_command
 from ko_tui.screens.trace.builder import BuilderScreen
 from ko_tui.widgets.shortcuts import Shortcut
 from tests.integration.screens.conftest import Running, open_demo
-from tests.integration.screens.recorded import open_model
+from tests.support.saved import open_model
 
 BLOCKED = "server prod/api tcp 80"
 
@@ -68,8 +68,8 @@ async def test_facts_that_do_not_fit_are_one_action_away(running: Running, size:
         screen = await driven.traced(BLOCKED)
         await driven.press("enter")
         menu = screen.menus.view
-        assert screen.query_one("#body").region.contains_region(menu.region)
         await driven.sees("Match", menu.current.text)
+        assert screen.query_one("#body").region.contains_region(menu.region)
         await driven.run("Show all details")
         await driven.until(lambda: driven.app.screen is not screen and driven.app.screen.is_mounted)
         assert "Pitfall" in driven.app.screen.save_text()

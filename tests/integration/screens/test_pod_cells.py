@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from ko_tui.backend.access.snapshot.source import demo_path
 from tests.integration.screens.conftest import ALL_POD_STATES, Driven, Running
 from tests.integration.screens.driving import drives

@@ -61,7 +61,7 @@ class Slow(Recorded):
 
 async def test_details_and_the_typed_filter_belong_to_the_row_in_sight(running: Running) -> None:
     async with running() as driven:
-        await driven.press("enter", "/")
+        await driven.press("tab", "/")
         await driven.paste("default web-0")
         await driven.sees("Pod default/web-0")
         await driven.press("enter", "/", "d", "b", "enter")
@@ -114,7 +114,7 @@ async def test_a_service_sends_nothing(running: Running) -> None:
 async def test_details_come_part_by_part_and_errors_stand_in_their_place(running: Running) -> None:
     source = Recorded()
     async with running((120, 60), open_session=opened(source)) as driven:
-        await driven.press("enter")
+        await driven.press("tab")
         await driven.sees("Interface", "Policies", "Services")
         await driven.until(lambda: "loading" not in driven.text(), "every part has come")
         topics = {m.topic for m in driven.heard(TaskResult)}
@@ -155,7 +155,7 @@ async def test_a_pod_without_network_tells_the_missing_step(running: Running) ->
         await driven.sees("why vpc2/tenant-b", "tenant-b has no network")
         await driven.go(BY_MODE["status"])
         await driven.sees("1 problem")
-        await driven.press("enter")
+        await driven.run("Check the setup")
         await driven.sees("Status › why", "why vpc2/tenant-b")
 
 
