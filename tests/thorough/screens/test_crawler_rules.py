@@ -7,8 +7,9 @@ from collections.abc import Iterable
 import pytest
 
 from ko_tui.widgets.commands import Command
+from ko_tui.widgets.menu import Action
 from ko_tui.widgets.shortcuts import Shortcut
-from tests.integration.screens.crawler import key_rules
+from tests.integration.screens.crawler import key_rules, menu_rules
 from tests.integration.screens.crawler.report import Report
 from tests.integration.screens.crawler.screen_rules import Vocabulary, check_view
 from tests.integration.screens.crawler.view import Finding, Pane, View
@@ -141,4 +142,25 @@ def test_one_defect_is_one_line_with_its_shortest_route() -> None:
     report.add([Finding("cut", "cut", "Trace rivals", "short…")], "demo 160x48", (":trace", "w"))
     assert report.lines() == [
         "cut: cut | Trace rivals | demo 160x48: :trace, w | short… | 2 of this kind at 80x24 and 160x48"
+    ]
+
+
+@pytest.mark.parametrize(
+    ("place", "message", "count"),
+    [("Pods", "", 1), ("Why", "This line cannot be opened.", 1), ("Why", "Copied 39 characters.", 0)],
+)
+def test_enter_opens_a_row(place: str, message: str, count: int) -> None:
+    before = View("Pods", ("Pods",), "row\n\nkeys")
+    after = View("Pods", (place,), f"row\n{message}\nkeys")
+    assert len(problems(menu_rules.refusal(before, after))) == count
+
+
+def test_an_action_is_listed_by_its_id_or_its_key() -> None:
+    commands = [Command("a.why", Shortcut.WHY, "Show why"), Command("a.save", None, "Save")]
+    listed = [Action("Show why", shortcut=Shortcut.WHY), Action(command="a.save")]
+    assert not problems(menu_rules.unlisted(commands, listed, "A"))
+    assert [finding.text for finding in menu_rules.unlisted(commands, listed[:1], "A")] == ["a.save"]
+    assert [finding.text for finding in menu_rules.unlisted(commands, [Action("Save")], "A")] == [
+        "a.why",
+        "a.save",
     ]
