@@ -77,7 +77,8 @@ class MenuView(LineView, can_focus=False):
         if room.bottom - top < min(wanted, MIN_ROWS_BELOW):
             top = max(room.y, room.bottom - wanted)
         height = min(wanted, room.bottom - top)
-        rows = max(0, height - BORDER_ROWS - 1 - min(len(menu.actions), MIN_ACTIONS))
+        inside = height - BORDER_ROWS
+        rows = max(0, inside - 1 - min(len(menu.actions), MIN_ACTIONS, inside * 2 // 3))
         self.actions = menu.actions
         self.facts = [*facts, BLANK] if facts else ()
         if len(facts) > rows:

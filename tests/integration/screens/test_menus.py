@@ -68,7 +68,8 @@ async def test_facts_that_do_not_fit_are_one_action_away(running: Running, size:
         screen = await driven.traced(BLOCKED)
         await driven.press("enter")
         menu = screen.menus.view
-        await driven.sees("Match", menu.current.text)
+        await driven.sees("Show all details", menu.current.text)
+        assert menu.facts
         assert screen.query_one("#body").region.contains_region(menu.region)
         await driven.run("Show all details")
         await driven.until(lambda: driven.app.screen is not screen and driven.app.screen.is_mounted)
