@@ -66,6 +66,8 @@ class MenuView(LineView, can_focus=False):
     actions: Sequence[Action] = ()
     facts: Sequence[Line] = ()
     _text_cells = 0  # before the notes
+    _action_rows = 0  # known before the layout, so that the first paint is the only one
+    _below = 0  # actions out of sight
 
     def show(self, menu: Menu, room: Region, top: int, show_facts: Callable[[], object]) -> None:
         """Show a menu in ``room``, which is as high as the parent, from the screen's line ``top`` if it fits.
@@ -88,6 +90,7 @@ class MenuView(LineView, can_focus=False):
             self.actions = [Action(f"{glyphs().ellipsis} {more}", show_facts), *menu.actions]
             self.facts = facts[:rows]
         self.header_rows = len(self.facts)
+        self._action_rows = inside - self.header_rows
         self._text_cells = max((cell_len(each.text) for each in self.actions if each.note), default=0)
         self.border_title = border_label(menu.title)
         self.styles.offset = (room.x, top - room.y)
@@ -130,10 +133,10 @@ class MenuView(LineView, can_focus=False):
     def keep_cursor_in_sight(self) -> None:
         """Also show in the border how many actions are out of sight."""
         super().keep_cursor_in_sight()
-        below = len(self.actions) - round(self.scroll_target_y) - self.page if self.size else 0
-        label = border_label(tr("↓ {count:,} more", count=below) if below > 0 else "")
-        if (label.plain if label else None) != self.border_subtitle:
-            self.border_subtitle = label
+        below = max(0, len(self.actions) - round(self.scroll_target_y) - self._action_rows)
+        if below != self._below:
+            self._below = below
+            self.border_subtitle = border_label(tr("↓ {count:,} more", count=below) if below else "")
 
     def action_step(self, step: int) -> None:
         self.move_to((self.cursor + step) % self.line_count())
