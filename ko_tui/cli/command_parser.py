@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import shlex
 import sys
 from collections.abc import Sequence
 from shutil import get_terminal_size
@@ -16,11 +18,13 @@ from ko_tui.cli.frontend import MessageFrontend
 from ko_tui.cli.help import example_lines
 from ko_tui.cli.tool_help import tool_help
 from ko_tui.command_line.global_options import (
+    COMMON_OPTIONS,
     NAMESPACE_OPTIONS,
     add_global_options,
     default_args,
     optional_options,
     peek_option,
+    without_options,
 )
 from ko_tui.command_line.queries import QUERIES
 from ko_tui.command_line.query_loader import load_query
@@ -29,6 +33,7 @@ from ko_tui.errors import KoError
 from ko_tui.render.help_formatter import HelpFormatter, fold_help
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
+from ko_tui.util.suggestions import did_you_mean
 
 _HELP = {"--help", "-h"}
 _SENTENCE_END = regex(r"(?<=\.) |(?<=。)")
@@ -80,6 +85,8 @@ def parse_command(name: str, before: list[str], after: list[str]) -> tuple[Query
     try:
         if name in TOOLS:
             return RunTool((name, *after)), _parse_tool_options(name, before, after)
+        if name != "snapshot" and (correction := snapshot_correction([*before, name, *after])):
+            raise ArgumentsError(tr("a snapshot is not an argument"), [correction])
         command = CommandParser(name).parse_command(before, after, MessageFrontend())
         return command.query, command.options
     except ArgumentsError as error:
@@ -88,6 +95,16 @@ def parse_command(name: str, before: list[str], after: list[str]) -> tuple[Query
         details = [f"  {detail}" for detail in (*error.details, example)]
         print(f"ko-tui {name}: {error.problem}", *details, hint, sep="\n", file=sys.stderr)
         raise SystemExit(load_query(QUERIES[name]).error_status or error.exit_code) from None
+
+
+def snapshot_correction(words: Sequence[str]) -> str:
+    """Return the line with ``--snapshot FILE`` for words that have a saved cluster as an argument; otherwise ""."""
+    files = (word for word in without_options(words, COMMON_OPTIONS) if word.endswith(".kosnap"))
+    if file := next(filter(os.path.isfile, files), ""):
+        return did_you_mean(
+            shlex.join(["ko-tui", "--snapshot", file, *(word for word in words if word != file)])
+        )
+    return ""
 
 
 def _parse_tool_options(name: str, before: list[str], after: list[str]) -> Any:

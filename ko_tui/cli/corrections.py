@@ -6,6 +6,7 @@ import shlex
 from collections.abc import Iterable, Sequence
 
 from ko_tui.backend.model.names.syntax import kind_of, kinds_named
+from ko_tui.cli.command_parser import snapshot_correction
 from ko_tui.cli.suggested_lines import cluster_line, command_line, object_line, split_word
 from ko_tui.command_line.global_options import (
     COMMON_OPTIONS,
@@ -58,7 +59,9 @@ def correction(name: str, args: Sequence[str], builtins: Iterable[str]) -> str:
     similar = most_similar(name, [*_COMMANDS, *builtins])
     if similar in _COMMANDS:
         return did_you_mean(command_line(_COMMANDS[similar].split(), args))
-    return did_you_mean(f"ko-tui {similar}") if similar else tr("See ko-tui --help.")
+    if similar:
+        return did_you_mean(f"ko-tui {similar}")
+    return snapshot_correction([name, *args]) or tr("See ko-tui --help.")
 
 
 def _kubectl_line(verb: str, args: Sequence[str]) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator
 
+from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.snapshot.archive import SnapshotManifest
 from ko_tui.backend.commands.snapshot.query import (
     DatabaseContents,
@@ -26,6 +27,8 @@ def render_snapshot(result: SnapshotResult, query: SnapshotQuery, page: Page) ->
             yield text_block(
                 [tr("Saved {path}: {size:.1f} MB, {count} parts.", path=path, size=size / 1e6, count=count)]
             )
+            command = SessionOptions(snapshot=str(path)).add_cluster_flags("ko-tui ").rstrip()
+            yield text_block([tr("To open it: {command}", command=command)])
             if replacements_file:
                 yield text_block(_redaction_texts(replacements_file))
             yield from (Note(text, bare=True) for text in _failure_texts(manifest))

@@ -34,11 +34,11 @@ _VERBS = "annotate|auth|config|delete|describe|edit|exec|get|label|logs|patch|ro
 _START = re.compile(rf"\b(?:ko-tui (?:--allow-write )?(?:{'|'.join(QUERIES)})|kubectl (?:{_VERBS}))(?![\w-])")
 # A command ends with its clause, at a pipe, or at a word of the sentence around it.
 _PROSE = (
-    "and|can|counts|creates|does|for|from|includes|lists|may|names|on|or|"
+    "and|can|checks|counts|creates|does|for|from|includes|lists|may|names|on|or|"
     "prints|reads|rebuilds|removes|shows|to|with|without|also"
 )
 _ARGUMENTS = re.compile(rf"(?:'[^']*'|\$\(.*?\)|(?!(?<! )[.,:;](?:\s|$)|\)|\n| [(|&]| (?:{_PROSE}) ).)*")
-_PLACEHOLDER = re.compile(r"\b(?:ADDRESS|CHASSIS|DESTINATION|FILE|N|NAME|NODE|POD|ROUTER|SOURCE|VPC)\b")
+PLACEHOLDER = re.compile(r"\b(?:ADDRESS|CHASSIS|DESTINATION|FILE|N|NAME|NODE|POD|PORT|ROUTER|SOURCE|VPC)\b")
 
 
 def commands_in(advice: str) -> Iterator[list[str]]:
@@ -73,7 +73,7 @@ class CommandRunner(ExitStack):
         return [words for words in commands.values() if not self._run(words)]
 
     def _run(self, words: list[str]) -> bool:
-        if _PLACEHOLDER.search(" ".join(words)) or words[1] == "exec":
+        if PLACEHOLDER.search(" ".join(words)) or words[1] == "exec":
             return False
         if words[0] == "kubectl":
             self._kubectl(words)

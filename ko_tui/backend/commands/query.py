@@ -435,7 +435,8 @@ class Query[R: Result](Struct, frozen=True, kw_only=True):
         try:
             result = query.execute(cluster, cancel, frontend)
         except KoError as error:
-            error.next_step = without_commands(error.next_step, query.own_commands(None))
+            advice = without_commands(error.next_step, query.own_commands(None))
+            error.next_step = cluster.options.add_cluster_flags_to_advice(advice)
             raise
         commands = query.own_commands(result)
         lists = {

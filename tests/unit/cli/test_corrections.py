@@ -2,12 +2,21 @@
 
 from __future__ import annotations
 
+import shlex
 from contextlib import suppress
+from pathlib import Path
 
 import pytest
 
+from ko_tui.backend.access.snapshot.archive import Archive
+from ko_tui.backend.access.snapshot.source import demo_path
+from ko_tui.backend.commands.snapshot.query import SavedSnapshot, SnapshotQuery
 from ko_tui.cli.command_parser import CommandParser
 from ko_tui.cli.entry import main
+from ko_tui.render.blocks import block_lines
+from ko_tui.render.lines import plain
+from ko_tui.render.page import Page
+from ko_tui.render.snapshot import render_snapshot
 
 
 @pytest.mark.sample(cases=7)
@@ -72,3 +81,19 @@ def test_advice_without_a_line_to_run(typed: str, advice: str, capsys: pytest.Ca
     with suppress(SystemExit):
         main(typed.split())
     assert advice in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("words", ["status FILE", "why FILE web", "FILE"])
+def test_a_snapshot_as_an_argument(words: str, capsys: pytest.CaptureFixture[str]) -> None:
+    with suppress(SystemExit):
+        main([word.replace("FILE", demo_path()) for word in words.split()])
+    line = shlex.join(["ko-tui", "--snapshot", demo_path(), *words.replace("FILE", "").split()])
+    assert f"{line}?" in capsys.readouterr().err
+
+
+def test_a_saved_snapshot_names_the_command_that_opens_it() -> None:
+    archive = Archive(Path(demo_path()))
+    archive.close()
+    saved = SavedSnapshot("a b.kosnap", 1, archive.manifest, "", ok=True)
+    blocks = render_snapshot(saved, SnapshotQuery("save", saved.path), Page())
+    assert any(plain(line).endswith("ko-tui --snapshot 'a b.kosnap'") for line in block_lines(blocks, print))

@@ -5,7 +5,9 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.snapshot.saved_lists import LIST_COMMANDS
 from ko_tui.command_line.queries import QUERIES
+from ko_tui.screens.frame.prompt.advice import screen_advice
 
 
 @pytest.mark.parametrize(
@@ -39,5 +41,35 @@ def test_commands_that_a_sentence_names() -> None:
 
 def test_every_command_is_recognized_in_a_sentence() -> None:
     for name in QUERIES:
-        sentence = SessionOptions(demo=True).add_cluster_flags_to_advice(f"Run ko-tui {name}.")
-        assert sentence == f"Run ko-tui --demo {name}."
+        sentence = SessionOptions(context="prod").add_cluster_flags_to_advice(f"Run ko-tui {name}.")
+        assert sentence == f"Run ko-tui --context prod {name}."
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "--allow-write nbctl set Logical_Switch_Port a enabled=true",
+        "follow a b",
+        "log all",
+        "nbctl meter-list",
+        "snapshot save FILE",
+        "tcpdump a",
+        "trace a 10.0.0.1 tcp 80 --probe",
+        "vsctl node show",
+    ],
+)
+def test_advice_on_a_snapshot_that_needs_a_live_cluster(command: str) -> None:
+    options = SessionOptions(snapshot="a.kosnap", history=("b.kosnap",))
+    live = f"Run ko-tui --context LIVE_CLUSTER {command}."
+    assert options.add_cluster_flags_to_advice(f"Run ko-tui {command}.") == live
+    assert screen_advice(f"Run ko-tui {command}.", options) == screen_advice(live, options) == live
+
+
+@pytest.mark.parametrize(
+    "command",
+    ["trace a b. Then add --probe", "nbctl", "sbctl show", *(f"nbctl {name}" for name in LIST_COMMANDS)],
+)
+def test_advice_that_runs_on_a_snapshot(command: str) -> None:
+    options = SessionOptions(demo=True)
+    assert options.add_cluster_flags_to_advice(f"Run ko-tui {command}.") == f"Run ko-tui --demo {command}."
+    assert screen_advice(f"Run ko-tui {command}.", options) == f"Run :{command}."

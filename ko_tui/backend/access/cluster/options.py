@@ -10,6 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from msgspec import Struct, field
+from msgspec.structs import replace
 
 from ko_tui.backend.access.guard.modes import Mode
 from ko_tui.command_line.queries import QUERIES
@@ -30,6 +31,17 @@ _PROGRAM_AT_START = regex(r"^(?:kubectl|ko-tui)(?= )")
 _PROGRAM_IN_SENTENCE = regex(
     r"\bkubectl(?= (?:annotate|auth|delete|describe|edit|exec|get|label|logs|patch|rollout|scale) )"
     rf"|\bko-tui(?= (?:--allow-write|{'|'.join(QUERIES)})\b)"
+)
+# Matches after "ko-tui" if a snapshot cannot answer the command. It has the rows of both databases, but of the tools
+# on nodes only the output that ko-tui itself has read.
+_NEEDS_LIVE_CLUSTER = regex(
+    r" (?:--allow-write|follow|tcpdump|log|reload|cleanup|env-check|tuning|preflight|snapshot save"
+    r"|[ns]b (?:backup|kick|restore)|(?:vs|of|dp|app|ic[ns]b)ctl"
+    r"|[ns]bctl (?!(?:list|find|get|show|(?:l[srb]|l[sr]p|acl|qos|lflow)(?:-\w+)?-list)\b)[a-z]+"
+    r"|\w+(?: [^\s。]*[^\s.,;。])* --(?:probe|for))\b"
+)
+_ANY_LIVE_CONTEXT = (
+    "LIVE_CLUSTER"  # a placeholder: the current context may be another cluster than the saved one
 )
 
 
@@ -81,10 +93,19 @@ class SessionOptions(Struct, frozen=True):
         return self.add_cluster_flags(shlex.join(["ko-tui", *words]))
 
     def add_cluster_flags_to_advice(self, sentence: str) -> str:
-        """Return a sentence with the options that select this cluster and user in every command that it names."""
-        if isinstance(sentence, Phrase):
-            return sentence.edited(partial(_PROGRAM_IN_SENTENCE.sub, self._with_cluster))
-        return _PROGRAM_IN_SENTENCE.sub(self._with_cluster, sentence)
+        """Return a sentence with the options that select this cluster and user in every command that it names.
+
+        If this is a snapshot, a command that cannot run on it gets ``--context LIVE_CLUSTER`` instead.
+        """
+        add_flags = partial(_PROGRAM_IN_SENTENCE.sub, self._where_it_runs)
+        return sentence.edited(add_flags) if isinstance(sentence, Phrase) else add_flags(sentence)
+
+    def _where_it_runs(self, program: re.Match[str]) -> str:
+        is_saved = program[0] == "ko-tui" and (self.snapshot or self.demo)
+        if not (is_saved and _NEEDS_LIVE_CLUSTER.match(program.string, program.end())):
+            return self._with_cluster(program)
+        live = replace(self, snapshot="", more_files=(), history=(), demo=False, context=_ANY_LIVE_CONTEXT)
+        return live._with_cluster(program)
 
     def _with_cluster(self, program: re.Match[str]) -> str:
         context = self.context

@@ -25,7 +25,9 @@ from ko_tui.errors import KoError
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.suggestions import did_you_mean, most_similar
 
-LOOK_UP_IN_POD = N_("Use the IP address, or trace with --probe to look up the name in the source pod.")
+LOOK_UP_IN_POD = N_(
+    "Use the IP address, or look up the name in the source pod: ko-tui trace POD NAME --probe"
+)
 _WORKLOADS = {"deploy": DEPLOYMENTS, "sts": STATEFULSETS, "ds": DAEMONSETS}
 
 

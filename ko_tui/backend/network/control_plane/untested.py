@@ -22,7 +22,7 @@ class UntestedSwitches(Problem, frozen=True):
     severity = Severity.INFO
     title = N_("ko-tui was not tested with {switches}")
     impact = N_("Verdicts that depend on these settings may be wrong.")
-    advice = N_("To confirm a trace with a real connection, add --probe.")
+    advice = N_("To confirm a trace with a real connection: ko-tui trace SOURCE DESTINATION --probe")
     switches: str
 
 
