@@ -19,7 +19,7 @@ from lint.measures import read_modules
 
 
 class Message(NamedTuple):
-    """An English template. ``context`` is its key if it is in the catalog, and otherwise empty."""
+    """An English template. ``context`` is its key in the catalog or its context in ``tr_in``, and otherwise empty."""
 
     template: str
     context: str = ""
@@ -39,7 +39,7 @@ def extract(package: Path) -> Extraction:
     for module in read_modules(package):
         for node in module.nodes:
             if isinstance(node, ast.Call):
-                extraction.messages.update(Message(text) for text in _literals_of(node))
+                extraction.messages.update(_messages_of(node))
                 extraction.mistakes += [f"{module.name}:{node.lineno}: {text}" for text in _mistakes(node)]
             elif isinstance(node, ast.ClassDef):
                 extraction.messages.update(Message(text) for text in _help_of(node))
@@ -49,6 +49,13 @@ def extract(package: Path) -> Extraction:
     templates = "".join(message.template for message in extraction.messages)
     extraction.messages.update(Message(text) for name, text in INTERRUPTIONS.items() if name in templates)
     return extraction
+
+
+def _messages_of(call: ast.Call) -> list[Message]:
+    if isinstance(call.func, ast.Name) and call.func.id == "tr_in":
+        context, word = map(ast.literal_eval, call.args)
+        return [Message(word, context)]
+    return [Message(text) for text in _literals_of(call)]
 
 
 def _templates(call: ast.Call) -> list[ast.expr]:

@@ -33,8 +33,8 @@ class Phrase(str):
     """A string in the language that was current when it was made. Make one with :func:`tr`.
 
     It keeps its English ``template`` and its ``values``, so that it can be written in another language later: JSON
-    and logs get ``english``. ``context`` is the key of a text from the catalog, and otherwise empty. ``edit`` is a
-    change that is applied to the text in every language.
+    and logs get ``english``. ``context`` is the key of a text from the catalog, or that of :func:`tr_in`. ``edit``
+    is a change that is applied to the text in every language.
     """
 
     __slots__ = ("context", "edit", "language", "template", "values")
@@ -111,6 +111,14 @@ def tr(template: str, /, **values: object) -> str:
     if not isinstance(template, Phrase):
         return Phrase(template, values)
     return template.with_values(values) if values or template.language != _language else template
+
+
+def tr_in(context: str, word: str, /) -> str:
+    """Return a word that has another translation in a ``context``, such as "new" as a state of conntrack.
+
+    Both are literals. The result can be a constant: pass it to :func:`tr` where it is shown.
+    """
+    return Phrase(word, {}, context)
 
 
 def N_(template: str) -> str:

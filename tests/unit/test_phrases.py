@@ -7,7 +7,7 @@ import json
 import pickle
 
 from ko_tui.errors import UsageError
-from ko_tui.texts.i18n import Phrase, join, tr
+from ko_tui.texts.i18n import Phrase, english, join, set_language, tr, tr_in
 from ko_tui.util.templates import fill
 
 
@@ -48,3 +48,10 @@ def test_chinese_characters_stand_without_a_space() -> None:
     assert fill("转到 {place} 页", {"place": "追踪"}) == "转到追踪页"
     assert fill("转到 {place} 页", {"place": "Trace"}) == "转到 Trace 页"
     assert fill("{count:,} 条", {"count": 2000}) == "2,000 条"
+
+
+def test_a_word_has_another_translation_in_a_context() -> None:
+    state = tr_in("conntrack", "new")
+    set_language("zh")
+    assert english(state) == english(tr("new")) == "new"
+    assert tr(state) not in ("new", tr("new"))

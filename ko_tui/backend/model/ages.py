@@ -6,7 +6,7 @@ from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.objects import HasMetadata, KubeObject
 from ko_tui.backend.model.facts.clock import STARTUP_SECONDS, seconds_since, unix_time
 from ko_tui.backend.model.model import Model
-from ko_tui.texts.i18n import format_duration, tr
+from ko_tui.texts.i18n import format_duration, tr, tr_in
 
 _SYSTEM_MANAGERS = ("kube-controller-manager", "kubelet")
 
@@ -47,7 +47,7 @@ def last_edit(item: TypedObject, *, of_spec: bool = False) -> tuple[float, str]:
     """
     writes = [write for write in last_writes(item.raw, of_spec=of_spec) if write[1] not in _SYSTEM_MANAGERS]
     changes = [
-        (unix_time(item.metadata.creation_timestamp), tr("created")),
+        (unix_time(item.metadata.creation_timestamp), tr_in("age", "created")),
         (unix_time(item.metadata.deletion_timestamp or ""), tr("deletion requested")),
         *((time, tr("edited by {name}", name=manager)) for time, manager in writes),
     ]

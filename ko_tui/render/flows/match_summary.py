@@ -29,7 +29,7 @@ from ko_tui.ovn.language.match import (
 )
 from ko_tui.ovn.packet import TRANSPORTS
 from ko_tui.render.flows.rows import Condition
-from ko_tui.texts.i18n import N_, tr
+from ko_tui.texts.i18n import N_, tr, tr_in
 from ko_tui.util.regex import regex
 
 _DIRECTIONS = {
@@ -66,7 +66,7 @@ _SHORT_NAMES = {
     "mldv1": "MLDv1",
     "mldv2": "MLDv2",
     "eth.mcast": N_("multicast"),
-    "ct.new": N_("new"),
+    "ct.new": tr_in("conntrack", "new"),
     "ct.est": N_("established"),
     "ct.rel": N_("related"),
     "ct.trk": N_("tracked"),

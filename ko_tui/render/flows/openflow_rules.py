@@ -37,7 +37,7 @@ from ko_tui.render.lines import Line, Tone, text_lines
 from ko_tui.render.trace.rail import table_name
 from ko_tui.render.trace.stage_card import register_pieces
 from ko_tui.texts.catalog import text_for
-from ko_tui.texts.i18n import N_, plural, tr
+from ko_tui.texts.i18n import N_, plural, tr, tr_in
 from ko_tui.util.escaping import one_line
 from ko_tui.util.regex import regex
 
@@ -145,7 +145,7 @@ class OpenFlowRules:
             tr("Sets"): _register_items(loaded, context),
             tr("Reads"): _register_items(tested, context.for_reads()),
             tr("Origin"): text_lines(self.origin(flow)),
-            tr("Count"): text_lines("" if flow.packets is None else counter),
+            tr_in("flow", "Count"): text_lines("" if flow.packets is None else counter),
         }
 
     def origin(self, flow: OpenFlow) -> str:

@@ -20,7 +20,7 @@ from ko_tui.backend.access.source import (
     Source,
 )
 from ko_tui.errors import ClusterError
-from ko_tui.texts.i18n import N_, plural, tr
+from ko_tui.texts.i18n import N_, plural, tr, tr_in
 
 # Values of the label "app".
 CENTRAL = "ovn-central"
@@ -80,7 +80,7 @@ def describe_container(container: ContainerStatus) -> str:
     """Return the state of a container, with its restarts and how its last run ended."""
     description = container.reason or tr("not running")
     if container.state == "running":
-        description = tr("running") if container.ready else tr("not ready")
+        description = tr_in("container", "running") if container.ready else tr("not ready")
     elif container.exit and container.exit.exit_code:
         description += f" ({container.exit.exit_code})"
     if container.restarts:

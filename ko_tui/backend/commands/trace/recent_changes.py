@@ -22,7 +22,7 @@ from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.diagnosis.model import CHANGE_NOTE
-from ko_tui.texts.i18n import format_duration, join, tr
+from ko_tui.texts.i18n import english, format_duration, join, tr
 
 if TYPE_CHECKING:
     from ko_tui.ovn.explain.changes.northbound import ObjectChange
@@ -71,7 +71,9 @@ def change_notes(
             max(age, 0),
             text if change.existence else tr("in OVN, {text}", text=text),
         )
-    recent = [(key, change) for key, change in changes.items() if key in stated or change[1] != tr("created")]
+    recent = [
+        (key, change) for key, change in changes.items() if key in stated or english(change[1]) != "created"
+    ]
     recent.sort(key=lambda entry: (entry[0] not in stated, entry[1][0]))
     texts = [
         tr(
