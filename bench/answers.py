@@ -46,7 +46,7 @@ def has_pods(text: str) -> bool:
 
 
 def has_trace(text: str) -> bool:
-    return all(re.search(words, text) for words in ("Delivered|Allowed: ", r"Match +\S", "wins:"))
+    return all(re.search(words, text) for words in ("Delivered|Allowed(:| in both) ", r"Match +\S", "wins:"))
 
 
 @contextmanager

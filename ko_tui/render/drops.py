@@ -66,7 +66,7 @@ def drops_lines(
     if shown and not new_only:
         lines += [
             BLANK,
-            *text_lines(tr("A flow counts since it was installed: see AGE in -o wide."), tone="dim"),
+            *text_lines(tr("Each total starts when its flow is installed: see AGE in -o wide."), tone="dim"),
         ]
     if report.has_only_flows:
         lines += [BLANK, [(tr("Only OpenFlow counters were read, not those of the kernel."), "dim")]]

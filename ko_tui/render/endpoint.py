@@ -101,7 +101,7 @@ def related_lines(related: Sequence[RelatedObject]) -> list[Line]:
 def interface_lines(interfaces: Sequence[Mapping[str, Any]], node: str) -> list[Line]:
     """Return the state and the counters of each Interface row that a port has on its node."""
     if not interfaces:
-        text = tr("None on {node} has this port as its iface-id.", node=one_line(node))
+        text = tr("No OVS interface on {node} has the iface-id of this port.", node=one_line(node))
         return text_lines(text, tone="warn")
     lines: list[Line] = []
     for interface in interfaces:

@@ -161,4 +161,4 @@ def _clock(time: str, now: str) -> str:
 def _failed_reads(sources: Sequence[ReadSource]) -> Iterator[str]:
     for error in filter(None, dict.fromkeys(source.error for source in sources)):
         names = abbreviate([source.name for source in sources if source.error == error], 1)
-        yield tr("Not read: {names} ({why}).", names=names, why=error)
+        yield tr("Events or logs not read: {names} ({why}).", names=names, why=error)

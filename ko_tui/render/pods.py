@@ -112,7 +112,9 @@ def _short_table(rows: Sequence[EndpointRow], query: Pods, width: int) -> list[L
         shown = max(problems, sum(row.network not in PASSED for row in rows[:MAX_ROWS]))
     lines = _fitted(_pod_table(rows[:shown], query), width) if shown else []
     if hidden := len(rows) - shown:
-        lines.append([(tr("{count:,} without a problem not shown (-o wide lists all)", count=hidden), "dim")])
+        lines.append(
+            [(tr("Rows without a problem are hidden: {count:,} (-o wide lists all)", count=hidden), "dim")]
+        )
     return [*lines, *text_lines(legend(row.cells for row in rows[:shown]), tone="dim")]
 
 

@@ -52,7 +52,7 @@ def _counts(results: Sequence[ConnectionSummary]) -> str:
         reached=reached,
     )
     if partly:
-        summary = tr("{text}, {count:,} partly", text=summary, count=partly)
+        summary = tr("{text}, {count:,} partly allowed", text=summary, count=partly)
     return with_unknown(summary, unknown, len(results))
 
 
@@ -75,7 +75,8 @@ def source_lines(
         omitted = len(group) - max_names
         more = tr(" and {count} more (--all)", count=omitted) if omitted > 0 else ""
         text = stated.get(_sentence(reason), _sentence(reason))
-        lines += [[outcome, (f"  {len(group):,}  ", "strong"), (visible(text), "")]]
+        count = plural(len(group), "{count:,} source", "{count:,} sources")
+        lines += [[outcome, (f"  {count}  ", "strong"), (visible(text), "")]]
         lines.append([(f"  {visible(names)}{more}", "dim")])
     return lines
 

@@ -43,7 +43,7 @@ from ko_tui.render.sources import port_lines, source_lines, trace_advice
 from ko_tui.render.status.signs import sign
 from ko_tui.render.trace.command import render_trace
 from ko_tui.render.whois import whois_lines
-from ko_tui.texts.i18n import english, tr
+from ko_tui.texts.i18n import english, join, tr
 from ko_tui.util.escaping import visible
 from ko_tui.util.regex import regex
 
@@ -138,7 +138,7 @@ def _with_setup_folded(result: ReportResult) -> ReportResult:
         return result
     setup = passed[: ends[-1] + 1]
     text = tr(
-        "{count} steps; {address} on {node}",
+        "all {count} steps done: {address} on {node}",
         count=len(setup),
         address=setup[-1].evidence,
         node=setup[0].evidence,
@@ -152,7 +152,7 @@ def _with_done_steps_folded(result: ReportResult) -> ReportResult:
     done = list(takewhile(lambda step: step.key != "pod.step", result.checks))
     if not 1 < len(done) < len(result.checks) or any(step.severity is not Severity.OK for step in done):
         return result
-    text = tr("{count} steps on {node}", count=len(done), node=done[0].evidence)
+    text = tr("the first {count} steps of its setup on {node}", count=len(done), node=done[0].evidence)
     return replace(
         result, checks=[Finding(Severity.OK, "pod.setup", tr("Done"), text), *result.checks[len(done) :]]
     )
@@ -206,7 +206,7 @@ def _with_causes_once(steps: Iterable[Finding]) -> Iterator[Finding]:
         sentences = _SENTENCE_START.split(step.evidence) if step.severity is Severity.INFO else []
         new = [sentence for sentence in sentences if sentence not in said]
         is_repeated = step.evidence and sentences[:1] != new[:1]
-        yield replace(step, evidence=" ".join([tr("Same cause."), *new])) if is_repeated else step
+        yield replace(step, evidence=" ".join([tr("Same cause as above."), *new])) if is_repeated else step
         said.update(sentences)
 
 
@@ -214,9 +214,10 @@ def _joined_title(result: ReportResult, fault: Finding) -> str:
     """Return one title for the headline and the first problem; "" if they state different things."""
     if "records" in fault.facts:
         return ""
-    if fault.title in result.title:
-        return result.title
-    if result.title.endswith(brief := in_brief(fault).title):
+    brief = in_brief(fault).title
+    if fault.title in result.title:  # after the title, the brief cause would repeat the evidence
+        return fault.title if result.title == join(": ", (fault.title, brief)) else result.title
+    if result.title.endswith(brief):
         names_pod = fault.object and fault.object in fault.title
         return fault.title if names_pod else result.title.removesuffix(brief) + fault.title
     return f"{result.source} {fault.title}" if fault.key in POD_KEYS.values() and result.source else ""

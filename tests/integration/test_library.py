@@ -23,7 +23,7 @@ def test_the_examples_of_the_docs_run(tmp_path: Path) -> None:
     text = (ROOT / "docs/integrations.md").read_text()
     trace, query, sets = re.findall(r"```python\n(.*?)```", text, re.DOTALL)
     assert len(trace.splitlines()) <= 10
-    assert run(trace, tmp_path).startswith("OVN forwards it to api-6b9f7.prod")
+    assert run(trace, tmp_path).startswith("OVN forwards the packet to api-6b9f7.prod")
     assert run(query, tmp_path) == "True found default/web-0\n"
     assert run(sets, tmp_path) == "[range(80, 81)]\n"
 
@@ -31,7 +31,7 @@ def test_the_examples_of_the_docs_run(tmp_path: Path) -> None:
 def test_the_example_of_the_docstring_runs(tmp_path: Path) -> None:
     example = re.search(r"((?:^(?: {4}.*)?\n)+)^- ", ovn.__doc__ or "", re.MULTILINE)
     assert example is not None
-    assert run(dedent(example[1]), tmp_path).startswith("OVN forwards it to api-6b9f7.prod")
+    assert run(dedent(example[1]), tmp_path).startswith("OVN forwards the packet to api-6b9f7.prod")
 
 
 def test_every_name_is_loaded_on_first_use_and_needs_no_other_part(tmp_path: Path) -> None:

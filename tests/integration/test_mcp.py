@@ -38,7 +38,7 @@ JOBS: dict[str, tuple[str, Mapping[str, Any], str]] = {
     "Who cannot reach this Service?": ("why", {"pod": WEB}, '"object": "default/web-0"'),
     "Which rule nearly allows it?": ("why_not", API, "is not in $np1.prod.ingress.allow"),
     "What changed today?": ("changes", {"time": "1d"}, "10.16.0.13:8080 removed"),
-    "Which pods have problems?": ("pods", {}, "a static route sends its traffic"),
+    "Which pods have problems?": ("pods", {}, "a static route diverts its queries"),
     "What is dropped?": ("drops", {}, "port_security"),
     "What does this log line mean?": (
         "explain",

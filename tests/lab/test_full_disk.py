@@ -155,7 +155,7 @@ def test_the_program_lives(running_lab: RunningLab, tmp_path: Path) -> None:
         terminal.wait("no file")
         terminal.type(":trace default/client default/server icmp")
         terminal.keys("Enter")
-        terminal.wait("Allowed:", "not logged", "The audit log")
+        terminal.wait("Allowed", "not logged", "The audit log")
         terminal.type(":save way.txt")
         terminal.keys("Enter")
         terminal.wait("Cannot write (No space left on device)", "way.txt")

@@ -86,7 +86,7 @@ def test_too_many_pods_are_not_read_and_are_counted(
     monkeypatch.setattr("ko_tui.backend.model.budget.MAX_UNREADY", 0)
     with running_lab.faults.active("no_status", command="nsenter .* ip addr show") as fault:
         if command == "pods":
-            assert " pods read inside" in line(running_lab, "pods").err
+            assert "To check inside a pod" in line(running_lab, "pods").err
         else:
             assert run_json(running_lab, "status").document["connections"]["pods_read"] <= 3
     assert fault.hits <= 12, "the ends of each node's sample and of its repetition"

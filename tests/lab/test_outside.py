@@ -315,7 +315,7 @@ def test_an_eip_from_inside(
     assert connects(own, 8022)
     result = traced(session, f"vpc2/tenant-a {EIP} tcp 8022")
     assert result.leg.end.statement.facts["address"] == "10.16.0.11:8080"
-    assert result.explained.headline.startswith("OVN forwards it to tenant-b.vpc2")
+    assert result.explained.headline.startswith("OVN forwards the packet to tenant-b.vpc2")
     ends = [f"{GATEWAY}.kube-system", "vpc2-net", "tenant-b.vpc2"]
     assert [hop.name for hop in result.explained.hops][-3:] == ends
     reached = {

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -82,7 +83,7 @@ def test_the_configuration_names_the_other_cluster(
     assert main([*cluster, "nbctl", "--bare", "--columns=name", "list", "Logical_Router"]) == 0
     assert "ovn-cluster" in capsys.readouterr().out
     assert main([*cluster, "trace", "default/client", "default/web-1", "tcp", "8080"]) == 0
-    assert "Allowed: The path to default/web-1" in capsys.readouterr().out
+    assert re.search("(?s)Allowed in both directions.*default/web-1", capsys.readouterr().out)
     assert main([*cluster, "changes"]) == 1
     assert "from the log of ovn-central" in capsys.readouterr().out
     assert main([*cluster, "--allow-write", "--yes", "kube-ovn", "reload"]) != 0

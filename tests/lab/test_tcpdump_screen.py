@@ -79,7 +79,7 @@ async def test_a_packet_is_seen_looked_at_and_traced(
         await driven.until(lambda: driven.app.screen is screen)
         await driven.press("t")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
-        await driven.sees("Allowed: The path to default/web-0")
+        await driven.sees("Allowed in both directions", "default/web-0")
 
 
 async def test_two_places_in_order_of_time(

@@ -141,7 +141,7 @@ def test_on_the_command_line(running_lab: RunningLab, capsys: pytest.CaptureFixt
     words += ["default/client", "default/web-0", "tcp", "8080"]
     assert main([*words, "-v"]) == 0
     shown = " ".join(capsys.readouterr().out.split())
-    assert "Allowed: The path to default/web-0" in shown and "(--ovs)" not in shown
+    assert "Allowed in both directions" in shown and "default/web-0" in shown and "(--ovs)" not in shown
     assert re.search(r"\b(\d+) of \1 stages compared", shown) and "kube-ovn-worker2 in via ovn-" in shown
     assert "→ sent out of web-0.default" in shown and "ofproto/trace --ct-next trk,new" in shown
     assert main([*words, "--json"]) == 0

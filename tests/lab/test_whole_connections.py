@@ -72,7 +72,7 @@ def test_a_healthy_cluster_delivers_them(lab: RunningLab) -> None:
     assert [each["outcome"] for each in status["connections"]["followed"]] == [
         "allowed"
     ] * 3  # to one server each
-    assert re.search(r"3 of \d+ pods read inside", status["headline"])
+    assert re.search(r"routes checked in 3 of \d+ pods", status["headline"])
 
 
 def test_a_tunnel_without_real_packets_is_only_allowed(lab: RunningLab, pingers: Pingers) -> None:

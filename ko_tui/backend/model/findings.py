@@ -56,7 +56,7 @@ def _merged(problems: Sequence[Problem], namespace: str, shown: str = "") -> Fin
     is_many = len(by_label) > 1
     texts = (
         first.many if is_many and first.many else first.title,
-        first.evidence,
+        first.cause_text or first.evidence,
         first.impact_of_many if is_many and first.impact_of_many else first.impact,
         first.advice,
     )
@@ -139,6 +139,8 @@ def path_finding(problem: Problem, verdict: Effect | None, namespace: str) -> Fi
     """Return the finding for a packet that a problem affects. Its title is whole sentences."""
     finding = finding_of(problem, namespace)
     title = tr("{text}.", text=finding.title)
+    if problem.cause_text:
+        title = join(" ", (title, _fill(problem.cause_text, problem.facts(), namespace)))
     for logged in _logged([problem]):
         if logged.cause or logged.line:
             title = join(" ", (title, logged.cause or logged.evidence))

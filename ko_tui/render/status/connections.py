@@ -6,6 +6,7 @@ from collections.abc import Mapping
 
 from ko_tui.backend.commands.status.connections import (
     TARGET_NAMES,
+    TARGET_PHRASES,
     PodConnections,
     TargetCheck,
     describe_counts,
@@ -14,10 +15,10 @@ from ko_tui.backend.commands.status.pingers import PingCount
 from ko_tui.backend.model.facts.pinger_output import ProbeKind
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.render.folding import wrapped
-from ko_tui.render.lines import Line, Piece, padded, section, with_unknown
+from ko_tui.render.lines import Line, Piece, padded, section
 from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.status.signs import is_problem, sign
-from ko_tui.texts.i18n import N_, join, tr
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import one_line
 
 _PINGED = {"pod": N_("Pods"), "node": N_("Nodes"), "dns": "DNS", "api": N_("API server")}
@@ -31,21 +32,18 @@ def check_state(check: TargetCheck) -> str:
 
 
 def connection_summary(connections: PodConnections | None) -> list[Line]:
-    """Return one line with the number of pods that OVN allows to each target; no line if none was traced."""
-    if connections is None:
-        return []
-    pieces: list[Piece] = []
-    for check in connections.checks:
-        state = check_state(check)
-        counts = with_unknown(f"{check.reached:,}/{check.traced:,}", check.unknown, check.traced)
-        if check.partly:
-            counts = tr("{text}, {count:,} partly", text=counts, count=check.partly)
-        if check.blocked_by_policy:
-            counts = join(", ", (counts, tr("{count:,} blocked on purpose", count=check.blocked_by_policy)))
-        name = "API" if check.target == "api" else tr(TARGET_NAMES[check.target])
-        pieces.append((f"{'  ' if pieces else ' '}{name} ", "dim"))
-        pieces.append((counts, sign(state)[1] if is_problem(state) else ""))
-    return [[(f" {tr('Allowed:')}", "dim"), *pieces]] if pieces else []
+    """Return how many pods OVN allows to each target: one line if that is all of them, else one for each target."""
+    checks = connections.checks if connections else ()
+    if any(check.reached < check.traced for check in checks):
+        return [
+            [
+                (f" {tr('Pods to {target}:', target=tr(TARGET_PHRASES[check.target]))} ", "dim"),
+                (describe_counts(check), sign(state)[1] if is_problem(state := check_state(check)) else ""),
+            ]
+            for check in checks
+        ]
+    counts = (f"{tr(TARGET_NAMES[check.target])} {check.reached:,}/{check.traced:,}" for check in checks)
+    return [[(f" {tr('Pods allowed to reach:')} ", "dim"), ("  ".join(counts), "")]] if checks else []
 
 
 def ping_summary(pings: Mapping[ProbeKind, PingCount]) -> list[Line]:

@@ -203,4 +203,6 @@ def _pod_notes(members: Mapping[str, RaftMember], northd: NorthdHealth | None, w
         if (count := member.status.disconnections)
     ]
     if lost:
-        yield [("   " + tr("lost connections to other members: {counts}", counts=", ".join(lost)), "dim")]
+        yield [
+            ("   " + tr("past disconnections from other members: {counts}", counts=", ".join(lost)), "dim")
+        ]

@@ -395,4 +395,4 @@ async def test_an_explanation_leads_to_its_objects_and_its_packet(running: Runni
         await driven.press("o")
         await driven.sees("name: web-1")
         await driven.press("escape", "t")
-        await driven.sees("default/web-1 ", "OVN forwards it to default/web-0")
+        await driven.sees("default/web-1 ", "OVN forwards the packet to default/web-0")

@@ -135,7 +135,7 @@ def test_a_narrow_screen_says_it_below() -> None:
 def test_lost_connections_are_named_and_an_estimate_is_not_a_count() -> None:
     found = health()
     found.plane.members["sb"][1] = member(PODS[1], disconnections=2)
-    assert any(line.endswith("lost connections to other members: SB 2") for line in lines(found, 80))
+    assert any(line.endswith("past disconnections from other members: SB 2") for line in lines(found, 80))
     assert any("logical flows" in line for line in lines(found, 80))
     estimated = replace(found, plane=replace(found.plane, flows_estimated=True))
     assert not any("logical flows" in line for line in lines(estimated, 80))

@@ -462,11 +462,11 @@ async def test_a_line_that_is_given_up_lets_the_result_come(running: Running) ->
 async def test_whether_the_answer_comes_back_is_told_unasked(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         first = await driven.traced("default/client default/server icmp")
-        await driven.sees("OVN forwards it to default/server", "Return path OK.")
+        await driven.sees("OVN forwards the packet to default/server", "Return path OK.")
         assert first.result.path.reply_leg is not None
         await driven.command("reply")
         await driven.until(lambda: driven.app.screen is not first, "the answer's own trace")
-        await driven.sees("OVN forwards it to default/client", "reply")
+        await driven.sees("OVN forwards the packet to default/client", "reply")
         assert [m.topic for m in driven.heard(TaskResult)].count("trace") == 1  # it was there already
 
 
@@ -574,4 +574,4 @@ async def test_the_stages_of_a_packet_that_bypasses_ovn_are_hypothetical(running
         open_session=lambda: open_session(options), settings=Settings(start="trace")
     ) as driven:
         driven.app.screen.run_line("trace node/node1 test/guarded tcp 8080")
-        await driven.sees("Bypasses OVN", "stages if it entered OVN")
+        await driven.sees("bypasses OVN", "stages if it entered OVN")

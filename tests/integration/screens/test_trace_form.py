@@ -40,7 +40,7 @@ async def test_a_port_in_the_destination_replaces_that_of_the_last_trace(running
 async def test_the_preview_names_no_options(running: Running) -> None:
     async with running((160, 48), open_session=open_demo) as driven:
         await driven.command("trace edit client svc/kube-system/kube-dns udp 53")
-        assert "--probe" not in await driven.sees("a probe tests it")
+        assert "--probe" not in await driven.sees("UDP 6081: not tested")
 
 
 async def test_a_new_source_is_not_also_the_destination(running: Running) -> None:

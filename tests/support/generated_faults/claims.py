@@ -14,7 +14,7 @@ from tests.support.generated_faults.grades import Answer
 
 TARGETS = ("gateway", "dns")
 _LOST = ("fails", "blocked")
-_COVERAGE = re.compile(r"(\d+) of (\d+) pods read inside")
+_COVERAGE = re.compile(r"routes checked in (\d+) of (\d+) pods")
 Rows = Mapping[str, Mapping[str, Any]]
 
 
@@ -47,7 +47,7 @@ def _sign(outcome: str) -> str:
 def claims_all_pods(headline: str) -> bool:
     """Return whether the headline of a state without problems leaves no room for a pod that was not read."""
     count = _COVERAGE.search(headline)
-    return count is None or count[1] == count[2]
+    return count[1] == count[2] if count else "in pods: not checked" not in headline
 
 
 def stated_by_why(why: Answer, pod: str, target: str, destination: str) -> Iterator[Statement]:

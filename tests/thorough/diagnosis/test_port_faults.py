@@ -236,7 +236,7 @@ def test_nothing_goes_back_to_the_network_of_an_external_port() -> None:
         verdicts[inport] = explain_trace(trace).headline
     assert verdicts == {
         "net": "Dropped on sw in ls_out_apply_port_sec: the output port is the input port.",
-        "a": "OVN forwards it to ext.",
+        "a": "OVN forwards the packet to ext.",
     }
 
 

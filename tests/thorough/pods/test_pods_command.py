@@ -27,7 +27,7 @@ def look(session: Cluster) -> list[dict[str, Finding]]:
 def test_the_states_of_the_model(model: Cluster) -> None:
     first, *_, last = look(model)
     assert "default/client" not in first, "it is not well before the findings of Status are known"
-    assert first["vpc2/tenant-b"].title == "no node has this port"
+    assert first["vpc2/tenant-b"].title == "no network: its port is not bound to any node"
     reasons = {
         key: (str(state.severity), state.title) for key, state in last.items() if state.severity != "ok"
     }
@@ -39,12 +39,12 @@ def test_the_states_of_the_model(model: Cluster) -> None:
         ),
         "default/pending": ("info", "not scheduled to a node"),
         "default/underlay": ("info", "not checked: DNS, API server"),
-        "default/virt-launcher-vm1-x7k2p": ("skipped", "port is up; not checked inside the guest"),
-        "default/web-0": ("critical", "a static route sends its traffic to 203.0.113.1"),
-        "prod/api-6b9f7": ("info", "ingress limited by prod/np1"),
-        "prod/db-0": ("info", "traffic limited by sg1"),
+        "default/virt-launcher-vm1-x7k2p": ("skipped", "no problem found; not checked inside the guest"),
+        "default/web-0": ("critical", "cannot reach DNS: a static route diverts its queries to 203.0.113.1"),
+        "prod/api-6b9f7": ("info", "ingress restricted by NetworkPolicy prod/np1"),
+        "prod/db-0": ("info", "traffic restricted by SecurityGroup sg1"),
         "svc/default/empty": ("info", "no endpoints"),
-        "vpc2/tenant-b": ("critical", "its Interface has no iface-id"),
+        "vpc2/tenant-b": ("critical", "no network: its OVS interface has no iface-id"),
     }
     assert not {"default/completed", "svc/default/web"} & last.keys(), "they have no network"
 
@@ -65,7 +65,13 @@ def test_the_command_lists_problems_first(capsys: pytest.CaptureFixture[str]) ->
     assert {one["network"] for one in found} == {"ok", "info", "skipped"}  # the guest of a VM
     assert main([ON_MODEL, "pods", "--by", "workload"]) == 1
     web = capsys.readouterr().out.splitlines()[2].split(maxsplit=4)
-    assert web == ["default", "web", "2", "1", "✖ a static route sends its traffic to 203.0.113.1"]
+    assert web == [
+        "default",
+        "web",
+        "2",
+        "1",
+        "✖ cannot reach DNS: a static route diverts its queries to 203.0.113.1",
+    ]
     assert main([ON_MODEL, "pods", "--by", "namespace", "--json"]) == 1
     counts = {
         one["namespace"]: (one["pods"], one["problems"])

@@ -266,7 +266,7 @@ def test_of_a_usual_packet_nothing_odd_is_told(model: Cluster, line: str) -> Non
 
 def test_a_random_endpoint_says_of_how_many_and_how_to_choose(model: Cluster) -> None:
     notes = traced(model, "default/client svc/kube-system/kube-dns udp 53").explained.notes
-    assert "Endpoint 10.16.0.4 picked at random from 2. Choose another with --backend." in notes
+    assert "This trace shows 10.16.0.4, one of 2 endpoints. Choose another with --backend." in notes
 
 
 def test_dropped_copies_are_counted_by_reason(model: Cluster) -> None:

@@ -73,7 +73,7 @@ def test_a_service_without_pods_is_a_warning_only_if_it_is_asked_for() -> None:
 
 @pytest.mark.parametrize(
     ("allocated", "expected"),
-    [("true", ["Logical switch port", "Interface"]), ("", ["Address allocated", "Logical switch port"])],
+    [("true", ["Logical switch port", "OVS interface"]), ("", ["Address allocated", "Logical switch port"])],
 )
 def test_the_failed_step_of_a_pod_without_a_port(allocated: str, expected: list[str]) -> None:
     cluster = ChangedCluster(DEMO)

@@ -49,7 +49,7 @@ def explain(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str])
     [
         ("ko-trace-ct-new", "No verdict: the trace has an impossible connection state"),
         ("ko-trace-ovs-drops", "Open vSwitch on the sender's node drops it: no flow matches in table 10"),
-        ("interconnect-remote", "Leaves ts via ts-az2 for availability zone az2"),
+        ("interconnect-remote", "The packet leaves ts via ts-az2 for availability zone az2"),
         ("metered-controller", "Sent to ovn-controller"),
         ("summary-drop", "Dropped on blue-net on the way out to rates-7.bank"),
         (
@@ -65,8 +65,8 @@ def explain(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str])
         ("trimmed-by-hand", "Dropped on priv-net in ls_out_acl_eval: blocked by the default drop ACL"),
         ("old-acl-drop", "Dropped on net-o in ls_in_acl"),
         ("redacted-router", "Dropped on CUSTOMER-ROUTER in lr_in_ip_routing: no route."),
-        ("minimal-delivered", "OVN forwards it to b."),
-        ("summary-delivered", "OVN forwards it to b."),
+        ("minimal-delivered", "OVN forwards the packet to b."),
+        ("summary-delivered", "OVN forwards the packet to b."),
         ("gateway-snat", "No verdict: ovn-trace stops at the source NAT of router gr"),
         ("gateway-snat-summary", "No verdict: ovn-trace stops at the source NAT of router gr"),
         ("summary-arp-reply", "OVN answered client.default"),
@@ -86,13 +86,13 @@ def test_the_first_line_is_the_verdict(explain: Explain, name: str, first: str) 
     [
         ("before-and-after", "tcp 10.55.0.10:10000 -> 10.55.0.20:8080\n"),
         ("before-and-after", "Dropped on blue-net in ls_out_acl"),
-        ("before-and-after", "OVN forwards it to cart-5.shop"),
-        ("ko-trace-switch-error", "OVN forwards it to c.d"),
+        ("before-and-after", "OVN forwards the packet to cart-5.shop"),
+        ("ko-trace-switch-error", "OVN forwards the packet to c.d"),
         ("ko-trace-switch-error", "The trace shows no result: ovs-appctl:"),
         ("three-commands", "Dropped on net"),
         ("three-commands", "Bridge br-ex is not OVN's integration bridge"),
         ("diff-of-two-traces", "This is a diff of two traces"),
-        ("diff-of-two-traces", "OVN forwards it to cart-5.shop"),
+        ("diff-of-two-traces", "OVN forwards the packet to cart-5.shop"),
         ("diff-of-two-traces", "blocked by NetworkPolicy bank/onlyfriends"),
     ],
 )

@@ -28,9 +28,13 @@ def trace(name: str, capsys: pytest.CaptureFixture[str], *options: str) -> str:
 @pytest.mark.parametrize(
     ("name", "verdict", "note"),
     [
-        ("port-security", "OVN forwards it to b.", "ignores subnets in port security"),
+        ("port-security", "OVN forwards the packet to b.", "ignores subnets in port security"),
         ("template", "Dropped on net in ls_in_acl_eval", "skips flows with template variables"),
-        ("missing-set", "OVN forwards it to b.", "its address set does not exist: (ip4.src == $typo)"),
+        (
+            "missing-set",
+            "OVN forwards the packet to b.",
+            "its address set does not exist: (ip4.src == $typo)",
+        ),
     ],
 )
 def test_the_verdict_is_that_of_the_network(

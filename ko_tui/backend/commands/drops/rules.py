@@ -199,9 +199,9 @@ class RuleResolver:
         text = drop_text(stage, datapath_name, str(row["pipeline"]), reason)
         if name == "lr_in_arp_request" and datapath_name != DEFAULT_VPC:
             # Since Kube-OVN 1.15, the last route of a custom VPC leads to the router itself.
-            text = tr("no route, or held for ARP/ND and lost if no reply")
+            text = tr("no route, or queued for ARP/ND and lost if no reply")
         elif name == "lr_in_arp_request":  # ovn-controller keeps the packet, and sends it after a reply
-            text = tr("held for ARP/ND; lost only if no reply")
+            text = tr("queued for ARP/ND; lost if no reply")
         elif reason == "no_route":
             with suppress(KoError):  # this only refines the text
                 # The packets' destinations are not known, but a default route would match them all.

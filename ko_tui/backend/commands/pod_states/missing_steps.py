@@ -9,7 +9,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import PODS
-from ko_tui.backend.commands.pod_states.pod_network import GRACE_SECONDS, brief_step, pod_network
+from ko_tui.backend.commands.pod_states.pod_network import GRACE_SECONDS, brief_step, pod_network, with_effect
 from ko_tui.backend.commands.pod_states.row_state import RowState
 from ko_tui.backend.model.crashes import Crash, run_check
 from ko_tui.backend.model.facts.clock import scheduled_seconds
@@ -49,4 +49,4 @@ def _first_missing_step(cluster: Cluster, endpoint: Endpoint) -> Finding | None:
     step = next((step for step in steps if step.severity not in PASSED), None)
     if step is None and endpoint.phase == "Pending":
         return RowState.CONTAINERS.finding()
-    return step and brief_step(step)
+    return step and with_effect(brief_step(step))

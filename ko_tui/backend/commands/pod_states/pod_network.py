@@ -96,7 +96,8 @@ def pod_network(cluster: Cluster, nic: Endpoint, *other_nics: Endpoint, ahead: b
     pod = Pod(cluster.source.get(PODS, nic.namespace, nic.name))
     nics = _nics_in_ovn(cluster, pod, nic, other_nics)
     if why := _why_not_in_ovn(nics[0]):
-        title = tr("{name} has no port in OVN", name=nic.key)
+        text = N_("{name} needs no port in OVN") if nic.host_network else N_("{name} has no port in OVN")
+        title = tr(text, name=nic.key)
         advice = (
             tr("Check the node: ko-tui why node/{node}", node=nic.node)
             if nic.host_network and nic.node
@@ -205,6 +206,12 @@ def brief_step(step: Finding) -> Finding:
     """Return a missing step in the few words of a row. There, one that is not about the network is a note."""
     is_note = step.key in ("pod.node", NotStarted.key)
     return in_brief(replace(step, severity=Severity.INFO) if is_note else step)
+
+
+def with_effect(state: Finding) -> Finding:
+    """Return the state of a row with its effect first, if it cuts the pod off: a narrow column shows only the start."""
+    is_cut_off = state.severity is Severity.CRITICAL and any(state.key == each.key for each in _CUT_OFF)
+    return replace(state, title=tr("no network: {cause}", cause=state.title)) if is_cut_off else state
 
 
 def headline(nic: Endpoint, verdict: str, cause: Finding) -> str:
@@ -376,7 +383,7 @@ def _connection_steps(cluster: Cluster, nic: Endpoint) -> list[Finding]:
             raise error.cause
     interface = bridge(model, nic.node).by_port.get(nic.lsp) if model.may_query(nic.node) else None
     steps = (
-        [passed_step("pod.interface", tr("Interface"), interface.name, name=interface.name)]
+        [passed_step("pod.interface", tr("OVS interface"), interface.name, name=interface.name)]
         if interface
         else []
     )

@@ -31,9 +31,9 @@ BLOCKED = "connection.blocked"
 UNCHECKED_POLICY = "connection.unchecked"
 MAX_NAMED = 3  # policies in a title
 _TITLES = {
-    "ingress": N_("ingress limited by {name}"),
-    "egress": N_("egress limited by {name}"),
-    "both": N_("traffic limited by {name}"),
+    "ingress": N_("ingress restricted by {name}"),
+    "egress": N_("egress restricted by {name}"),
+    "both": N_("traffic restricted by {name}"),
 }
 
 
@@ -110,13 +110,14 @@ def _distinct(policies: Iterable[ObjectRef]) -> tuple[ObjectRef, ...]:
 
 def _note(nic: Endpoint, policies: Sequence[ObjectRef], direction: str) -> Finding:
     names = [item.path if item.kind in POLICY_KINDS else f"{item.kind} {item.path}" for item in policies]
+    with_kinds = [f"{item.kind} {item.path}" for item in policies]
     advice = N_("See which sources can connect: ko-tui why {pod}:PORT")
     if direction == "egress":
         advice = N_("Check a connection: ko-tui trace {pod} DESTINATION:PORT")
     return Finding(
         Severity.INFO,
         BLOCKED,
-        tr(_TITLES[direction], name=abbreviate(names, MAX_NAMED)),
+        tr(_TITLES[direction], name=abbreviate(with_kinds, MAX_NAMED)),
         next_step=tr(advice, pod=nic.key),
         facts={"pod": nic.key, "name": names[0], "policies": names, "direction": direction},
         cause=policies[0],

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import ENDED_PHASES, Endpoint, has_own_port
 from ko_tui.backend.access.cluster.pods import CENTRAL, DEFAULT_NAMESPACE
+from ko_tui.backend.commands.pod_states.pod_network import with_effect
 from ko_tui.backend.commands.pod_states.policy_check import BLOCKED, NO_POLICIES, PoliciesByPort, PortPolicies
 from ko_tui.backend.commands.pod_states.row_state import RowState
 from ko_tui.backend.commands.status.connections import PodConnections
@@ -236,7 +237,7 @@ def endpoint_state(
     if has_own_netns(endpoint) and marked.isdisjoint(names) and not checks.is_preliminary:
         return _state_without_problem(endpoint, checks, traces)
     findings = endpoint_findings(endpoint, checks, traces)
-    return in_brief(_worst(findings)) if findings else None
+    return with_effect(in_brief(_worst(findings))) if findings else None
 
 
 def with_reports(endpoint: Endpoint, state: Finding, checks: EndpointChecks) -> Finding:

@@ -24,10 +24,10 @@ CELL_TITLES = {
 class RowState(Enum):
     """Each has a key, a severity and a title."""
 
-    WELL = "network.well", "ok", N_("port is up")
+    WELL = "network.well", "ok", N_("no problem found")
     NODE_UNQUERIED = "network.node_unqueried", "skipped", N_("port is bound; its node was not checked")
-    INSIDE_SKIPPED = "network.inside_skipped", "skipped", N_("port is up; not checked inside the pod")
-    GUEST_SKIPPED = "network.guest_skipped", "skipped", N_("port is up; not checked inside the guest")
+    INSIDE_SKIPPED = "network.inside_skipped", "skipped", N_("no problem found; not checked inside the pod")
+    GUEST_SKIPPED = "network.guest_skipped", "skipped", N_("no problem found; not checked inside the guest")
     CHECKING = "network.checking", "ok", N_("checking connections")
     UNTRACED = "network.untraced", "unknown", N_("port is up; connections not checked")
     UNRECORDED = "network.unrecorded", "ok", N_("port is bound; its node was not recorded")

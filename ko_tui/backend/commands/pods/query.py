@@ -190,7 +190,9 @@ class Pods(Query[PodsResult], frozen=True):
                 if row.state.key in _UNREAD
             }
         if (connections := survey.traces.connections) and connections.checks and len(selected) > MAX_PODS:
-            frontend.note(tr("{coverage}. To read one: ko-tui why POD", coverage=connections.coverage))
+            frontend.note(
+                tr("{coverage}. To check inside a pod: ko-tui why POD", coverage=connections.coverage)
+            )
         pairs = [(endpoint, states[endpoint.key]) for endpoint in selected if endpoint.key in states]
         if self.problems:
             pairs = [(endpoint, row) for endpoint, row in pairs if not _is_ok(row.state)]

@@ -109,11 +109,13 @@ class PodConnections(Struct, frozen=True, dict=True):
 
     @cached_property
     def coverage(self) -> str:
-        """How many pods were read inside, in a few words."""
+        """In how many pods the routes were checked, in a few words."""
         pods = {key.partition("@")[0] for check in self.checks for key in check.results}
         if not pods:
             return tr("connections not checked")
-        return tr("{count:,} of {total:,} pods read inside", count=self.pods_read, total=len(pods))
+        if not self.pods_read:
+            return tr("routes and MTUs in pods: not checked")
+        return tr("routes checked in {count:,} of {total:,} pods", count=self.pods_read, total=len(pods))
 
     def check(self, target: Target) -> TargetCheck:
         """Return the check of a target; one without traces if there is none."""

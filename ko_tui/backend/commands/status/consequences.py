@@ -197,8 +197,8 @@ def _with_extent(finding: Finding, first: PodConnection, connections: PodConnect
         return finding
     effect = plural(
         count,
-        "{count:,} more pod may be affected. It was not read inside.",
-        "{count:,} more pods may be affected. They were not read inside.",
+        "{count:,} more pod may be affected. Its routes were not checked.",
+        "{count:,} more pods may be affected. Their routes were not checked.",
     )
     return replace(finding, effect=effect)
 
@@ -307,10 +307,10 @@ def _pod_title(target: Target, failure: ConnectionSummary, next_hop: str) -> str
         return (
             N_("some of its DNS servers are blocked by {name}")
             if failure.is_partial
-            else N_("its DNS is blocked by {name}")
+            else N_("DNS is blocked by {name}")
         )
     if next_hop and target == "dns" and not failure.is_partial:
-        return N_("a static route sends its traffic to {hop}")
+        return N_("cannot reach DNS: a static route diverts its queries to {hop}")
     return _POD_TITLES[target, failure.is_partial]
 
 

@@ -204,8 +204,8 @@ class Health(Struct, frozen=True):
         if objects := self.in_progress:
             title = plural(
                 len(objects),
-                "In progress: the rows of 1 object",
-                "In progress: the rows of {count:,} objects",
+                "The OVN rows of 1 object may still be updating",
+                "The OVN rows of {count:,} objects may still be updating",
             )
             facts = {"count": len(objects), "objects": objects}
             seen = join_first(objects, ", ")

@@ -69,7 +69,7 @@ def change_notes(
         text = join("; ", (*change.parts[:1], *change.commands[:1]))
         changes[change.object.key] = (
             max(age, 0),
-            text if change.existence else tr("in OVN, {text}", text=text),
+            text if change.existence else tr("{text} (in OVN)", text=text),
         )
     recent = [
         (key, change) for key, change in changes.items() if key in stated or english(change[1]) != "created"

@@ -199,7 +199,7 @@ def _connection_checks(
     findings = [*connection_findings(with_problems(traced, result), causes), *traced.crashes]
     findings += blocked_by(traced, item.kind, item.name)
     for check in (check for check in traced.checks if not check.failures):
-        text = tr("{counts}, in the first IP family of each pod", counts=describe_counts(check))
+        text = tr("{counts}; only the first IP family was traced", counts=describe_counts(check))
         outcome = Outcome.NOT_CHECKED if check.unchecked else Outcome.ALLOWED
         findings.append(passed_step("pod.traced", tr(STEP_NAMES[check.target]), text, outcome=outcome.value))
     if why := why_unfinished(traced):

@@ -25,7 +25,7 @@ _STEPS = (
     N_("IP object"),
     _ADDRESS,
     N_("Routes added"),
-    N_("Interface"),
+    N_("OVS interface"),
     _BINDING,
     N_("Pod IP"),
 )
@@ -48,6 +48,7 @@ def open_steps(steps: Sequence[Finding]) -> Iterator[Finding]:
     outcome = Outcome.NOT_CHECKED if cause.severity is Severity.UNKNOWN else Outcome.FAILS
     if failed == _PORT and _ADDRESS in names and outcome is Outcome.FAILS:
         failed = _ADDRESS  # the controller needs it for the port, but records it later
-    yield Finding(Severity.SKIPPED, "pod.step", tr(failed), outcome.label, facts={"outcome": outcome.value})
+    text = tr("this step failed") if outcome is Outcome.FAILS else outcome.label
+    yield Finding(Severity.SKIPPED, "pod.step", tr(failed), text, facts={"outcome": outcome.value})
     for name in (name for name in names if name != failed):
         yield Finding(Severity.SKIPPED, "pod.step", tr(name), tr("not reached"), facts={"outcome": None})

@@ -57,16 +57,19 @@ def purpose_finding(model: Model, item: TypedObject, view: ObjectView, *found: s
     sentences = [*found, *read_or([], list, _results(model, item, view))]
     if in_effect:
         total = len(view.settings)
-        sentences.append(tr("Fields confirmed in effect: {count} of {total}.", count=in_effect, total=total))
+        sentences.append(
+            tr("Settings verified as applied: {count} of {total}.", count=in_effect, total=total)
+        )
     severity = Severity.OK if 0 < in_effect == len(view.settings) else Severity.INFO
+    verdict = N_("No problem found in {kind} {name}.")
     if not sentences:
         severity = Severity.UNKNOWN
-        sentences.append(tr("That was not checked."))
+        verdict = N_("{kind} {name} was not checked.")
     elif any(_is_repeating(model, message) for message in view.messages):
         severity = Severity.INFO
-        sentences.append(tr("An error about it has just repeated; see below."))
-    first = tr("The job of {kind} {name} is to {purpose}.", kind=item.kind, name=item.key, purpose=purpose)
-    return Finding(severity, PURPOSE, join(" ", (first, *sentences)), facts={"fields_in_effect": in_effect})
+        verdict = N_("An error about {kind} {name} has just repeated; see below.")
+    first = tr(verdict, kind=item.kind, name=item.key), tr("Its job is to {purpose}.", purpose=purpose)
+    return Finding(severity, PURPOSE, join(" ", (*first, *sentences)), facts={"fields_in_effect": in_effect})
 
 
 def _is_repeating(model: Model, message: ObjectMessage) -> bool:
@@ -78,7 +81,7 @@ def _is_repeating(model: Model, message: ObjectMessage) -> bool:
 def _results(model: Model, item: TypedObject, view: ObjectView) -> Iterator[str]:
     """Yield sentences on the pods, ports and objects that use an object, and on its status. Raises KoError."""
     if type(item).is_ready is not TypedObject.is_ready and item.is_ready:
-        yield tr("Its status is ready.")
+        yield tr("Its status is Ready.")
     if item.pod_labels:
         pods = [pod for pod in model.objects(Pod, item.namespace or model.namespace) if item.selects(pod)]
         yield tr("Pods ready: {count} of {total}.", count=sum(pod.is_ready for pod in pods), total=len(pods))

@@ -23,12 +23,12 @@ _MISMATCHES = {
     ("ingress", "peer"): N_("Ingress rule {number} allows {ports} only from {peers}; {end} {has}."),
     ("egress", "peer"): N_("Egress rule {number} allows {ports} only to {peers}; {end} {has}."),
     ("ingress", "both"): N_(
-        "Ingress rule {number} allows only {ports}, and only from {peers}. Both the port and the "
-        "sender differ."
+        "Ingress rule {number} allows only {ports}, and only from {peers}. Neither the port nor "
+        "the sender matches."
     ),
     ("egress", "both"): N_(
-        "Egress rule {number} allows only {ports}, and only to {peers}. Both the port and the "
-        "receiver differ."
+        "Egress rule {number} allows only {ports}, and only to {peers}. Neither the port nor the "
+        "receiver matches."
     ),
     ("ingress", "unnamed peer"): N_("Ingress rule {number} allows {ports} only from {peers}."),
     ("egress", "unnamed peer"): N_("Egress rule {number} allows {ports} only to {peers}."),

@@ -20,7 +20,7 @@ def describe_subject(policy: Policy) -> str:
     if isinstance(policy.subject, GroupMembers):
         return ""
     if policy.kind == "NetworkPolicy":
-        return describe_pods(policy.subject.selector)
+        return describe_pods(policy.subject.selector, tr(" in its namespace"))
     return describe_peer(policy.subject)
 
 

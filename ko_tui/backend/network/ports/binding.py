@@ -46,8 +46,8 @@ class Unbound(PortProblem, frozen=True):
     delay = CONTROLLER_DELAY
     title = N_("The port of {name} is not bound to any node")
     many = N_("The ports of {count} pods are not bound to any node")
-    brief = N_("no node has this port")
-    evidence = N_("it runs on {node}")
+    brief = N_("its port is not bound to any node")
+    evidence = N_("the pod runs on {node}")
     advice = N_("Check ovn-controller on {node}: ko-tui appctl {node} -t ovn-controller connection-status")
 
     def affects(self, path: PacketPath) -> bool:
@@ -62,7 +62,7 @@ class Unplugged(Unbound, frozen=True):
     requires = Capability.NODE | Capability.SWITCH
     title = N_("{name} has no network: no working interface on {node}")
     many = N_("{count} pods have no network: no working interface on their nodes")
-    brief = N_("no interface on the node")
+    brief = N_("its interface is missing or broken")
     evidence = "{error}"
     impact = ""
     advice = Unexplained.advice
@@ -79,13 +79,15 @@ class Unlabelled(Unbound, frozen=True):
     """ovn-controller finds the interface of a port by its external_ids:iface-id (ovn-architecture(7))."""
 
     requires = Capability.NONE
-    title = N_("{name} has no network: its Interface on {node} has no iface-id")
-    many = N_("{count} pods have no network: their Interfaces have no iface-id")
-    brief = N_("its Interface has no iface-id")
+    title = N_("{name} has no network")
+    many = N_("{count} pods have no network: their OVS interfaces have no iface-id")
+    brief = N_("its OVS interface has no iface-id")
+    cause_text = N_("Its OVS interface on {node} has no iface-id.")
     evidence = ""
     impact = ""
     advice = N_(
-        "Set it: ko-tui --allow-write vsctl {node} set Interface {interface} external_ids:iface-id={port}"
+        "Set the iface-id: ko-tui --allow-write vsctl {node} set Interface {interface} "
+        "external_ids:iface-id={port}"
     )
     interface: str
 

@@ -41,7 +41,7 @@ class InterfaceLost(PortProblem, frozen=True):
     delay = CONTROLLER_DELAY
     title = N_("{name} has no working interface on {node}")
     many = N_("{count} pods have no working interface on their nodes")
-    brief = N_("no interface on the node")
+    brief = N_("its interface is missing or broken")
     evidence = "{error}"
     advice = N_(
         "Check ovn-controller on {node}, which has not released the port. Then recreate the pod ({interrupts_pod})."

@@ -42,7 +42,7 @@ class JoinPort(PortDifference, frozen=True):
 
 
 class AlteredJoinPort(JoinPort, frozen=True):
-    advice = N_("Set it in OVN: {command}")
+    advice = N_("Set the value in OVN: {command}")
 
 
 class MovedJoinPort(JoinPort, frozen=True):

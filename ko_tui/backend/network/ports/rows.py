@@ -34,7 +34,7 @@ class Missing(PortProblem, frozen=True):
     delay = CONTROLLER_DELAY
     title = N_("{name} has no logical port in OVN")
     many = N_("{count} pods or nodes have no logical port in OVN")
-    brief = N_("no logical port in OVN")
+    brief = N_("it has no logical port in OVN")
     evidence = N_("the SB database lacks {port}")
     advice = N_("Find the cause and its fix: ko-tui why {name}")
 
@@ -91,7 +91,7 @@ class Disabled(PortProblem, frozen=True):
     brief = N_("its port is disabled")
     evidence = "enabled=false"
     impact = N_("OVN drops all its packets.")
-    advice = N_("Enable it: ko-tui --allow-write nbctl {command} {port} enabled")
+    advice = N_("Enable the port: ko-tui --allow-write nbctl {command} {port} enabled")
     command: str
 
     def affects(self, path: PacketPath) -> bool:

@@ -18,5 +18,5 @@ def vlan_advice(port: str, vlan: int) -> str:
     value = vlan or "[]"
     command = nbctl_command("set", "Logical_Switch_Port", port, f"tag={value}", f"tag_request={value}")
     if not vlan:
-        return tr("Set it in OVN: {command}", command=command)
+        return tr("Set the value in OVN: {command}", command=command)
     return tr("Set it in OVN, and again whenever the Vlan's ID changes: {command}", command=command)

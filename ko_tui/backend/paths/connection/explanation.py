@@ -59,9 +59,24 @@ def headline(connection: ConnectionData, found: Diagnosis) -> str:
         return text if outcome is Outcome.BLOCKED else outcome.headline(text)
     if outcome is Outcome.BLOCKED and found.cause_object and not found.summary:
         return tr("Blocked by {kind} {name}.", kind=found.cause_object.kind, name=found.cause_object.path)
-    if outcome is Outcome.ALLOWED and connection.path.reply_leg and not connection.path.is_read:
-        return outcome.headline(join(" ", (found.headline, tr("Return path OK."))))
-    return outcome.headline(found.headline)
+    return (
+        _allowed_headline(connection, found)
+        if outcome is Outcome.ALLOWED
+        else outcome.headline(found.headline)
+    )
+
+
+def _allowed_headline(connection: ConnectionData, found: Diagnosis) -> str:
+    """Return the headline of a path without a fault, and what was not tested."""
+    path = connection.path
+    sentences = [Outcome.ALLOWED.headline(found.headline)]
+    if path.is_read and not found.summary and found.hop.statement.key == "delivered":
+        sentences = [tr("Allowed in both directions.")]
+    elif path.reply_leg and not path.is_read:
+        sentences.append(tr("Return path OK."))
+    if any(each.has_untested_wire for each in connection.paths):
+        sentences.append(tr("The link between the nodes was not tested."))
+    return join(" ", sentences)
 
 
 def _notes(connection: ConnectionData, deciding: Hop) -> list[Finding]:
@@ -126,9 +141,7 @@ def _summary(connection: ConnectionData) -> Finding:
     name = plan.service.key if plan.service.kind == "service" else plan.request.destination
     values = {"end": name, "count": len(paths), "respond": states[True]}
     title = tr("{respond} of {count} endpoints of {end} are reachable.", **values)
-    if states[True] == len(paths) and any(path.has_untested_wire for path in paths):
-        title = tr("{count} of {count} endpoints of {end} are reachable. The wire was not tested.", **values)
-    elif states[None]:
+    if states[None]:
         title = tr(
             "{respond} of {count} endpoints of {end} are reachable, and {unknown} not checked.",
             unknown=states[None],

@@ -20,12 +20,12 @@ MIN_REGULAR = 5  # successes that show the pace of a client
 _FAILED = (State.UNANSWERED, State.REFUSED)
 _TEXTS = {  # for one connection and for several
     State.UNANSWERED: (
-        N_("{count} attempt got no answer, {age} s ago"),
-        N_("{count} attempts got no answer, the last {age} s ago"),
+        N_("{count} attempt to connect got no reply ({age} s ago)"),
+        N_("{count} attempts to connect got no reply (last {age} s ago)"),
     ),
     State.REFUSED: (
-        N_("{count} attempt was refused, {age} s ago"),
-        N_("{count} attempts were refused, the last {age} s ago"),
+        N_("{count} attempt to connect was refused ({age} s ago)"),
+        N_("{count} attempts to connect were refused (last {age} s ago)"),
     ),
     State.UNACKNOWLEDGED: (
         N_("{count} connection is stuck: {sender} resent its data {age} s ago"),

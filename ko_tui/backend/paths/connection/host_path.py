@@ -53,9 +53,7 @@ def path_of_walk(walk: Walk, logical: Path, predicted: Leg) -> Path:
 
 
 def _without_fault(walk: Walk, path: Path) -> Path:
-    title = tr("The path to {name} and back has no fault.", name=walk.server)
-    if path.has_untested_wire:
-        title = tr("The path to {name} and back has no fault. The wire was not tested.", name=walk.server)
+    title = tr("No fault was found on the path to {name} and back.", name=walk.server)
     difference = path.legs[0].difference
     steps = (NextStep(difference.key, difference.next_step),) if difference else ()
     request = with_texts(

@@ -16,7 +16,7 @@ from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Basis, Effect, Part
 from ko_tui.ovn.packet import split_port
-from ko_tui.texts.i18n import N_, join, tr
+from ko_tui.texts.i18n import join, tr
 
 
 class PathEnds(Exception):
@@ -76,12 +76,10 @@ class PathRecord:
     def add_wire(self, ping: PingTest | None = None, tunnel: str = "") -> None:
         """Add the physical network between two nodes, with the last ``ping`` that has tested it.
 
-        ``tunnel`` is the protocol and the port that it must pass.
+        ``tunnel`` describes the tunnel that it must pass.
         """
         if ping is None:
-            text = N_("not tested between the nodes; --probe tests it")
-            text = N_("must pass {tunnel} (untested); --probe tests it") if tunnel else text
-            self.assume(Part.WIRE, "", tr(text, tunnel=tunnel))
+            self.assume(Part.WIRE, "", tr("{link}: not tested", link=tunnel or tr("link between the nodes")))
         elif ping.failures:
             self.add(
                 Part.WIRE,

@@ -99,7 +99,7 @@ def _rule_effect(trace: TracedPacket, step: ExplainedStage) -> str:
     is_usual = stage.priority == _SUBNET_GATEWAY and f"{NODE_PORT}{trace.source.node}" in trace.outputs
     if stage is policy and not is_usual:
         hop = chosen_hop(stage) or tr("one of several next hops")
-        return tr("Router policy {priority} sends it to {hop}", priority=stage.priority, hop=hop)
+        return tr("Policy route {priority} sends the packet to {hop}", priority=stage.priority, hop=hop)
     return (
         tr("The request takes route {route}", route=route_name(stage))
         if chosen_hop(stage) and not policy

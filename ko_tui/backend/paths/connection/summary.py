@@ -129,7 +129,7 @@ def summarize_path(path: Path) -> ConnectionSummary:
     finding = diagnosis.deciding
     why = finding.title
     if finding.key == "leaves":  # the same words for all sources, so that they can be listed together
-        why = tr("Leaves OVN: whether {address} responds is unknown.", address=finding.facts["address"])
+        why = tr("The path outside OVN to {address} was not checked.", address=finding.facts["address"])
     return ConnectionSummary(
         path_outcome(path),
         finding.key,

@@ -22,7 +22,7 @@ from ko_tui.backend.paths.connection.devices import Direction, pass_device
 from ko_tui.backend.paths.connection.faults import AFTER_SYN
 from ko_tui.backend.paths.connection.legs import ack_plan, delivered_packet, packet_with
 from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, noting, reading
-from ko_tui.backend.paths.connection.tunnels import pass_tunnel, read_tunnel_bridge, tunnel_port
+from ko_tui.backend.paths.connection.tunnels import describe_tunnel, pass_tunnel, read_tunnel_bridge
 from ko_tui.backend.paths.connection.walk import Diversion, Walk
 from ko_tui.backend.paths.diagnosis.model import unconfirmed_drop
 from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, obstacle
@@ -162,9 +162,10 @@ def _can_follow(leg: Leg, trace: DatapathTrace) -> bool:
 def _add_hops(walk: Walk, record: PathRecord, nodes: int) -> None:
     hops = [hop for hop in record.request if not hop.is_routine]
     if nodes and not walk.diversion and not record.has_ended_early:
-        hops.insert(
-            0, Hop(Part.OPENFLOW, "", plural(nodes, "agrees on {count} node", "agrees on {count} nodes"))
+        text = plural(
+            nodes, "matches the logical flows on {count} node", "matches the logical flows on {count} nodes"
         )
+        hops.insert(0, Hop(Part.OPENFLOW, "", text))
     whole = walk.record
     # A packet that is dropped or sent elsewhere does not reach the later hops.
     if any(hop.stops or (hop.part, hop.effect) == (Part.OPENFLOW, Effect.MAY_STOP) for hop in hops):
@@ -257,7 +258,7 @@ def _pass_nodes(leg: Leg, trace: DatapathTrace | KoError, record: PathRecord) ->
             if (ends := frozenset((before.node, after.node))) not in record.tunnels:  # a ping tests both ways
                 record.tunnels.add(ends)
                 ping = tunnel_ping(leg.model, before.node, after.node, leg.plan.packet.family)
-                record.add_wire(ping, "{} {}".format(*tunnel_port(leg.model, before.node)).upper())
+                record.add_wire(ping, describe_tunnel(leg.model, before.node))
         elif before.node != after.node:
             record.add_wire()
     return trace

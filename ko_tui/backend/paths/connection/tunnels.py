@@ -23,6 +23,7 @@ from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.output.ofproto_trace import parse
 from ko_tui.ovn.output.sent_packets import OuterHeader
 from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, Packet, Protocol
+from ko_tui.texts.i18n import tr
 
 _ANY_MAC = "0a:00:00:00:00:01"
 _PORTS = {"geneve": ("udp", 6081), "vxlan": ("udp", 4789), "stt": ("tcp", 7471)}
@@ -31,6 +32,14 @@ _PORTS = {"geneve": ("udp", 6081), "vxlan": ("udp", 4789), "stt": ("tcp", 7471)}
 def tunnel_port(model: Model, node: str) -> tuple[str, int]:
     """Return the protocol and the destination port of a node's tunnels."""
     return _PORTS.get(bridge(model, node).tunnel_type, _PORTS["geneve"])
+
+
+def describe_tunnel(model: Model, node: str) -> str:
+    """Return the type and the port of a node's tunnels, as in ``Geneve tunnel, UDP 6081``."""
+    protocol, port = tunnel_port(model, node)
+    kind = bridge(model, node).tunnel_type
+    name = kind.upper() if kind in ("vxlan", "stt") else "Geneve"
+    return tr("{name} tunnel, {protocol} {port}", name=name, protocol=protocol.upper(), port=port)
 
 
 def pass_tunnel(model: Model, header: OuterHeader, sender: str, receiver: str, record: PathRecord) -> None:

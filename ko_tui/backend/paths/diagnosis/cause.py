@@ -66,7 +66,7 @@ from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Stage
 from ko_tui.ovn.packet import host_of
 from ko_tui.ovn.row_names import PolicyNames, port_group_of
 from ko_tui.ovn.verdict import Verdict
-from ko_tui.texts.i18n import join, tr
+from ko_tui.texts.i18n import N_, join, tr
 
 UNNAMED_CAUSES = frozenset({"network_policy", "cluster_policy", "unused_route", "acl_removed"})
 """The keys of causes whose title does not name their object."""
@@ -358,13 +358,27 @@ class _CauseSearch(Struct, frozen=True):
             if not chosen or hop not in ("", chosen):
                 continue
             if stage.name == "lr_in_policy":
-                text = _describe_policy_route(stage, step.datapath, chosen, is_misrouted=not hop)
+                text = self._describe_policy_route(stage, step.datapath, chosen, is_misrouted=not hop)
             else:
                 text = self._describe_route(stage, step.datapath, chosen, is_misrouted=not hop)
             if not text:
                 return None
             return _cause("route", text, self._route_object(stage, step.datapath))
         return None
+
+    @property
+    def _traffic(self) -> str:
+        return tr("DNS queries") if self.trace.packet.dst_port == 53 else tr("in-cluster traffic")
+
+    def _describe_policy_route(self, stage: Stage, router: str, hop: str, *, is_misrouted: bool) -> str:
+        text = (
+            N_("Policy route {priority} on {router} diverts {traffic} to {hop}. It matches {match}.")
+            if is_misrouted
+            else N_("Policy route {priority} on {router} leads to next hop {hop}. It matches {match}.")
+        )
+        return tr(
+            text, priority=stage.priority, router=router, traffic=self._traffic, hop=hop, match=stage.match
+        )
 
     def _describe_route(self, stage: Stage, router: str, hop: str, *, is_misrouted: bool) -> str:
         route = ROUTE_PREFIX.search(stage.match)
@@ -388,7 +402,8 @@ class _CauseSearch(Struct, frozen=True):
             )
         if is_misrouted or self.trace.destination.kind not in ("address", "node"):
             return tr(
-                "Static route src-ip {prefix} on {router} sends this cluster-internal packet to {hop}.",
+                "Static route src-ip {prefix} on {router} diverts {traffic} to {hop}.",
+                traffic=self._traffic,
                 prefix=prefix,
                 hop=hop,
                 router=router,
@@ -457,19 +472,6 @@ def _labels(cluster: Cluster, pod: Endpoint, detail: CauseDetail) -> Mapping[str
         if labels is not None:
             return labels
     return _object(cluster, "Pod", pod.namespace, pod.name).labels
-
-
-def _describe_policy_route(stage: Stage, router: str, hop: str, *, is_misrouted: bool) -> str:
-    if is_misrouted:
-        return tr(
-            "Policy route {match} on {router} sends this cluster-internal packet to {hop}.",
-            router=router,
-            match=stage.match,
-            hop=hop,
-        )
-    return tr(
-        "Policy route {match} on {router} leads to next hop {hop}.", router=router, match=stage.match, hop=hop
-    )
 
 
 def with_first_backend(packet: Mapping[str, str], trace: TracedPacket) -> Mapping[str, str]:

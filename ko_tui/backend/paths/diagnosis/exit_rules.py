@@ -66,9 +66,12 @@ def _rerouted_out(router: str, policy: Stage) -> Finding:
         "rerouted_out",
         Effect.LEAVES,
         tr(
-            "Policy route {match} on {router} sends it to the physical network, although the destination is "
-            "inside the cluster.",
+            (
+                "Policy route {priority} on {router} diverts in-cluster traffic to the physical "
+                "network. It matches {match}."
+            ),
             router=router,
+            priority=policy.priority,
             match=policy.match,
         ),
         tr(
@@ -124,8 +127,10 @@ def _without_snat(trace: TracedPacket, model: Model, router: str, port: str) -> 
     for rule in router_translations(model).get(router, ()):
         if in_networks(packet.ip_src, rule.logical):
             title = tr(
-                "Leaves OVN for {address} with the pod's own address: router {router} does not apply its NAT rule "
-                "{logical} → {external} at port {port}.",
+                (
+                    "The packet leaves OVN for {address} with the pod's own address: router {router} does"
+                    " not apply its NAT rule {logical} → {external} at port {port}."
+                ),
                 address=packet.ip_dst,
                 router=router,
                 logical=rule.logical,
@@ -140,7 +145,10 @@ def _without_snat(trace: TracedPacket, model: Model, router: str, port: str) -> 
         "own_address",
         Effect.LEAVES,
         tr(
-            "Leaves OVN for {address} with the pod's own address: router {router} has no SNAT rule for it.",
+            (
+                "The packet leaves OVN for {address} with the pod's own address: router {router} has "
+                "no SNAT rule for it."
+            ),
             router=router,
             address=packet.ip_dst,
         ),
@@ -181,8 +189,10 @@ def _needs_route(trace: TracedPacket, subnet: Subnet, address: str) -> Finding:
         BEHIND_NODES,
         Effect.MAY_STOP,
         tr(
-            "Leaves OVN for {address} in overlay subnet {subnet}. It arrives only if the physical network routes "
-            "{network} to a node, which was not checked.",
+            (
+                "The packet leaves OVN for {address} in overlay subnet {subnet}. It arrives only if "
+                "the physical network routes {network} to a node, which was not checked."
+            ),
             address=address,
             subnet=subnet.name,
             network=network,
@@ -218,9 +228,9 @@ def leaves_ovn(trace: TracedPacket, model: Model) -> Finding | None:
     )
     setting = N_("rule {rule} of natOutgoingPolicyRules in subnet {subnet}") if rule else setting
     template = (
-        N_("Leaves through {place} for {address}, with SNAT: {setting}.")
+        N_("The packet leaves through {place} for {address}, with SNAT: {setting}.")
         if nat_outgoing
-        else N_("Leaves through {place} for {address}, without SNAT: {setting}.")
+        else N_("The packet leaves through {place} for {address}, without SNAT: {setting}.")
     )
     title = tr(template, setting=tr(setting, subnet=subnet.name, rule=rule), **finding.facts)
     return replace(finding, title=title, facts={**finding.facts, "nat_outgoing": nat_outgoing})
@@ -277,8 +287,10 @@ def _leaves_by_node(trace: TracedPacket, model: Model) -> Finding | None:
         "leaves_by_node",
         Effect.LEAVES,
         tr(
-            "Leaves OVN for {end} ({address}): router {vpc} hands it to the node. That is normal for an "
-            "underlay subnet without u2oInterconnection.",
+            (
+                "The packet leaves OVN for {end} ({address}): router {vpc} hands it to the node. That"
+                " is normal for an underlay subnet without u2oInterconnection."
+            ),
             end=trace.destination.display_key,
             address=trace.packet.ip_dst,
             vpc=trace.source.vpc,
@@ -291,8 +303,10 @@ def _leaves_by_underlay(trace: TracedPacket) -> Finding:
         "leaves_underlay",
         Effect.LEAVES,
         tr(
-            "Leaves OVN for {end} ({address}): subnet {switch} hands it to the physical network, whose "
-            "gateway must route it there.",
+            (
+                "The packet leaves OVN for {end} ({address}): subnet {switch} hands it to the "
+                "physical network, whose gateway must route it there."
+            ),
             end=trace.destination.display_key,
             address=trace.packet.ip_dst,
             switch=trace.flows.stages[-1].datapath,
@@ -309,6 +323,6 @@ def _leaves_for_address(trace: TracedPacket) -> Finding | None:
     return verdict_finding(
         "leaves",
         Effect.LEAVES,
-        tr("Leaves OVN at {place} for {address}.", place=place, address=address),
+        tr("The packet leaves OVN at {place} for {address}.", place=place, address=address),
         port=port,
     )

@@ -60,8 +60,10 @@ def proxy_elsewhere(trace: TracedPacket, model: Model) -> Finding | None:
             "to_physical_proxy",
             Effect.MAY_STOP,
             tr(
-                "Leaves OVN for the physical network. It reaches {end} only if the gateway there routes cluster "
-                "IPs to a node.",
+                (
+                    "The packet leaves OVN for the physical network. It reaches {end} only if the gateway"
+                    " there routes cluster IPs to a node."
+                ),
                 end=trace.destination.key,
             ),
         )
@@ -83,7 +85,7 @@ def to_proxy(trace: TracedPacket) -> Finding | None:
     if node is None or trace.proxied is None:
         return None
     title = tr(
-        "Leaves OVN at node {node}, which translates the address of {end}.",
+        "The packet leaves OVN at node {node}, which translates the address of {end}.",
         end=trace.proxied.service.key,
         node=node,
     )

@@ -96,7 +96,7 @@ def _describe_exit(trace: TracedPacket, model: Model) -> str:
     pod = model.object(Pod, trace.source.pod_key) if stage.priority == POD_GATEWAY_PRIORITY else None
     name = next(filter(pod.ovn_annotation, ("eip", "snat", "north_gateway")), "") if pod else ""
     return tr(
-        "Router policy {priority} ({origin}) sends it to external gateway {hop}, not to the node.",
+        "Policy route {priority} ({origin}) sends the packet to external gateway {hop}, not to the node.",
         priority=stage.priority,
         origin=tr("from the pod's annotation ovn.kubernetes.io/{name}", name=name) if name else stage.match,
         hop=trace.last_hop,

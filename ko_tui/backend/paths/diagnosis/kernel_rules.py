@@ -83,7 +83,8 @@ def node_bypasses_ovn(trace: TracedPacket, model: Model) -> Finding | None:
     ):
         return None  # that is why it has no route
     title = tr(
-        "Bypasses OVN: nodes have no OVN route to {address} and use their own network.", address=address
+        "The packet bypasses OVN: nodes have no OVN route to {address} and use their own network.",
+        address=address,
     )
     return verdict_finding("node_sends", Effect.LEAVES, title, _route_advice(source.display_key, address))
 

@@ -99,9 +99,9 @@ def _outcome(visit: _Visit) -> StageEffect | None:
         key = "waits_for_nd" if ":" in hop else "waits_for_arp"
         return StageEffect(key, text_for(f"effect.{key}", hop=hop), Weight.MAJOR, "doubt")
     reason = reason_text(outcome, [visit.explained], visit.names)
-    if outcome.decided not in (None, visit.explained.stage):  # the stage that decided names the rule
-        reason = text_for("effect.verdict_drop")
     dropped = outcome.verdict is Verdict.DROPPED
+    if dropped and outcome.decided not in (None, visit.explained.stage):  # that stage names the rule
+        reason = text_for("effect.verdict_drop")
     return StageEffect(outcome.reason, reason, Weight.MAJOR, "drop" if dropped else "doubt")
 
 

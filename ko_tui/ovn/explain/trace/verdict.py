@@ -113,11 +113,11 @@ def _error_headline(trace: Trace) -> str:
 
 def _delivered_headline(ports: list[str]) -> str:
     if len(ports) == 1:
-        return tr("OVN forwards it to {ports}.", ports=ports[0])
+        return tr("OVN forwards the packet to {ports}.", ports=ports[0])
     named = ports[:MAX_NAMED_PORTS]
     if len(ports) > MAX_NAMED_PORTS:
         named.append(tr("and {count} more", count=len(ports) - MAX_NAMED_PORTS))
-    return tr("OVN forwards it to {count} ports: {ports}.", count=len(ports), ports=join_list(named))
+    return tr("OVN forwards the packet to {count} ports: {ports}.", count=len(ports), ports=join_list(named))
 
 
 def _dropped_headline(outcome: Outcome, decided: Stage | None, port: str, reason: str) -> str:
@@ -168,16 +168,19 @@ def _open_headline(outcome: Outcome) -> str:
 
 def _remote_headline(outcome: Outcome) -> str:
     if not outcome.datapath:
-        return tr("Leaves via {port} for another availability zone (OVN interconnection).", port=outcome.port)
+        return tr(
+            "The packet leaves via {port} for another availability zone (OVN interconnection).",
+            port=outcome.port,
+        )
     if zone := remote_zone(outcome):
         return tr(
-            "Leaves {datapath} via {port} for availability zone {zone} (OVN interconnection).",
+            "The packet leaves {datapath} via {port} for availability zone {zone} (OVN interconnection).",
             datapath=outcome.datapath,
             port=outcome.port,
             zone=zone,
         )
     return tr(
-        "Leaves {datapath} via {port} for another availability zone (OVN interconnection).",
+        "The packet leaves {datapath} via {port} for another availability zone (OVN interconnection).",
         datapath=outcome.datapath,
         port=outcome.port,
     )

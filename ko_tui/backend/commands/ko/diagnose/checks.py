@@ -132,7 +132,7 @@ def subnet_summary(subnet: Subnet) -> Finding:
     free = next((count for count in counts if count is not None), "?")
     facts = {"name": subnet.name, "cidr": subnet.spec.cidr_block, "vpc": subnet.vpc, "free": free}
     title = tr("Subnet {name}", **facts)
-    evidence = tr("{cidr} in {vpc}, {free} free", **facts)
+    evidence = tr("{cidr} in VPC {vpc}; free addresses: {free}", **facts)
     return Finding(Severity.OK, "subnet.addresses", title, evidence, object=subnet.name, facts=facts)
 
 

@@ -183,7 +183,8 @@ class _RowOwner:
     def _without_gateway(self, key: NetworkRowKey, row: Row) -> Difference:
         difference = self._difference(key, tr("{row} has no gateway node", row=row_title(key)))
         fix = tr(
-            "Set it in OVN: {command}", command=nbctl_command("lrp-set-gateway-chassis", key.name, "CHASSIS")
+            "Set the value in OVN: {command}",
+            command=nbctl_command("lrp-set-gateway-chassis", key.name, "CHASSIS"),
         )
         return replace(difference, uuid=row["_uuid"], column="gateway_chassis", fix=fix)
 
@@ -264,7 +265,7 @@ class _RowOwner:
             return vlan_advice(key.name, int(expected or 0))
         record = key.name if key.table in (SWITCH_PORT, ROUTER_PORT, ROUTER, BALANCER) else row["_uuid"]
         setting = f'{column}="{expected}"' if ":" in expected else f"{column}={expected or '[]'}"
-        return tr("Set it in OVN: {command}", command=nbctl_command("set", key.table, record, setting))
+        return tr("Set the value in OVN: {command}", command=nbctl_command("set", key.table, record, setting))
 
     def _networks_behind(self, key: NetworkRowKey, wanted: Row) -> list[str]:
         """Return the networks to which a switch or a port connects the router."""
