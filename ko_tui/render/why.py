@@ -138,7 +138,7 @@ def _with_setup_folded(result: ReportResult) -> ReportResult:
         return result
     setup = passed[: ends[-1] + 1]
     text = tr(
-        "all {count} steps done: {address} on {node}",
+        "{count} steps done: {address} on {node}",
         count=len(setup),
         address=setup[-1].evidence,
         node=setup[0].evidence,

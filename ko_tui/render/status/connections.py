@@ -6,7 +6,6 @@ from collections.abc import Mapping
 
 from ko_tui.backend.commands.status.connections import (
     TARGET_NAMES,
-    TARGET_PHRASES,
     PodConnections,
     TargetCheck,
     describe_counts,
@@ -18,10 +17,16 @@ from ko_tui.render.folding import wrapped
 from ko_tui.render.lines import Line, Piece, padded, section
 from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.status.signs import is_problem, sign
-from ko_tui.texts.i18n import N_, tr
+from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.escaping import one_line
 
 _PINGED = {"pod": N_("Pods"), "node": N_("Nodes"), "dns": "DNS", "api": N_("API server")}
+_OTHERS = {  # by the count of a TargetCheck
+    "failed": N_("{count:,} failing"),
+    "partly": N_("{count:,} partly failing"),
+    "blocked_by_policy": N_("{count:,} blocked on purpose"),
+    "unknown": N_("{count:,} not checked"),
+}
 
 
 def check_state(check: TargetCheck) -> str:
@@ -32,18 +37,21 @@ def check_state(check: TargetCheck) -> str:
 
 
 def connection_summary(connections: PodConnections | None) -> list[Line]:
-    """Return how many pods OVN allows to each target: one line if that is all of them, else one for each target."""
-    checks = connections.checks if connections else ()
-    if any(check.reached < check.traced for check in checks):
-        return [
-            [
-                (f" {tr('Pods to {target}:', target=tr(TARGET_PHRASES[check.target]))} ", "dim"),
-                (describe_counts(check), sign(state)[1] if is_problem(state := check_state(check)) else ""),
-            ]
-            for check in checks
-        ]
-    counts = (f"{tr(TARGET_NAMES[check.target])} {check.reached:,}/{check.traced:,}" for check in checks)
-    return [[(f" {tr('Pods allowed to reach:')} ", "dim"), ("  ".join(counts), "")]] if checks else []
+    """Return a line with how many pods OVN allows to each target, and why not the others; none without a trace."""
+    if not (connections and connections.checks):
+        return []
+    pieces: list[Piece] = [(f" {tr('Allowed from pods:')}", "dim")]
+    for check in connections.checks:
+        state = check_state(check)
+        counts = f"{check.reached:,}/{check.traced:,}" if check.unknown < check.traced else tr("not checked")
+        name = "API" if check.target == "api" else tr(TARGET_NAMES[check.target])
+        pieces.append((f"{',' if len(pieces) > 1 else ''} {name} ", "dim"))
+        pieces.append((counts, sign(state)[1] if is_problem(state) else ""))
+    totals = {
+        text: sum(getattr(check, name) for check in connections.checks) for name, text in _OTHERS.items()
+    }
+    others = join(", ", (tr(text, count=count) for text, count in totals.items() if count))
+    return [[*pieces, (f" ({others})", "dim")] if others else pieces]
 
 
 def ping_summary(pings: Mapping[ProbeKind, PingCount]) -> list[Line]:

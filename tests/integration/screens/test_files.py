@@ -42,7 +42,7 @@ async def test_tab_completes_file_names(
 
 
 @pytest.mark.parametrize(
-    ("plugin", "shown"), [("ko-tui-trace", "[prod/db-0"), ("ko-tui-why", "prod/db-0: traffic limited")]
+    ("plugin", "shown"), [("ko-tui-trace", "[prod/db-0"), ("ko-tui-why", "prod/db-0: traffic restricted")]
 )
 async def test_a_k9s_plugin_opens_its_screen(
     running: Running, monkeypatch: pytest.MonkeyPatch, plugin: str, shown: str

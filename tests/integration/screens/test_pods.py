@@ -120,7 +120,7 @@ async def test_details_come_part_by_part_and_errors_stand_in_their_place(running
         topics = {m.topic for m in driven.heard(TaskResult)}
         assert {"detail-services", "detail-policies"} <= topics
         shown = driven.text()
-        assert "as its iface-id" in shown
+        assert "has the iface-id of this port" in shown
         source.broken = ApiUnavailableError("It is away.")
         await driven.press("j")
         # Lists fail, single objects do not.

@@ -87,7 +87,7 @@ async def test_a_number_opens_the_place_and_not_what_lay_over_it(running: Runnin
     ("text", "told"),
     [
         ("203.0.113.10", ["default  web-0", "floating IP fip1: 1 of 52 items"]),
-        ("10.16.0.1", ["subnet (gateway) ovn-default", "router port vpc2-vpc2-net"]),  # and not 10.16.0.10
+        ("10.16.0.1", ["gateway of subnet ovn-default", "router port vpc2-vpc2-net"]),  # and not 10.16.0.10
         ("00:00:00:da:8a:6d", ["default  server", "default/server: 1 of 52 items"]),  # and not "closest"
         ("10.16.0.99", ["10.16.0.99 is not allocated.", "in subnet ovn-default"]),
         ("np1", ["NetworkPolicy prod/np1", "TCP 80 from pods with role=client"]),

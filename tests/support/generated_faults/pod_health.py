@@ -134,7 +134,7 @@ def _really_works(lab: RunningLab, key: str, target: str) -> bool | None:
 def _is_unseen_loss(state: State, answer: Answer) -> bool:
     """Return whether the wire has a fault that no pinger has met, and ``why`` names the wire as not tested."""
     steps = (step for step in answer.document["checks"] if step["facts"].get("outcome") == "allowed")
-    is_named = any("link between the nodes not tested" in step["evidence"] for step in steps)
+    is_named = any("node link untested" in step["evidence"] for step in steps)
     return "wire" in state.layers and not state.ping_rounds and is_named
 
 

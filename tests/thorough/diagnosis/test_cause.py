@@ -60,7 +60,7 @@ def test_of_traces_in_the_model(model: Cluster, line: str, cause: str) -> None:
 
 def test_a_route_that_misleads_the_packet_is_the_headline(model: Cluster) -> None:
     result = trace_request(model, parse_line("default/web-0 svc/kube-system/kube-dns udp 53"))
-    assert result.headline.startswith("Fails: Static route src-ip 10.16.0.12/32 on ovn-cluster sends")
+    assert result.headline.startswith("Fails: Static route src-ip 10.16.0.12/32 on ovn-cluster diverts")
     assert result.explained.cause == ""
 
 

@@ -17,7 +17,7 @@ from tests.support.saved import MODEL_COMMAND, ON_MODEL
         (
             "default/client",
             0,
-            "default/client is set up, and no fault was found on the paths below.",
+            "default/client is set up, and no fault was found on its paths.",
         ),
         ("default/multi@net1", 0, "Address allocated net1.default.ovn.kubernetes.io/allocated"),
         ("default/vm1", 3, "Logical switch port vm1.default"),

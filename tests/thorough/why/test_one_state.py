@@ -125,7 +125,7 @@ def _why_text(cluster: ChangedCluster, name: str) -> str:
 
 @pytest.mark.parametrize(
     ("name", "fault"),
-    [("vpc2/tenant-b", "no network"), ("default/web-0", "DNS:"), ("prod/api-6b9f7", "ingress limited")],
+    [("vpc2/tenant-b", "no network"), ("default/web-0", "DNS:"), ("prod/api-6b9f7", "ingress restricted")],
 )
 def test_the_headline_is_not_repeated(name: str, fault: str) -> None:
     headline, _, rest = _why_text(ChangedCluster(DEMO), name).partition("\n")

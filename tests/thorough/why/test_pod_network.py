@@ -20,7 +20,7 @@ from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.outputs.explain import explain_state
 from tests.support.changed_model import NO_NODE, Change, changed_model
 from tests.support.changed_rows import ChangedCluster
-from tests.support.saved import MODEL_FILE, ON_MODEL
+from tests.support.saved import MODEL_COMMAND, MODEL_FILE, ON_MODEL
 
 SANDBOX = (
     "Failed to create pod sandbox: rpc error: code = Unknown desc = failed to setup network for sandbox "
@@ -80,7 +80,7 @@ def test_a_nic_without_the_name_of_its_subnet_has_that_of_its_network() -> None:
 
 def test_a_trace_from_a_pod_without_a_network_names_the_command(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([ON_MODEL, "trace", "default/pending", "default/client", "icmp"]) != 0
-    assert "ko-tui why default/pending" in capsys.readouterr().err
+    assert f"{MODEL_COMMAND} why default/pending" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(

@@ -114,7 +114,7 @@ class PodConnections(Struct, frozen=True, dict=True):
         if not pods:
             return tr("connections not checked")
         if not self.pods_read:
-            return tr("routes and MTUs in pods: not checked")
+            return tr("routes in pods: not checked")
         return tr("routes checked in {count:,} of {total:,} pods", count=self.pods_read, total=len(pods))
 
     def check(self, target: Target) -> TargetCheck:

@@ -39,7 +39,7 @@ def coverage_notes(needed: NeededConnection, result: Connection, *, probe: bool)
     if result.outcome is Outcome.ALLOWED and (doubt := _doubt_outside(needed, result)):
         yield doubt
     elif result.outcome is Outcome.ALLOWED and any(path.has_untested_wire for path in result.paths):
-        yield tr("link between the nodes not tested")
+        yield tr("node link untested")
 
 
 def _doubt_outside(needed: NeededConnection, result: Connection) -> str:
