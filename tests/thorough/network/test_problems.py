@@ -233,3 +233,14 @@ def test_same_answer_for_one_or_all_and_after_an_update(cluster: ChangedCluster,
     cluster.undo()
     updated.update()
     assert check_everything(updated, example).problems == before
+
+
+@pytest.mark.parametrize(
+    "example",
+    [each for each in EXAMPLES if each.problem is Missing and each.pod.endswith(("web-1", "worker2"))],
+    ids=str,
+)
+def test_only_a_pod_without_its_port_has_no_network(cluster: ChangedCluster, example: Example) -> None:
+    example.change(cluster)
+    state = surveyed(cluster.session, {example.pod}).cells()[example.pod].state
+    assert state.title.startswith("no network: ") != example.pod.startswith("node/")

@@ -211,7 +211,10 @@ def brief_step(step: Finding) -> Finding:
 def with_effect(state: Finding) -> Finding:
     """Return the state of a row with its effect first, if it cuts the pod off: a narrow column shows only the start."""
     is_cut_off = state.severity is Severity.CRITICAL and any(state.key == each.key for each in _CUT_OFF)
-    return replace(state, title=tr("no network: {cause}", cause=state.title)) if is_cut_off else state
+    has_other_network = "foreign_address" in state.facts or state.facts.get("subject", "").startswith("node/")
+    if not is_cut_off or has_other_network:
+        return state
+    return replace(state, title=tr("no network: {cause}", cause=state.title))
 
 
 def headline(nic: Endpoint, verdict: str, cause: Finding) -> str:
