@@ -89,3 +89,10 @@ def test_a_saved_cluster(path: Path) -> None:
     lines = ["status -o wide", "pods", "drops", *(f"why {pod}" for pod in pods)]
     lines += [f"trace {pod} {target}" for pod in pods for target in (f"{pods[0]} tcp 80", "8.8.8.8")]
     assert not sorted(mistakes(cluster, lines))
+
+
+def test_an_endpoint_slice_leads_to_its_service() -> None:
+    cluster = open_session(SessionOptions(demo=True))
+    assert printed(cluster, "why EndpointSlice/default/empty-7nwtf") == [
+        "Did you mean ko-tui --demo why svc/default/empty?"
+    ]

@@ -36,7 +36,7 @@ _PROGRAM_IN_SENTENCE = regex(
 # on nodes only the output that ko-tui itself has read.
 _NEEDS_LIVE_CLUSTER = regex(
     r" (?:--allow-write|follow|tcpdump|log|reload|cleanup|env-check|tuning|preflight|snapshot save"
-    r"|[ns]b (?:backup|kick|restore)|(?:vs|of|dp|app|ic[ns]b)ctl"
+    r"|diagnose node|[ns]b (?:backup|kick|restore)|(?:vs|of|dp|app|ic[ns]b)ctl"
     r"|[ns]bctl (?!(?:list|find|get|show|(?:l[srb]|l[sr]p|acl|qos|lflow)(?:-\w+)?-list)\b)[a-z]+"
     r"|\w+(?: [^\s。]*[^\s.,;。])* --(?:probe|for))\b"
 )

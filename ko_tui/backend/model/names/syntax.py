@@ -39,6 +39,7 @@ _NAT_KINDS = {
     "snat": ("OvnSnatRule", "IptablesSnatRule"),
     "dnat": ("OvnDnatRule", "IptablesDnatRule"),
 }
+_SLICE_SUFFIX = regex(r"-[b-df-hj-np-tv-xz24-9]{5}$")  # that Kubernetes appends to the name of the Service
 
 _DEFAULT_PORTS = {
     "http": 80,
@@ -109,10 +110,11 @@ def kinds_named(word: str) -> tuple[str, ...]:
 def describing_command(alias: str, name: str) -> list[str]:
     """Return the command of ko-tui, with its arguments, for ``kubectl describe ALIAS NAME``."""
     kind = kind_of(alias)
+    service = _SLICE_SUFFIX.sub("", name) if alias.lower().startswith("endpointslice") else name
     commands = {
         "Subnet": ["why", "subnet", name],
         "Namespace": ["pods", "-n", name],
-        "Endpoints": ["why", f"svc/{name}"],
+        "Endpoints": ["why", f"svc/{service}"],
         "IP": ["whois", name],
     }
     return commands.get(kind, ["why", f"{alias}/{name}"])
