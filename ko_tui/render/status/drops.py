@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from ko_tui.render.cells import short_hosts
@@ -26,23 +27,28 @@ _WIDE = 100
 def drop_rows(drops: CurrentDrops, width: int) -> list[Line]:
     """Return a row for each listed rule."""
     hosts = short_hosts({trend.drops.node for trend, _ in drops.listed}, width // 7)
-    return [_row(trend, traffic, hosts[trend.drops.node], width) for trend, traffic in drops.listed]
+    has_rates = any(trend.drops.per_second is not None for trend, _ in drops.listed)
+    return [
+        [_sign(trend), *(_rate(trend, width) if has_rates else [(" ", "")]), *_rule(trend, traffic, hosts)]
+        for trend, traffic in drops.listed
+    ]
 
 
-def _row(trend: DropTrend, traffic: DroppedTraffic, host: str, width: int) -> Line:
-    drops = trend.drops
-    glyph, tone = _sign(trend)
+def _rate(trend: DropTrend, width: int) -> Line:
     bars = 12 if width >= _WIDE else 4
-    rate = rate_text(drops.per_second).rjust(_RATE)
+    rate = rate_text(trend.drops.per_second).rjust(_RATE)
+    return [(f"{rate} ", "strong"), (f"{sparkline(trend.rates, bars):>{bars}} ", _sign(trend)[1])]
+
+
+def _rule(trend: DropTrend, traffic: DroppedTraffic, hosts: Mapping[str, str]) -> Line:
+    drops = trend.drops
+    _, tone = _sign(trend)
     subject = _traffic_text(traffic) or (drops.owner.path if drops.owner else "")
     subject = "" if subject in _rule_text(drops) or subject == drops.node else f"{subject}  "
     return [
-        (glyph, tone),
-        (f"{rate} ", "strong"),
-        (f"{sparkline(trend.rates, bars):>{bars}} ", tone),
         (one_line(subject), "name"),
         (one_line(_rule_text(drops)), tone if drops.is_foreign else ""),
-        (one_line(f"  {host}  "), "dim"),
+        (one_line(f"  {hosts[drops.node]}  "), "dim"),
         (_novelty_text(trend), tone),
     ]
 
@@ -58,7 +64,13 @@ def _traffic_text(traffic: DroppedTraffic) -> str:
     source = traffic.source.removeprefix("default/")
     parts = (traffic.destination.removeprefix("default/"), traffic.protocol.upper(), traffic.port)
     target = " ".join(filter(None, parts))
-    return f"{source} {glyphs().arrow} {target}".strip() if source or target else ""
+    if source and target:
+        return f"{source} {glyphs().arrow} {target}"
+    return (
+        tr("from {source}", source=source)
+        if source
+        else target and tr("to {destination}", destination=target)
+    )
 
 
 def _rule_text(drops: RuleDrops) -> str:
