@@ -20,6 +20,7 @@ STYLES: dict[Tone, str] = {
     "name": "36",
     "good": "32",
     "bad": "1;31",
+    "drop": "1;33",
     "warn": "33",
     "accent": "35",
     "head": "1;34",

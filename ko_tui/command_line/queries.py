@@ -103,14 +103,14 @@ QUERIES: dict[str, CommandEntry] = {
             ToolSpec(
                 "Why does a connection fail? Next: why_not, changes, or follow if it is delivered.",
                 parameters=_CONNECTION,
-                keep=("outcome", "verdict", "reason", "headline", "cause", "notes", "next_steps"),
+                keep=("outcome", "reason", "object", "headline", "cause", "notes", "next_steps"),
             ),
             ToolSpec(
                 "Which flows nearly matched a dropped packet? Next: changes.",
                 name="why_not",
                 parameters=_CONNECTION,
                 fixed={"why_not": True},
-                keep=("outcome", "verdict", "reason", "headline", "cause", "why_not"),
+                keep=("outcome", "reason", "object", "headline", "cause", "why_not"),
             ),
         ),
     ),

@@ -21,6 +21,7 @@ Tone = Literal[
     "name",
     "good",
     "bad",
+    "drop",
     "warn",
     "accent",
     "head",

@@ -27,6 +27,7 @@ STYLES: dict[Tone, str] = {
     "name": "$secondary",
     "good": "$success",
     "bad": "bold $error",
+    "drop": "bold $ko-drop",
     "warn": "$warning",
     "accent": "$accent",
     "head": "bold $primary",

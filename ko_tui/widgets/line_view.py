@@ -48,7 +48,7 @@ MOVES: tuple[Command, ...] = (
     Command("list.previous", Shortcut.PREVIOUS_MATCH, N_("Previous match"), action="match(-1)"),
     Command("list.choose", Shortcut.OPEN, N_("Open the selected line"), action="choose"),
 )
-VERDICT_TONES = frozenset({"good", "bad", "warn", "change"})
+VERDICT_TONES = frozenset({"good", "bad", "drop", "warn", "change"})
 
 
 class LineView(ScrollView, can_focus=True):

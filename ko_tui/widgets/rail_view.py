@@ -145,7 +145,7 @@ class RailView(LineView, inherit_bindings=False):
     @property
     def stage_count(self) -> int:
         """The number of stages that have a row when it is unfolded. A loop over the tiers of ACLs counts once."""
-        return sum(not stage.is_idle_tier for stage in self.rail.stages)
+        return len(self.rail.listed_stages)
 
     @property
     def folded_count(self) -> int:

@@ -9,7 +9,6 @@ from textual.app import ComposeResult
 from textual.geometry import Size
 
 from ko_tui.render.folding import fold, folded
-from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, plain, text_lines
 from ko_tui.render.trace.head import verdict_facts
 from ko_tui.render.trace.landmarks import landmark_facts
@@ -24,7 +23,7 @@ from ko_tui.render.trace.stage_card import (
     stage_entries,
     stage_title,
 )
-from ko_tui.render.trace.whole_path import row_card
+from ko_tui.render.trace.whole_path import path_title, row_card
 from ko_tui.texts.i18n import tr
 from ko_tui.widgets.panel import Group, Panel
 from ko_tui.widgets.rail_view import RIVAL_ROWS, RailView
@@ -57,7 +56,7 @@ class TraceView(Group):
     def show_stage(self) -> None:
         """Show the row under the cursor."""
         view = self.rail_view
-        self._path_panel.set_titles(self._path_title())
+        self._path_panel.set_titles(path_title(view.rail, view.rows))
         if view.opens_rows:
             size = Size(view.size.width - CARD_INDENT - 1, view.page - 1)
             view.show_card(
@@ -116,19 +115,6 @@ class TraceView(Group):
         self.rivals = rivals._replace(selected=max(0, min(rivals.selected + step, len(rivals.losers) - 1)))
         self.show_stage()
         return True
-
-    def _path_title(self) -> str:
-        view = self.rail_view
-        if not view.stage_count:
-            return tr("The trace has no stages.")
-        parts = [tr("Path"), tr("{count} stages", count=view.stage_count)]
-        if view.rail.result.explained.skips_stages:
-            parts[1] = tr("{count} stages if it entered OVN", count=view.stage_count)
-        if view.folded_count:
-            parts.append(tr("{count} folded", count=view.folded_count))
-        if view.rail.result.counts:
-            parts.append(tr("packets: requests, replies"))
-        return f" {glyphs().dot} ".join(parts)
 
     def _card_lines(self, size: Size) -> Sequence[Line]:
         view = self.rail_view

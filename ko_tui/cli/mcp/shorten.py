@@ -10,7 +10,12 @@ from ko_tui.util.escaping import json_text
 MAX_TEXT = 300  # characters of one text, which may come from anyone who can name a pod
 PRIVATE = ("env", "envFrom", "kubectl.kubernetes.io/last-applied-configuration")  # may hold secrets
 _KEPT_EMPTY = ("pods", "changes")  # an empty list is the answer
-_OPTIONAL = ("ports", "free_ips", "cause")  # null adds nothing to these; elsewhere it can mean "unknown"
+_OPTIONAL = (
+    "ports",
+    "free_ips",
+    "cause",
+    "object",
+)  # null adds nothing to these; elsewhere it can mean "unknown"
 
 
 def shorten(answer: Mapping[str, Any], limit: int, keep: Sequence[str] = ()) -> dict[str, Any]:

@@ -14,8 +14,8 @@ from ko_tui.ovn.explain.dataflow import registers_read
 from ko_tui.ovn.explain.match import MatchContext, match_objects
 from ko_tui.ovn.explain.model import ExplainedStage, StageEffect
 from ko_tui.ovn.explain.priorities import purpose_of
-from ko_tui.ovn.explain.rules import assignments, holds_acls, verdict_of
-from ko_tui.ovn.explain.trace.effect import named_endpoint, stage_effect
+from ko_tui.ovn.explain.rules import assignments, holds_acls, is_from_acl, verdict_of
+from ko_tui.ovn.explain.trace.effect import acl_effect, acl_owner, named_endpoint, stage_effect
 from ko_tui.ovn.explain.trace.stage import register_value
 from ko_tui.ovn.language.actions import Action, ActionCall, Exchange, Next, ResultCall, UnknownAction
 from ko_tui.ovn.language.match_parser import parse_or_none, required_values
@@ -56,18 +56,23 @@ def flow_as_stage(flow: Flow, context: MatchContext) -> ExplainedStage:
         quiet=all(isinstance(action, Next) for action in actions),
         use=purpose_of(stage),
     )
-    explained.effect = _packet_effect(flow, actions, context) or stage_effect(explained, context.names)
+    explained.effect = _packet_effect(flow, explained, actions, context) or stage_effect(
+        explained, context.names
+    )
     return explained
 
 
-def _packet_effect(flow: Flow, actions: Sequence[Action], context: MatchContext) -> StageEffect | None:
+def _packet_effect(
+    flow: Flow, stage: ExplainedStage, actions: Sequence[Action], context: MatchContext
+) -> StageEffect | None:
     if any(isinstance(action, UnknownAction) for action in actions):
         return StageEffect("unknown_action", flow.actions, kind="doubt")
     verdict = verdict_of(flow.stage, flow.actions, context.version)
     is_applied_later = holds_acls(flow.stage) and flow.stage.endswith("_eval")
     if verdict in ("drop", "reject") and not is_applied_later:
-        key = "general.denied" if verdict == "drop" and holds_acls(flow.stage) else verdict
-        return StageEffect(verdict, text_for(f"effect.{key}"), kind="drop")
+        if not is_from_acl(stage.stage):
+            return StageEffect(verdict, text_for(f"effect.{verdict}"), kind="drop")
+        return acl_effect("denied" if verdict == "drop" else "rejected", flow.priority, acl_owner(stage))
     return next(filter(None, (_action_effect(action, context) for action in actions)), None)
 
 

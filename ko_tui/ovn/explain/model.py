@@ -45,7 +45,12 @@ class StageEffect(Struct, frozen=True):
     key: str = ""
     text: str = ""
     weight: Weight = Weight.DETAIL
-    kind: Literal["plain", "rewrite", "drop", "doubt"] = "plain"
+    kind: Literal["plain", "rewrite", "drop", "block", "doubt"] = "plain"  # a block is the drop of a policy
+
+    @property
+    def loses(self) -> bool:
+        """Whether it drops or rejects the packet, itself or by its verdict."""
+        return self.kind in ("drop", "block")
 
 
 class Remark(str):
@@ -114,6 +119,11 @@ class ExplainedStage(Struct):
         self.assumption_keys = list(dict.fromkeys([*self.assumption_keys, *keys]))
 
 
+def without_idle_tiers(stages: Iterable[ExplainedStage]) -> list[ExplainedStage]:
+    """Return the stages that are listed and counted: a loop over the tiers of ACLs is its last turn."""
+    return [stage for stage in stages if not stage.is_idle_tier]
+
+
 class Waypoint(Struct):
     """A port, switch or router on the path of a packet, or the end of that path."""
 
@@ -121,7 +131,6 @@ class Waypoint(Struct):
     name: str  # for a drop, the name of the stage
     note: str = ""  # what happened there: "DNAT: 10.96.0.10:53 -> 10.16.0.5:53"
     label: str = ""  # the Kubernetes name of a port
-    translates: bool = False  # it rewrote an address
 
 
 class PathStep(Struct, frozen=True):
@@ -209,6 +218,12 @@ class ExplainedTrace(Struct, frozen=True):
     def effect(self) -> Effect:
         """The effect that the headline states."""
         return self.diagnosed or self.verdict.effect
+
+    @property
+    def is_blocked(self) -> bool:
+        """Whether the flow of a policy stops the packet."""
+        stages = (self.resumed or self).stages
+        return self.effect in STOPPING and any(stage.effect.kind == "block" for stage in stages)
 
     @property
     def is_answered(self) -> bool:

@@ -4,12 +4,20 @@ from __future__ import annotations
 
 from typing import Any
 
-from ko_tui.ovn.explain.model import ExplainedFlow, ExplainedStage, ExplainedTrace, RegisterValue, Sentence
+from ko_tui.ovn.explain.model import (
+    ExplainedFlow,
+    ExplainedStage,
+    ExplainedTrace,
+    RegisterValue,
+    Sentence,
+    without_idle_tiers,
+)
+from ko_tui.ovn.explain.trace.rail import make_rail
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import Outcome
 from ko_tui.texts.i18n import current_language
 
-SCHEMA = 4
+SCHEMA = 5
 """It grows when a key is removed or changes its meaning, but not when one is added."""
 
 
@@ -27,14 +35,14 @@ def to_json(explained: ExplainedTrace) -> dict[str, Any]:
         "verdict": str(explained.verdict),
         **fields_of(explained, "headline cause decided"),
         "outputs": explained.trace.outputs,
-        "outcomes": [_outcome(outcome) for outcome in explained.outcomes],
+        "branches": [_outcome(outcome) for outcome in explained.outcomes],
         "hops": [fields_of(hop, "kind name note") for hop in explained.hops],
         "nodes": list(explained.nodes),
         "notes": list(explained.notes),
         "next_steps": list(explained.next_steps),
         "errors": list(explained.trace.errors),
         "flow": explained.trace.flow,
-        "stages": [stage_json(stage) for stage in explained.stages],
+        "stages": [stage_json(stage) for stage in without_idle_tiers(make_rail(explained).stages)],
         "commands": [],
     }
 

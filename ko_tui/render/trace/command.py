@@ -13,6 +13,7 @@ from ko_tui.backend.commands.trace.reports import (
     FlowsReport,
     PlanReport,
     SimulatorOutput,
+    StagesReport,
     TraceReport,
     UnsentReport,
 )
@@ -22,9 +23,8 @@ from ko_tui.render.lines import BLANK, spaced, text_lines, warnings
 from ko_tui.render.outcome import outcome_piece
 from ko_tui.render.page import Block, Page, Unfolded, Verbatim
 from ko_tui.render.trace.commands import command_lines, next_step_lines, trace_command
-from ko_tui.render.trace.path import path_lines
 from ko_tui.render.trace.plan import packet_lines
-from ko_tui.render.trace.steps import step_lines
+from ko_tui.render.trace.stages import explained_trace_lines, path_lines
 from ko_tui.render.trace.verdict import entry_point_lines, note_lines, outcome_line
 from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import visible
@@ -38,8 +38,6 @@ def render_trace(report: AnyTraceReport, query: TraceOptions, page: Page) -> Ite
         case TraceReport():
             yield from _explained_output(report.trace, query, page)
         case FlowsReport():
-            from ko_tui.render.trace.stages import explained_trace_lines  # a plain trace lists no stages
-
             yield from explained_trace_lines(report.explained, page.width)
         case UnsentReport():
             yield from _unsent_output(report)
@@ -55,7 +53,7 @@ def render_trace(report: AnyTraceReport, query: TraceOptions, page: Page) -> Ite
             yield from comparison_lines(report.comparison, (report.a, report.b), page.width, report.traces)
         case SimulatorOutput():
             yield Verbatim(report.text)
-    if isinstance(report, FlowsReport) and report.why_not is not UNSET:
+    if isinstance(report, StagesReport) and report.why_not is not UNSET:
         from ko_tui.render.trace.rivals import why_not_lines  # only --why-not needs it
 
         if not report.why_not.drops:
@@ -83,27 +81,12 @@ def _explained_output(result: Connection, query: TraceOptions, page: Page) -> It
     yield outcome_line(result)
     yield from entry_point_lines(result)
     yield from note_lines(explained, has_all_endpoints=bool(result.endpoints))
-    if query.verbose:
-        from ko_tui.render.trace.stages import trace_lines  # a plain trace lists no stages
-
-        yield from trace_lines(explained, page.width)
-    else:
-        yield from path_lines(explained, page.width)
-        yield from step_lines(explained.steps)
-    if result.counts:
-        from ko_tui.render.trace.whole_path import point_lines  # only a failed probe has counts
-
-        yield from point_lines(result.counts)
+    yield from path_lines(result, page.text_width, is_verbose=query.verbose)
     if result.datapath is not None:
         from ko_tui.render.openflow import datapath_lines  # only --ovs needs it
 
         yield from [BLANK, *datapath_lines(result.datapath, everything=False)]
     commands = command_lines(result, next_steps=not query.why_not, commands=query.verbose)
-    if query.verbose:
-        yield Unfolded(commands)
-    else:
-        yield Unfolded(commands[1:])  # without the blank line before them
+    yield Unfolded(commands)
     if explained.stages and not query.verbose:
-        yield [
-            (tr("-v also prints the {count} stages and the commands.", count=len(explained.stages)), "dim")
-        ]
+        yield [(tr("-v prints all stages and the commands."), "dim")]

@@ -6,12 +6,10 @@ import time
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.paths.diagnosis.wording import worded
 from ko_tui.render.lines import BLANK, Line, plain
 from ko_tui.render.openflow import datapath_lines
 from ko_tui.render.trace.commands import shell_commands
-from ko_tui.render.trace.stages import trace_lines
-from ko_tui.render.trace.whole_path import point_lines
+from ko_tui.render.trace.stages import MAX_CELLS, path_lines
 from ko_tui.texts.i18n import for_shell, join, tr
 from ko_tui.util.escaping import json_text, visible
 
@@ -63,26 +61,11 @@ def summary_lines(result: Connection) -> list[str]:
 
 def as_text(result: Connection, origin: str = "") -> str:
     """Return the summary, all stages and the commands as plain text. ``origin`` is from :func:`describe_origin`."""
-    lines = trace_lines(result.explained, 120)
-    lines += _reply_and_counts(result)
+    lines = path_lines(result, MAX_CELLS, is_verbose=True)
     if result.datapath is not None:
         lines += [BLANK, [("=== OpenFlow", "")], BLANK, *datapath_lines(result.datapath)]
     text = [*summary_lines(result), *([origin] if origin else []), *_plain(lines), "", *_commands(result)]
     return "\n".join(text) + "\n"
-
-
-def _reply_and_counts(result: Connection) -> list[Line]:
-    """Return the stages of a reply that OVN loses, and the real packets at each point, each after an empty line."""
-    lines: list[Line] = []
-    if reply := result.failed_reply:
-        lines += [
-            BLANK,
-            [(f"=== {tr('reply')}", "")],
-            *trace_lines(worded(reply.flows, reply.diagnosis, reply.end), 120),
-        ]
-    if result.counts:
-        lines += [BLANK, *point_lines(result.counts)]
-    return lines
 
 
 def _plain(lines: Sequence[Line]) -> list[str]:

@@ -8,12 +8,21 @@ from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
-from ko_tui.ovn.explain.model import ExplainedStage
+from ko_tui.backend.model.outcome import Outcome
+from ko_tui.ovn.explain.model import ExplainedStage, Weight
 from ko_tui.ovn.explain.trace.comparison import PipelinePair, StagePair, TraceComparison, differing_fields
 from ko_tui.render.folding import fold
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, cut_line, plain, sized_line, text_lines
-from ko_tui.render.trace.rail import assigned_values, effect_tone, first_items, pipeline_title, spread
+from ko_tui.render.outcome import outcome_sign
+from ko_tui.render.trace.rail import (
+    assigned_values,
+    effect_tone,
+    first_items,
+    pipeline_title,
+    signed_effect,
+    spread,
+)
 from ko_tui.render.trace.verdict import outcome_line, verdict_line
 from ko_tui.texts.i18n import abbreviate, plural, tr
 from ko_tui.util.escaping import one_line
@@ -54,8 +63,13 @@ def fork_head(
             each.effect.text for each in (loss.a, loss.b) if each
         )
         text = tr("The outcomes diverge at {stage}: {why}.", stage=loss.stage.stage.name, why=why)
-        lines += fold([(f"{glyphs().bad} {one_line(text)}", "warn")], width, hanging=_LEAD)
+        sign, tone = _loss_sign(comparison)
+        lines += fold([(f"{sign} {one_line(text)}", tone)], width, hanging=_LEAD)
     return lines
+
+
+def _loss_sign(comparison: TraceComparison) -> Piece:
+    return outcome_sign(Outcome.of(False, is_by_policy=comparison.a.is_blocked or comparison.b.is_blocked))
 
 
 def fork_text(comparison: TraceComparison) -> str:
@@ -82,15 +96,21 @@ def fork_line(fork: StagePair, key: str, width: int) -> Line:
     return spread(line, (tr("[{key}] show both", key=key), "dim"), width)
 
 
-def fork_rows(comparison: TraceComparison, width: int, *, is_unfolded: bool = False) -> Iterator[Line]:
-    """Yield the fork and the later decisions that differ, each below its pipeline, and count the stages between."""
+def fitting_fork_rows(comparison: TraceComparison, width: int, height: float) -> list[Line]:
+    """Return the rows with as many of the equivalent stages unfolded as fit in ``height``, the weightiest first."""
+    choices = (list(fork_rows(comparison, width, least)) for least in Weight)
+    return next((rows for rows in choices if len(rows) <= height), None) or list(fork_rows(comparison, width))
+
+
+def fork_rows(comparison: TraceComparison, width: int, least: Weight = Weight.CRUCIAL) -> Iterator[Line]:
+    """Yield the fork, the later decisions that differ, and the stages of at ``least`` a weight. Count the others."""
 
     def is_shown(item: tuple[PipelinePair, StagePair]) -> bool:
         pair = item[1]
-        return is_unfolded or pair in signs or not (pair.same or pair.is_bookkeeping)
+        return pair.stage.effect.weight >= least or pair in signs or not (pair.same or pair.is_bookkeeping)
 
     signs: dict[StagePair | None, Piece] = {
-        comparison.loss: (glyphs().bad, "warn"),
+        comparison.loss: _loss_sign(comparison),
         comparison.fork: (glyphs().diamond, "accent"),
     }
     items = [(pipeline, pair) for pipeline in comparison.pipelines for pair in pipeline.pairs]
@@ -169,5 +189,5 @@ def _stage_lines(stage: ExplainedStage, width: int) -> list[Line]:
         ("" if flow.priority is None else f" {flow.priority}", "dim"),
     ]
     values = first_items(assigned_values(stage), width - cell_len(plain(title)) - 2)
-    effect: Line = [(f"   {adapt_glyphs(one_line(stage.effect.text))}", effect_tone(stage))]
+    effect: Line = [(f"   {signed_effect(stage)}", effect_tone(stage))]
     return [spread(title, (values, "dim"), width), *fold(effect, width, hanging=3)]

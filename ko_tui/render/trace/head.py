@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from rich.cells import cell_len
 
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.paths.connection.judge import path_outcome
 from ko_tui.backend.paths.connection.rows import WholePath
 from ko_tui.ovn.effects import Basis, Effect
 from ko_tui.ovn.explain.model import EndpointRemark, Remark
@@ -42,7 +43,7 @@ def head_lines(
     """
     lines = [
         *_verdict_lines(result, is_provisional),
-        *_endpoint_lines(result, width, keys),
+        *_endpoint_lines(result, width),
         *_doubt_lines(result, keys),
     ]
     shown = [row for line in lines for row in fold(line, width, hanging=INDENT)]
@@ -119,12 +120,11 @@ def _advice_to_open(cause: ObjectRef, keys: Mapping[str, str]) -> str:
     return tr("[{press}] open {name}", press=key, name=f"{cause.kind} {cause.path}".strip())
 
 
-def _endpoint_lines(result: Connection, width: int, keys: Mapping[str, str]) -> list[Line]:
+def _endpoint_lines(result: Connection, width: int) -> list[Line]:
     """Return the endpoints of a Service in one line, the shown one in brackets and always visible."""
     if not result.endpoints:
         return []
-    place = f"{result.shown + 1}/{len(result.paths)} "
-    hint = f"  {place}{keys.get('next-endpoint', '')} {tr('next endpoint')}"
+    hint = "  " + tr("Endpoint {number} of {count}", number=result.shown + 1, count=len(result.paths))
     room = width - cell_len(hint) - 3
     items = [_endpoint_pieces(result, path, path.endpoint) for path in result.paths if path.endpoint]
     pieces = _window(items, result.shown, room)
@@ -135,7 +135,7 @@ def _endpoint_pieces(result: Connection, path: Path, choice: ServiceEndpoint) ->
     signs = glyphs()
     by_state: dict[bool | None, Piece] = {
         True: outcome_sign(Outcome.of(True, is_end_to_end=result.outcome is Outcome.DELIVERED)),
-        False: (signs.bad, "bad"),
+        False: outcome_sign(Outcome.of(False, is_by_policy=path_outcome(path) is Outcome.BLOCKED)),
         None: (signs.unknown, "warn"),
     }
     is_refuted = result.diagnosis.hop.basis is Basis.OBSERVED and not (result.works and path.responds)

@@ -8,18 +8,16 @@ from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
-from ko_tui.backend.model.outcome import Outcome
 from ko_tui.ovn.effects import PASSING, STOPPING, Effect, Part
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import earlier_stages, values_first
 from ko_tui.ovn.explain.labels import port_label
-from ko_tui.ovn.explain.model import PathStep, Symptom, Weight
+from ko_tui.ovn.explain.model import PathStep, Symptom, Weight, without_idle_tiers
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace.symbolic_packet import RunningPacket
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.lines import Line, Piece, Tone, cut, cut_line, padded, plain
-from ko_tui.render.outcome import outcome_sign
-from ko_tui.render.trace.stage_card import printed_card
+from ko_tui.render.outcome import loss_sign
 from ko_tui.render.trace.steps import step_pieces
 from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.util.escaping import one_line
@@ -28,21 +26,20 @@ if TYPE_CHECKING:
     from ko_tui.ovn.explain.model import ExplainedStage
     from ko_tui.ovn.explain.trace.rail import Rail, RailRow
 
+NUMBER_CELLS = 5  # for the sign and the number of a table
 TABLE_CELLS = 15  # for the title of a table
 NAME_CELLS = 19  # for OVN's name of it; a longer one moves the rest of its row
 NAMES_FROM = 70  # cells of a row that has room for OVN's names
-MAX_CELLS = 120  # of a printed row
 UNCUT = 1000  # cells of a row that is searched, copied or folded
 CARD_INDENT = 7
-MAX_RESERVED_CELLS = 16  # that a long effect leaves to the registers
 MIN_NOTE_CELLS = 20  # of a note that is cut
-_EFFECT_TONES: dict[str, Tone] = {"rewrite": "strong", "doubt": "warn"}
+_EFFECT_TONES: dict[str, Tone] = {"rewrite": "strong", "doubt": "warn", "drop": "drop", "block": "drop"}
 
 
 def row_line(rail: Rail, row: RailRow, width: int, margin: int = 0, *, registers: bool = True) -> Line:
-    """Return a row in ``width`` cells, less a ``margin`` for further columns. These replace the registers."""
+    """Return a row in ``width`` cells, less a ``margin`` for further columns."""
     if row.kind == "stage":
-        return _stage_line(rail, row.stage, width, margin, registers=registers and not margin)
+        return _stage_line(rail, row.stage, width, margin, registers=registers)
     if row.step is not None:
         return step_line(row.step, width, margin)
     left, right = _LANDMARKS[row.kind](rail, row.stage)
@@ -56,25 +53,6 @@ def _tier_note(rail: Rail, index: int) -> str:
     count = sum(stages[earlier].effect.key == "next_tier" for earlier in idle)
     is_default = not (stages[index].is_idle_tier or rail.is_decided_by_rule(index))
     return tr(" ({count} tiers)", count=count + 1) if count and is_default else ""
-
-
-def verbose_rail_lines(rail: Rail, width: int) -> list[Line]:
-    """Return all rows, each stage with its card below it. Of the ACL tiers, only the one that decides is shown."""
-    width = min(width, MAX_CELLS)
-    lines: list[Line] = []
-    for row in rail.rows(Weight.IDLE):
-        if row.kind != "stage":
-            lines.append(row_line(rail, row, width))
-        else:
-            lines += _verbose_stage_lines(rail, row.stage, width)
-    return lines
-
-
-def _verbose_stage_lines(rail: Rail, index: int, width: int) -> list[Line]:
-    stage = rail.stages[index]
-    row = _stage_line(rail, index, width, registers=False)
-    card = printed_card(stage, width - CARD_INDENT, with_effect=is_effect_cut(stage, row))
-    return [row, *indented(card)]
 
 
 def is_effect_cut(stage: ExplainedStage, row: Line) -> bool:
@@ -102,8 +80,20 @@ def effect_tone(stage: ExplainedStage) -> Tone:
     return _EFFECT_TONES.get(stage.effect.kind, "dim" if stage.effect.weight is Weight.DETAIL else "")
 
 
+def signed_effect(stage: ExplainedStage) -> str:
+    """Return what a stage does, for a list without a column of signs. A loss has its sign before it."""
+    return (
+        f"{loss_sign(stage.effect)[0]} {_effect_text(stage)}" if stage.effect.loses else _effect_text(stage)
+    )
+
+
+def text_column(width: int) -> int:
+    """Return the cells before the text of a stage or a step, in a row of ``width`` cells."""
+    return NUMBER_CELLS + 2 + (NAME_CELLS if width >= NAMES_FROM else TABLE_CELLS)
+
+
 def _name_cell(name: str, width: int) -> str:
-    return padded(f"{one_line(name)} ", 2 + (NAME_CELLS if width >= NAMES_FROM else TABLE_CELLS))
+    return padded(f"{one_line(name)} ", text_column(width) - NUMBER_CELLS)
 
 
 def _stage_line(rail: Rail, index: int, width: int, margin: int = 0, *, registers: bool) -> Line:
@@ -135,22 +125,20 @@ def step_line(step: PathStep, width: int, margin: int = 0) -> Line:
 
 def _stage_sign(rail: Rail, index: int) -> Piece:
     """Return the sign of a stage. Only the one that decides a loss has that of the verdict."""
-    if index == rail.culprit:
-        return outcome_sign(Outcome.BLOCKED if rail.ending.effect is Effect.BLOCKS else Outcome.FAILS)
-    signs = glyphs()
     stage = rail.stages[index]
+    if index == rail.culprit:
+        return loss_sign(stage.effect)
+    signs = glyphs()
     by_kind: dict[str, Piece] = {"rewrite": (signs.changed, "dim"), "doubt": (signs.unknown, "warn")}
     return by_kind.get(stage.effect.kind, (signs.dashed if stage.assumed else signs.down, "dim"))
 
 
 def _sets_column(stage: ExplainedStage, room: int, effect_cells: int) -> str:
-    """Return the values that a stage set, in what the effect leaves of ``room``. A decision is not cut for them."""
+    """Return the values that a stage set, in what the effect leaves of ``room``; always the first."""
     values = assigned_values(stage)
     if not values:
         return ""
-    is_decision = stage.effect.kind != "plain" or stage.effect.weight >= Weight.MAJOR
-    least = 0 if is_decision else min(MAX_RESERVED_CELLS, cell_len(values[0]) + len(" +9"))
-    return f"  {first_items(values, max(least, room - effect_cells - 2))}"
+    return f"  {first_items(values, room - effect_cells - 2)}"
 
 
 def assigned_values(stage: ExplainedStage) -> list[str]:
@@ -159,12 +147,13 @@ def assigned_values(stage: ExplainedStage) -> list[str]:
 
 
 def first_items(names: Sequence[str], cells: int) -> str:
-    """Return as many names as fit, and the number of the others."""
+    """Return as many names as fit, but at least one, and the number of the others."""
+    text = ""
     for count in range(len(names), 0, -1):
-        more = f" +{len(names) - count}" if count < len(names) else ""
-        if cell_len(text := " ".join(names[:count]) + more) <= cells:
-            return text
-    return f"+{len(names)}" if names else ""
+        text = " ".join(names[:count]) + (f" +{len(names) - count}" if count < len(names) else "")
+        if cell_len(text) <= cells:
+            break
+    return text
 
 
 def spread(left: Line, right: Piece, width: int) -> Line:
@@ -253,7 +242,7 @@ def _tunnel_note(rail: Rail, index: int) -> Piece:
 
 
 def _copies(rail: Rail, _index: int) -> tuple[Line, Piece]:
-    count = len(rail.stages) - len(rail.path)
+    count = len(without_idle_tiers(rail.stages)) - len(rail.by_weight())
     text = plural(count, "{count:,} stage of a copy or a reply", "{count:,} stages of copies or replies")
     return [(f"{glyphs().tee} {text}", "dim")], ("", "")
 

@@ -10,9 +10,9 @@ from rich.cells import cell_len
 from ko_tui.render.flows.logical import priority_label
 from ko_tui.render.flows.traffic import nodes_read_text, rate_text
 from ko_tui.render.folding import fold
-from ko_tui.render.glyphs import adapt_glyphs, glyphs
+from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Tone, padded, plain, section
-from ko_tui.render.trace.rail import spread
+from ko_tui.render.trace.rail import signed_effect, spread
 from ko_tui.render.trace.stage_card import LABEL_CELLS, match_line, squeezed
 from ko_tui.texts.i18n import N_, join, plural, tr
 from ko_tui.util.escaping import one_line
@@ -103,9 +103,9 @@ def why_not_lines(tables: Sequence[TableFlows], width: int) -> Iterator[Line]:
 def _title(flow: ListedFlow, table: str, *, is_selected: bool) -> Line:
     """Return ``Lost   allowed  prod/np1  priority 3001``, with the name of a ``table`` before the action."""
     label = tr(_STANDINGS.get(flow.rival.standing, N_("Lost")))
-    action = adapt_glyphs(one_line(flow.stage.effect.text))
+    action = signed_effect(flow.stage)
     owners = [each.owner or each for each in flow.stage.objects[:1]]
-    tone: Tone = "" if flow.reasons else "strong"
+    tone: Tone = "drop" if flow.stage.effect.loses else "" if flow.reasons else "strong"
     return [
         (
             padded(f"{label} {glyphs().crumb}" if is_selected else label, LABEL_CELLS),

@@ -104,12 +104,10 @@ def stage_entries(stages: Sequence[ExplainedStage], index: int, selected: str = 
     )
 
 
-def printed_card(stage: ExplainedStage, width: int, *, with_effect: bool) -> list[Line]:
+def printed_card(stage: ExplainedStage, width: int) -> list[Line]:
     """Return the table of a stage and what it sets. A stage that decides something also has its match and owner."""
     [purpose] = _table_entry(stage).items
     entries = [CardEntry(tr("Table"), [[(f"{one_line(stage.title)}: ", "dim"), *purpose]])]
-    if with_effect:
-        entries.append(CardEntry(tr("Effect"), [[(one_line(stage.effect.text), "")]]))
     if stage.effect.weight is Weight.MAJOR:
         priority = text_lines(priority_label(stage.stage.priority), tone="dim")
         entries.append(CardEntry(tr("Match"), [match_line(stage), *priority]))

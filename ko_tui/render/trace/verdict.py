@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from ko_tui.backend.model.outcome import Outcome
-from ko_tui.ovn.effects import PASSING, UNCERTAIN, Effect
+from ko_tui.ovn.effects import PASSING, UNCERTAIN
 from ko_tui.ovn.explain.model import EndpointRemark, ExplainedTrace, Remark
 from ko_tui.render.lines import Line, Piece, text_lines, warnings
 from ko_tui.render.outcome import outcome_piece
@@ -36,12 +36,10 @@ def outcome_line(result: Connection, *, is_provisional: bool = False) -> Line:
 
 def verdict_line(explained: ExplainedTrace) -> Line:
     """Return what the flows do with a single packet, which is not traced as a connection."""
-    return [_headline_piece(packet_outcome(explained.effect), explained.headline, explained)]
-
-
-def packet_outcome(effect: Effect) -> Outcome:
-    """Return the outcome whose symbol stands for what the flows do with a single packet."""
-    return Outcome.of(None if effect in UNCERTAIN else effect in PASSING)
+    works = None if explained.effect in UNCERTAIN else explained.effect in PASSING
+    return [
+        _headline_piece(Outcome.of(works, is_by_policy=explained.is_blocked), explained.headline, explained)
+    ]
 
 
 def _headline_piece(outcome: Outcome, headline: str, explained: ExplainedTrace) -> Piece:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from itertools import groupby
 from typing import TYPE_CHECKING
 
@@ -42,9 +42,13 @@ def path_line(
     *,
     registers: bool = True,
 ) -> Line:
-    """Return a row in ``width`` cells less ``margin``. ``keys`` are those of the screen's shortcuts, by their ids."""
+    """Return a row in ``width`` cells less a ``margin``, which replaces its registers.
+
+    ``keys`` are those of the screen's shortcuts, by their ids.
+    """
     if row.step:
         row = replace(row, step=replace(row.step, text=replace_options_with_keys(row.step.text, keys)))
+    registers = registers and not margin
     margin += PACKET_CELLS if path.result.counts else 0
     line = _row_line(path, row, width, margin, registers=registers)
     if counts := path.counts_at(row):
@@ -52,15 +56,19 @@ def path_line(
     return line
 
 
-def point_lines(counts: Sequence[PointCounts]) -> Iterator[Line]:
-    """Yield a heading, and a line with the requests and the replies at each point."""
-    yield [(tr("Requests and replies"), "head")]
-    for point in counts:
-        yield [
-            *_packet_pieces(point),
-            (f"  {_point_name(point)}", "name"),
-            (f"  {one_line(point.node)}", "dim"),
-        ]
+def path_title(path: WholePath, rows: Sequence[RailRow]) -> str:
+    """Return how many stages a path has, and how many of them the ``rows`` lack."""
+    count = len(path.listed_stages)
+    if not count:
+        return tr("The trace has no stages.")
+    parts = [tr("Path"), tr("{count} stages", count=count)]
+    if path.result.explained.skips_stages:
+        parts[1] = tr("{count} stages if it entered OVN", count=count)
+    if folded := count - sum(row.kind == "stage" for row in rows):
+        parts.append(tr("{count} folded", count=folded))
+    if path.result.counts:
+        parts.append(tr("packets: requests, replies"))
+    return f" {glyphs().dot} ".join(parts)
 
 
 def row_card(path: WholePath, row: RailRow, keys: Mapping[str, str]) -> tuple[str, list[Line]]:

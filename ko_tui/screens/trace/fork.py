@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from math import inf
 from typing import ClassVar, NamedTuple
 
 from textual.widget import Widget
@@ -18,7 +19,7 @@ from ko_tui.backend.paths.trace.request import parse_other
 from ko_tui.ovn.explain.trace.comparison import TraceComparison
 from ko_tui.render.folding import FRAME
 from ko_tui.render.lines import plain
-from ko_tui.render.trace.fork import comparison_lines, fork_head, fork_rows
+from ko_tui.render.trace.fork import comparison_lines, fitting_fork_rows, fork_head
 from ko_tui.render.trace.verdict import outcome_line
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.screen_query import TaskFrontend
@@ -31,6 +32,7 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
 
 COPY_WIDTH = 100  # cells
+FRAME_ROWS = 6  # of the title, the borders and the keys
 
 
 class Fork(NamedTuple):
@@ -53,7 +55,7 @@ class ForkScreen(BaseScreen):
     crumb = N_("fork")
     legend = {
         "◆": N_("fork of two traces"),
-        "✖": N_("the outcomes diverge"),
+        "⊘ ✖": N_("the outcomes diverge"),
         "═": N_("same in both"),
         "├": N_("start of a pipeline"),
     }
@@ -78,11 +80,11 @@ class ForkScreen(BaseScreen):
     def on_resize(self) -> None:
         a, b, comparison = self.fork
         verdicts = [outcome_line(a), outcome_line(b)]
-        self.query_one("#fork-head", Static).update(
-            content(fork_head(comparison, self._names, verdicts, self.app.size.width - 4))
-        )
-        rows = fork_rows(comparison, self.app.size.width - FRAME - 1, is_unfolded=self._is_unfolded)
-        self.view.show_lines(list(rows))
+        head = fork_head(comparison, self._names, verdicts, self.app.size.width - 4)
+        self.query_one("#fork-head", Static).update(content(head))
+        width = self.app.size.width - FRAME - 1
+        room = self.app.size.height - len(head) - FRAME_ROWS
+        self.view.show_lines(fitting_fork_rows(comparison, width, inf if self._is_unfolded else room))
 
     def action_unfold(self) -> None:
         self._is_unfolded = not self._is_unfolded

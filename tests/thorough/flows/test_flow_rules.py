@@ -46,7 +46,7 @@ from tests.support.folders import FIXTURES
 from tests.support.stored_flows import stored_flows
 
 SNAPSHOTS = [Path(demo_path()), *sorted(FIXTURES.rglob("*.kosnap"))]
-WIDTHS = (52, 77)  # cells of a row in a terminal of 80 columns: beside the tables, and alone
+WIDTHS = (52, 77, 104)  # cells of a row: in 80 columns beside the tables, and alone; in 160 columns
 
 
 @pytest.fixture(scope="module")
@@ -131,17 +131,21 @@ def test_5000_similar_flows_are_one_row_that_hides_no_difference() -> None:
 
 
 def repeated_rows(rows: TableRows[Any]) -> list[str]:
-    """Return the rows that read like another row of the table, or of their group."""
-    texts = Counter[tuple[int | None, str]]()
-    for index, group in enumerate(rows.groups):
-        for member in (None, *range(len(group.rules) if group.examples else 0)):
-            row = rows.row(Position(index, member))
-            for width in WIDTHS:
-                layout = rule_layout([row], width, has_rates=True)
-                cells = [*layout.lines(row)[0], *layout.counts(Traffic(999_999, 0.01))]
-                assert cell_len(plain(cells)) == cell_len(plain(layout.heading())) == width
-            texts[None if member is None else index, f"{row.priority} {row.text}"] += 1
-    return [text for (_, text), count in texts.items() if count > 1]
+    """Return the rows that are drawn like another row of the table, or of their group, in one of the ``WIDTHS``."""
+    described = {
+        position: rows.row(position)
+        for index, group in enumerate(rows.groups)
+        for member in (None, *range(len(group.rules) if group.examples else 0))
+        for position in [Position(index, member)]
+    }
+    texts = Counter[tuple[int, int | None, str]]()
+    for width in WIDTHS:
+        layout = rule_layout(list(described.values()), width, has_rates=True)
+        for (index, member), row in described.items():
+            text = plain([*layout.lines(row)[0], *layout.counts(Traffic(999_999, 0.01))])
+            assert cell_len(text) == cell_len(plain(layout.heading())) == width
+            texts[width, None if member is None else index, text] += 1
+    return [text for (*_, text), count in texts.items() if count > 1]
 
 
 @pytest.mark.sample(cases=1)

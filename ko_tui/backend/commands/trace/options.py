@@ -25,13 +25,15 @@ _OFFLINE = N_("offline, on a saved SB database")
 
 
 class TraceOptions(Query[AnyTraceReport], frozen=True):
-    """Trace a connection and explain every stage. The arguments of kubectl ko trace also work. To set other
+    """Trace a connection and print the stages that decide. The arguments of kubectl ko trace also work. To set other
     fields of the packet, add words such as family=6, src-ip=IP, src-port=PORT, src-mac=MAC, ttl=1 or tcp-flags=syn,ack.
     Exit status 0: Delivered or Allowed; 1: Blocked or Fails, or --compare found a difference; 3: Not checked."""
 
     words: Annotated[tuple[str, ...], connection_argument("SOURCE DESTINATION [MAC] [PROTOCOL [PORT]]")] = ()
 
-    verbose: Annotated[bool, option("also print each stage and the commands that ran", "-v")] = False
+    verbose: Annotated[
+        bool, option("print all stages with their meanings, and the commands that ran", "-v")
+    ] = False
     why_not: Annotated[bool, option("for a drop: list the flows that nearly matched")] = False
     probe: Annotated[bool, option("try it from the source: a TCP handshake, a ping or a DNS query")] = False
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any
 
 from msgspec import UNSET
@@ -18,9 +19,11 @@ from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.explanation import why_not
 from ko_tui.backend.paths.connection.judge import path_outcome
 from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.connection.rows import WholePath
 from ko_tui.backend.paths.hops import Hop
-from ko_tui.ovn.explain.model import ExplainedTrace
-from ko_tui.ovn.explain.to_json import to_json
+from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
+from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, without_idle_tiers
+from ko_tui.ovn.explain.to_json import stage_json, to_json
 from ko_tui.util.escaping import utc_time
 
 
@@ -33,18 +36,23 @@ def trace_report(result: Connection, info: SourceInfo | None, taken_at: float) -
     fields["flow"] = result.leg.flows.trace.flow
     fields["commands"] = [run for part in result.path.all_legs for run in part.commands]
     fields["headline"] = result.headline
-    fields["verdict"] = result.diagnosis.verdict
+    del fields["verdict"]
+    path = WholePath(result)
+    if path.reply:
+        lost = without_idle_tiers(path.reply.stages)
+        fields["stages"] += [stage_json(stage) | {"reply": True} for stage in lost]
     return TraceReport(
         ok=result.works,
         findings=[*result.diagnosis.findings, *result.diagnosis.causes, *result.settings],
         outcome=result.outcome,
         reason=result.diagnosis.reason_key,
+        object=result.diagnosis.cause_object or result.diagnosis.deciding.cause,
         attempt=result.attempt or UNSET,
         counts=result.counts or UNSET,
         paths=[_path(path, is_shown=path is result.path) for path in result.paths],
         shared=list(map(_hop, (*result.shared, *result.observed))),
         traced=_origin(result, info, taken_at),
-        openflow=result.datapath or UNSET,
+        openflow=_renumbered(result.datapath, path.stages) if result.datapath else UNSET,
         trace=result,
         **fields,
     )
@@ -55,6 +63,23 @@ def explained_fields(explained: ExplainedTrace) -> dict[str, Any]:
     return {name: value for name, value in to_json(explained).items() if name != "schema"} | {
         "explained": explained
     }
+
+
+def _renumbered(datapath: DatapathTrace, stages: Sequence[ExplainedStage]) -> DatapathTrace:
+    """Return an OpenFlow trace with indexes of the listed stages. An idle tier gets that of the end of its loop."""
+
+    def listed(index: int) -> int:
+        return index if index < 0 else len(without_idle_tiers(stages[:index]))
+
+    passes = [
+        replace(each, lookups=[replace(one, stage_index=listed(one.stage_index)) for one in each.lookups])
+        for each in datapath.passes
+    ]
+    findings = [
+        replace(each, facts={**each.facts, "stage": listed(each.facts["stage"])})
+        for each in datapath.findings
+    ]
+    return replace(datapath, passes=passes, findings=findings)
 
 
 def _origin(result: Connection, info: SourceInfo | None, taken_at: float) -> TraceOrigin:

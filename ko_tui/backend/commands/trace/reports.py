@@ -22,6 +22,7 @@ if TYPE_CHECKING:  # ``trace --help`` does not load the code that traces
     from ko_tui.ovn.effects import Basis, Effect
     from ko_tui.ovn.explain.model import ExplainedTrace
     from ko_tui.ovn.explain.trace.comparison import StageDifference, TraceComparison
+    from ko_tui.ovn.object_ref import ObjectRef
 
 Record = Mapping[str, Any]
 
@@ -66,17 +67,16 @@ class PathReport(Struct, frozen=True):
     reply: Sequence[HopRecord]
 
 
-class FlowsReport(Result, frozen=True, kw_only=True):
-    """A packet's path through the logical flows. It is the result of ``--microflow``."""
+class StagesReport(Result, frozen=True, kw_only=True):
+    """A packet's path through the logical flows."""
 
     ovn_version: str
     language: str
-    verdict: str
     headline: str
     cause: str
     decided: str
     outputs: Sequence[str]
-    outcomes: Sequence[Record]
+    branches: Sequence[Record]
     hops: Sequence[Record]
     nodes: Sequence[str]
     notes: Sequence[str]
@@ -91,11 +91,21 @@ class FlowsReport(Result, frozen=True, kw_only=True):
     not_in_json: ClassVar[tuple[str, ...]] = ("explained",)
 
 
-class TraceReport(FlowsReport, frozen=True, kw_only=True):
-    """A packet between two endpoints. ``reason`` is the stable key of why it is lost, and "" if it is not."""
+class FlowsReport(StagesReport, frozen=True, kw_only=True):
+    """The result of ``--microflow``. It is no connection, so it has the ``verdict`` of the flows and no outcome."""
+
+    verdict: str
+
+
+class TraceReport(StagesReport, frozen=True, kw_only=True):
+    """A packet between two endpoints. ``reason`` is the stable key of why it is lost, and "" if it is not.
+
+    ``object`` has the rule or the fault that decides.
+    """
 
     outcome: Outcome
     reason: str
+    object: ObjectRef | None
     attempt: Attempt | UnsetType = UNSET
     counts: Sequence[PointCounts] | UnsetType = UNSET
     paths: Sequence[PathReport]
@@ -105,13 +115,13 @@ class TraceReport(FlowsReport, frozen=True, kw_only=True):
     trace: Connection
 
     not_in_json: ClassVar[tuple[str, ...]] = ("explained", "trace")
+    also_in_json: ClassVar[tuple[str, ...]] = ("outcome", "reason", "object", "headline", "cause")  # first
 
 
 class UnsentReport(Result, frozen=True):
     """A packet that its sender does not send, because it has no port or finds no MAC address."""
 
     outcome: Outcome
-    verdict: str
     reason: str
     headline: str
 
@@ -132,7 +142,7 @@ class ComparisonReport(Result, frozen=True):
     a: str
     b: str
     same: bool
-    verdicts: Sequence[str]
+    outcomes: Sequence[Outcome]
     stages: int
     differences: Sequence[StageDifference]
     comparison: TraceComparison

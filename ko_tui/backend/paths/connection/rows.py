@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from ko_tui.backend.paths.diagnosis.wording import worded
 from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.ovn.effects import Effect, Part
-from ko_tui.ovn.explain.model import ExplainedStage, PathStep, Weight
+from ko_tui.ovn.explain.model import ExplainedStage, PathStep, Weight, without_idle_tiers
 from ko_tui.ovn.explain.trace.effect import sets_next_hop
 from ko_tui.ovn.explain.trace.rail import Rail, RailRow, make_rail
 from ko_tui.ovn.output.trace_model import MISROUTED
@@ -42,6 +42,11 @@ class WholePath(Struct, frozen=True, dict=True):
     @cached_property
     def stages(self) -> Sequence[ExplainedStage]:
         return [*self.request.stages, *(self.reply.stages if self.reply else ())]
+
+    @cached_property
+    def listed_stages(self) -> Sequence[ExplainedStage]:
+        """Those that every output lists and counts."""
+        return without_idle_tiers(self.stages)
 
     @property
     def datapath(self) -> DatapathTrace | None:
@@ -106,13 +111,19 @@ class WholePath(Struct, frozen=True, dict=True):
         return rows[-1] if findings else rows[0]
 
     def rows(
-        self, least: Weight, revealed: Collection[int] = (), *, is_unfolded: bool = False
+        self,
+        least: Weight,
+        revealed: Collection[int] = (),
+        *,
+        is_unfolded: bool = False,
+        merges_checks: bool = True,
     ) -> list[RailRow]:
         """Return the rows for the stages of at least this weight, and for the ``revealed`` ones."""
         rows = self.request.rows(least, revealed)
-        if rows and not is_unfolded and (self.reply or self.is_lost_before_stages):
+        is_unreached = self.is_lost_before_stages or self.result.explained.skips_stages
+        if rows and not is_unfolded and (self.reply or is_unreached):
             rows = _with_summary(rows, {*revealed} - {self.deciding_stage()})
-        if least >= Weight.MAJOR:
+        if least >= Weight.MAJOR and merges_checks:
             rows = _with_merged_checks(rows)
         if rows and self.datapath:
             rows = self._with_tables(rows, self.datapath, is_unfolded)

@@ -67,7 +67,7 @@ def explain_subnet_acl(subnet: Subnet, stage: Stage) -> str:
         )
     priority = (stage.priority or ACL_OFFSET) - ACL_OFFSET
     return tr(
-        "An ACL of subnet {name} with priority {priority} denies it: {match}.",
+        "An ACL of subnet {name} with priority {priority} drops it: {match}.",
         name=subnet.name,
         priority=priority,
         match=acl_match(stage.match),

@@ -10,14 +10,17 @@ from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.packet_findings import SKIPS_POLICY
 from ko_tui.backend.paths.diagnosis.model import ENDPOINT_NOTES, Diagnosis
 from ko_tui.backend.paths.hops import Hop
-from ko_tui.ovn.effects import Part
-from ko_tui.ovn.explain.model import EndpointRemark, ExplainedTrace, Remark, Waypoint
+from ko_tui.ovn.effects import Effect, Part
+from ko_tui.ovn.explain.model import EndpointRemark, ExplainedStage, ExplainedTrace, Remark, Waypoint
+from ko_tui.ovn.explain.trace.effect import acl_effect
 from ko_tui.texts.i18n import join
 
 
 def worded(flows: ExplainedTrace, diagnosis: Diagnosis, end: Hop) -> ExplainedTrace:
     """Return flows with the texts of a diagnosis. ``end`` is the hop that decides about this one packet."""
     is_by_flows = end.part is Part.TABLE
+    if end.effect is Effect.BLOCKS or (is_by_flows and end.stops):
+        _word_loss((flows.resumed or flows).stages, end)
     causes = [diagnosis.of_packet] if diagnosis.hop.doubt and not diagnosis.summary else []
     titles = [cause.title for cause in (*causes, *diagnosis.causes) if cause.title != diagnosis.headline]
     return replace(
@@ -34,6 +37,16 @@ def worded(flows: ExplainedTrace, diagnosis: Diagnosis, end: Hop) -> ExplainedTr
         notes=list(map(note_text, diagnosis.notes)),
         next_steps=[step.text for step in diagnosis.next_steps],
     )
+
+
+def _word_loss(stages: Sequence[ExplainedStage], end: Hop) -> None:
+    """Give the stage that loses the packet the word of the outcome: blocked by an object, or else dropped."""
+    stage = next((stage for stage in stages if stage.effect.loses), None)
+    cause = end.causes[0].cause if end.causes and end.effect is Effect.BLOCKS else None
+    if stage and (cause or stage.effect.kind == "block"):
+        verdict = "rejected" if stage.effect.key in ("reject", "rejected") else "denied"
+        effect = acl_effect(verdict, stage.stage.priority or 0, f"{cause.kind} {cause.path}" if cause else "")
+        stage.effect = replace(effect, key=stage.effect.key)
 
 
 def _waypoints(points: Sequence[Waypoint], end: Hop) -> Sequence[Waypoint]:

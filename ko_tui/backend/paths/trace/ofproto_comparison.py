@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, Fit, NodePass, TableLookup
-from ko_tui.ovn.explain.model import ExplainedStage
+from ko_tui.ovn.explain.model import ExplainedStage, without_idle_tiers
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import join, tr
 
@@ -52,8 +52,8 @@ def compare_with_logical(
         trace,
         passes=passes,
         agrees=agrees,
-        compared=walk.position,
-        stages=len(stages),
+        compared=walk.matched,
+        stages=len(without_idle_tiers(stages)),
         findings=findings,
         notes=notes,
     )
@@ -85,6 +85,11 @@ class _Walk:
     def remaining(self) -> Sequence[ExplainedStage]:
         """The stages that no lookup has reached."""
         return self._stages[self.position :]
+
+    @property
+    def matched(self) -> int:
+        """The number of stages that were reached, as a trace counts them."""
+        return len(without_idle_tiers(self._stages[: self.position]))
 
     @property
     def stage_index(self) -> int:
@@ -137,7 +142,7 @@ class _Walk:
                 True  # a load-balanced packet takes another path than one sent to the backend
             )
             return lookup
-        evidence = _describe_divergence(node, lookup, expected, self.position)
+        evidence = _describe_divergence(node, lookup, expected, self.matched)
         self.findings.append(self.difference("openflow.diverges", evidence, node, lookup.rule.table))
         why = tr("The logical trace is in {name} here.", name=expected.stage.name)
         return replace(lookup, fit="parts", stage_index=self.position, fit_reason=why)
@@ -300,7 +305,7 @@ def _compare_ends(
         problem = _describe_other_verdict(last, verdict)
     if not problem:
         return None
-    evidence = tr("After {matched} stages, {problem}.", matched=walk.position, problem=problem)
+    evidence = tr("After {matched} stages, {problem}.", matched=walk.matched, problem=problem)
     return walk.difference(
         "openflow.other_end", evidence, last.node, last.lookups[-1].rule.table if last.lookups else 0
     )

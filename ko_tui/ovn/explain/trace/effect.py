@@ -15,6 +15,7 @@ from ko_tui.ovn.explain.labels import address_label, port_label
 from ko_tui.ovn.explain.model import ExplainedStage, StageEffect, Weight
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.priorities import ACL_OFFSET, NORTHD_PRIORITY, acl_use, admin_tier
+from ko_tui.ovn.explain.rules import is_from_acl
 from ko_tui.ovn.explain.trace.lossy_actions import Meter, lossy_actions
 from ko_tui.ovn.explain.trace.reasons import reason_text
 from ko_tui.ovn.explain.trace.symbolic_packet import NO_MAC, UNKNOWN, RunningPacket
@@ -99,10 +100,12 @@ def _outcome(visit: _Visit) -> StageEffect | None:
         key = "waits_for_nd" if ":" in hop else "waits_for_arp"
         return StageEffect(key, text_for(f"effect.{key}", hop=hop), Weight.MAJOR, "doubt")
     reason = reason_text(outcome, [visit.explained], visit.names)
-    dropped = outcome.verdict is Verdict.DROPPED
-    if dropped and outcome.decided not in (None, visit.explained.stage):  # that stage names the rule
+    if outcome.decided not in (None, visit.explained.stage):  # the stage that decided names the rule
         reason = text_for("effect.verdict_drop")
-    return StageEffect(outcome.reason, reason, Weight.MAJOR, "drop" if dropped else "doubt")
+    if outcome.verdict is not Verdict.DROPPED:
+        return StageEffect(outcome.reason, reason, Weight.MAJOR, "doubt")
+    is_by_policy = is_from_acl(visit.explained.stage) and acl_owner(visit.explained)
+    return StageEffect(outcome.reason, reason, Weight.MAJOR, "block" if is_by_policy else "drop")
 
 
 def _reply(visit: _Visit) -> StageEffect | None:
@@ -149,7 +152,16 @@ def _acl(visit: _Visit) -> StageEffect | None:
         return _built_in_acl(visit)
     verdict = next((verdict for action, verdict in _ACL_VERDICTS.items() if action in stage.actions), None)
     verdict = verdict or ("passed" if stage.name.endswith("_eval") else "allowed")
-    return _effect(verdict, Weight.MAJOR, rule=_acl_owner(visit.explained))
+    return acl_effect(verdict, stage.priority, acl_owner(visit.explained))
+
+
+def acl_effect(verdict: str, priority: int, owner: str) -> StageEffect:
+    """Return the effect of an ACL whose flow has a ``priority``. Only one with an ``owner`` blocks; others drop."""
+    rule = owner or tr("an ACL of priority {priority}", priority=priority - ACL_OFFSET)
+    if verdict not in ("denied", "rejected"):
+        return _effect(verdict, Weight.MAJOR, rule=rule)
+    text = text_for("effect.dropped" if verdict == "denied" and not owner else f"effect.{verdict}", rule=rule)
+    return StageEffect(verdict, text, Weight.MAJOR, "block" if owner else "drop")
 
 
 def _no_acl_matches(visit: _Visit) -> StageEffect:
@@ -163,7 +175,7 @@ def _no_acl_matches(visit: _Visit) -> StageEffect:
 def _built_in_acl(visit: _Visit) -> StageEffect:
     terms = visit.explained.stage.match.split(" && ")
     if visit.runs("reg8[17] = 1;"):
-        return _effect("bad_connection", Weight.MAJOR)
+        return StageEffect("bad_connection", text_for("effect.bad_connection"), Weight.MAJOR, "drop")
     if "ct.rpl" in terms:
         return _effect("allowed_reply", Weight.MAJOR)
     if "ct.rel" in terms:
@@ -171,8 +183,8 @@ def _built_in_acl(visit: _Visit) -> StageEffect:
     return _effect("no_acls" if terms == ["1"] else "always_allowed", Weight.MINOR)
 
 
-def _acl_owner(stage: ExplainedStage) -> str:
-    """Return the policy or security group behind an ACL, else its purpose or its northbound priority."""
+def acl_owner(stage: ExplainedStage) -> str:
+    """Return the policy or security group behind an ACL, else its purpose; "" if neither is known."""
     owner = next((owner for owner in stage.objects if owner.kind.endswith(_POLICY_KINDS)), None)
     if owner is not None and owner.kind == "SecurityGroup" and acl_use(stage.stage) == "acl_sg_deny_all":
         return tr("the default of security groups")
@@ -183,7 +195,7 @@ def _acl_owner(stage: ExplainedStage) -> str:
     use = acl_use(stage.stage)
     if use in ("acl_node_allow", "acl_gateway", "acl_subnet_allow", "acl_private_subnet", "acl_east_west"):
         return text_for(f"effect.owner.{use}")
-    return tr("an ACL of priority {priority}", priority=(stage.stage.priority or ACL_OFFSET) - ACL_OFFSET)
+    return ""
 
 
 def _acl_hints(visit: _Visit) -> StageEffect | None:

@@ -15,6 +15,7 @@ from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.explain.trace import symbolic_packet, verdict
 from ko_tui.ovn.explain.trace.assumptions import printed_assumptions
 from ko_tui.ovn.explain.trace.branches import Branch, following, steps
+from ko_tui.ovn.explain.trace.effect import add_effects
 from ko_tui.ovn.explain.trace.notes import trace_notes
 from ko_tui.ovn.explain.trace.reasons import reason_text
 from ko_tui.ovn.explain.trace.stage import StageContext, changed_names, explain_stage, register_values
@@ -62,8 +63,6 @@ def explain_trace(
     if outcome is not None:
         explained = _with_ending(explained, outcome, names)
     if with_texts:
-        from ko_tui.ovn.explain.trace.effect import add_effects  # a plain trace lists no stages
-
         add_effects(stages, explained.outcomes, names)
     return explained
 

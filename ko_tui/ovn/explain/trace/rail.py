@@ -86,7 +86,7 @@ class Rail(Struct, frozen=True, dict=True):
         """The stage whose decision stops the packet, which a later one may carry out. None if no stage stops it."""
         if self.effect not in STOPPING or self.deciding_step():
             return None
-        drops = (index for index in self.path if self.stages[index].effect.kind == "drop")
+        drops = (index for index in self.path if self.stages[index].effect.loses)
         causes = (self._wrong_route(), self._stopping_stage(), *drops)
         return min((index for index in causes if index is not None), default=None)
 

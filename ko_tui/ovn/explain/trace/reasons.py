@@ -100,7 +100,7 @@ def _is_to_itself(packet: Mapping[str, str]) -> bool:
 def _describe_acl(stage: Stage, switch: str, names: ObjectNames) -> str:
     """Return whose ACL refused the packet, by its port group or its logged name; "" if neither identifies it."""
     if stage.match.startswith("ct.inv"):
-        return text_for("effect.bad_connection")
+        return tr("the connection is invalid, or was blocked earlier")
     if acl_use(stage) == "acl_private_subnet":
         return tr("blocked by the default drop ACL of subnet {subnet}", subnet=switch)
     group = port_group(stage.match)

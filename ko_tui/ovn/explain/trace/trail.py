@@ -28,8 +28,7 @@ class _Visit(Struct):
     notes: dict[tuple[str, ...], str] = field(default_factory=dict)
 
     def to_hop(self) -> Waypoint:
-        translates = any(kind in _TRANSLATIONS for kind, *_ in self.notes)
-        return Waypoint(self.kind, self.name, "; ".join(self.notes.values()), translates=translates)
+        return Waypoint(self.kind, self.name, "; ".join(self.notes.values()))
 
 
 class Trail(Struct):

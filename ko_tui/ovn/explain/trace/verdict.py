@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.ovn.explain.labels import verdict_port_label
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.explain.objects import ObjectNames
@@ -24,11 +25,15 @@ from ko_tui.ovn.output.trace_model import (
 )
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.catalog import text_for
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_, tr
 
 NEXT_HOP = ("reg0", "xxreg0")
 """The registers in which a router keeps the next hop, for IPv4 and IPv6."""
 MAX_NAMED_PORTS = 5  # of a flooded packet; the others are counted
+_DROPPED_BY = {
+    "acl": N_("Dropped by an ACL on {datapath} in {stage}."),
+    "policy": N_("Dropped by a router policy on {datapath} in {stage}."),
+}
 
 
 def main_outcome(trace: Trace) -> Outcome | None:
@@ -140,6 +145,8 @@ def _dropped_headline(outcome: Outcome, decided: Stage | None, port: str, reason
         return tr("Dropped in {stage}: {reason}.", stage=stage, reason=reason)
     if outcome.reason == "reject":
         return tr("Rejected by an ACL on {datapath} in {stage}.", datapath=datapath, stage=stage)
+    if outcome.reason in _DROPPED_BY and reason == section_text("outcomes", outcome.reason):
+        return tr(_DROPPED_BY[outcome.reason], datapath=datapath, stage=stage)
     return tr("Dropped on {datapath} in {stage}: {reason}.", datapath=datapath, stage=stage, reason=reason)
 
 

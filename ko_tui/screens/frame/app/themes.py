@@ -27,6 +27,7 @@ def theme_variables(
     variables["text-muted"] = muted_colour(variables)
     variables.setdefault("ko-border", variables["text-muted"])
     variables.setdefault("ko-change", variables["secondary"])
+    variables.setdefault("ko-drop", variables["warning" if theme == ANSI else "error"])
     if theme == ANSI:
         variables["primary"] = "ansi_bright_blue"  # plain blue is hard to read on black
         variables["accent"] = "ansi_magenta"  # the default is green, which means success here
