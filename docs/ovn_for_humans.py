@@ -6,7 +6,7 @@ import sys
 from collections.abc import Iterable, Iterator
 from itertools import groupby
 
-from ko_tui.ovn.explain.catalogue import meaning_of, section_text
+from ko_tui.ovn.explain.catalogue import meaning_of, purpose_parts, section_text
 from ko_tui.ovn.explain.registers import RegisterField, all_fields
 from ko_tui.ovn.explain.releases import releases
 from ko_tui.ovn.versions import KNOWN
@@ -73,10 +73,7 @@ def _stages(pipeline: str) -> Iterator[str]:
         yield ""
         yield text.summary
         yield ""
-        yield f"- Reads: {text.reads}"
-        yield f"- Sets: {text.sets}"
-        yield f"- Kube-OVN: {text.kube_ovn}"
-        yield f"- Common problem: {text.trouble}"
+        yield from (f"- {label}{part}" for label, part in purpose_parts(text))
         yield ""
 
 

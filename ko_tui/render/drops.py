@@ -10,7 +10,6 @@ from rich.cells import cell_len
 
 from ko_tui.backend.commands.drops.query import DropsResult
 from ko_tui.ovn.explain.rules import blocks_by_policy
-from ko_tui.render.flows.rows import BLOCKED_TONE
 from ko_tui.render.flows.traffic import rate_text
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import code_line
@@ -150,7 +149,7 @@ def drop_tone(drops: RuleDrops) -> Tone:
         return "dim"
     if not drops.new:
         return ""
-    return BLOCKED_TONE if blocks_by_policy(drops.stage) else "bad"
+    return "drop" if blocks_by_policy(drops.stage) else "bad"
 
 
 def age_text(drops: RuleDrops) -> str:

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 
 from rich.cells import cell_len
 
-from ko_tui.backend.commands.pod_states.cells import Cell, PodCells
+from ko_tui.backend.commands.pod_states.cells import PORT_UP, Cell, PodCells
 from ko_tui.backend.commands.pod_states.row_state import RowState
 from ko_tui.backend.model.finding import PASSED, Severity
 from ko_tui.backend.model.outcome import Outcome
@@ -60,6 +60,8 @@ def cell_sentence(cell: Cell) -> Line:
     """Return the outcome of a cell with its reason."""
     if cell.is_pending:
         return [(f"{tr('checking connections')}{glyphs().ellipsis}", "dim")]
+    if cell == PORT_UP:
+        return [_port_up()]
     if cell.outcome is None:
         return [(cell.text, "dim")]
     return [outcome_piece(cell.outcome), (f": {cell.text}" if cell.text else "", "")]
@@ -111,8 +113,16 @@ def _effect(row: PodCells) -> str:
 
 def legend(rows: Iterable[PodCells]) -> str:
     """Return the meaning of the signs that the rows have."""
-    used = {cell.outcome for row in rows for cell in row.cells.values()}
-    return "  ".join(outcome_piece(outcome)[0] for outcome in reversed(Outcome) if outcome in used)
+    cells = [cell for row in rows for cell in row.cells.values()]
+    used = {cell.outcome for cell in cells if cell != PORT_UP}
+    pieces = [_port_up()] * (PORT_UP in cells) + [
+        outcome_piece(each) for each in reversed(Outcome) if each in used
+    ]
+    return "  ".join(text for text, _ in pieces)
+
+
+def _port_up() -> Piece:
+    return outcome_piece(Outcome.DELIVERED, tr("Port is up"))
 
 
 def sum_piece(cells: Sequence[Cell]) -> Piece:
@@ -130,7 +140,10 @@ def sum_piece(cells: Sequence[Cell]) -> Piece:
 
 def sum_sentence(cells: Sequence[Cell]) -> Line:
     """Return how many of some cells have each outcome."""
-    named = ((outcome_piece(outcome), count) for outcome, count in _counts(cells).items())
+    names = {PORT_UP.outcome: _port_up()} if PORT_UP in cells else {}
+    named = (
+        (names.get(outcome) or outcome_piece(outcome), count) for outcome, count in _counts(cells).items()
+    )
     return [(f"{text}: {count:,}  ", tone) for (text, tone), count in named]
 
 

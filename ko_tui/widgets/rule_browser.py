@@ -115,7 +115,10 @@ class RuleBrowser[R](Vertical):
         return f"{row.when} {glyphs().arrow} {row.action}"
 
     def _detail_lines(self, size: Size) -> Sequence[Line]:
-        card = table_card(self.rules.table.stage)
+        drops = (
+            self.in_rules and self.rules.current is not None and self.rules.renderer.drops(self.rules.current)
+        )
+        card = table_card(self.rules.table.stage, with_pitfall=self.is_open or drops)
         if self.in_rules and (rule := self.rules.current) is not None:
             card = {**self.rules.renderer.card(rule), **card}
         return card_lines(card, *size)

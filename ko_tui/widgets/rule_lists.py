@@ -124,6 +124,7 @@ class RuleList[R](PaneList, WrappingView):
         self.contents = Outline(NO_TABLE, (), ())
         self._rows = TableRows[R]((), renderer.row)
         self._columns: RuleLayout | None = None
+        self._blocks: dict[int, RuleLayout] = {}  # the same columns, with the cuts for each NEARBY_ROWS rows
         self._has_rates = False  # the column stays, once a flow of the table was hit
         self._empty = ""  # shown in place of rules
         self._hit: dict[int, Traffic] = {}  # by the index of each group that has packets
@@ -189,13 +190,13 @@ class RuleList[R](PaneList, WrappingView):
         """Return the rules that the rows around the cursor describe."""
         return [
             rule
-            for position in self._nearby()
+            for position in self._nearby(self.cursor)
             for rule in (position.member is None and self._rows.groups[position.group].examples)
             or self._rows.rules(position)
         ]
 
-    def _nearby(self) -> list[Position]:
-        rows = range(self.line_count())[max(0, self.cursor - NEARBY_ROWS) : self.cursor + NEARBY_ROWS]
+    def _nearby(self, row: int) -> list[Position]:
+        rows = range(self.line_count())[max(0, row - NEARBY_ROWS) : row + NEARBY_ROWS]
         return list(filter(None, map(self.contents.position, rows)))
 
     def toggle_group(self, group: int) -> None:
@@ -218,9 +219,16 @@ class RuleList[R](PaneList, WrappingView):
         if self._columns is None:
             self._has_rates = self._has_rates or any(each.per_second for each in self._hit.values())
             self._columns = rule_layout(
-                list(map(self._rows.row, self._nearby())), self._width, has_rates=self._has_rates
+                list(map(self._rows.row, self._nearby(self.cursor))), self._width, has_rates=self._has_rates
             )
         return self._columns
+
+    def _layout_at(self, row: int) -> RuleLayout:
+        block = row // NEARBY_ROWS
+        if block not in self._blocks:
+            rows = self._nearby(block * NEARBY_ROWS + NEARBY_ROWS // 2)
+            self._blocks[block] = self._rule_layout().for_rows(list(map(self._rows.row, rows)))
+        return self._blocks[block]
 
     def header(self, row: int) -> Line:
         return self._rule_layout().heading() if self._rows.groups else ()
@@ -254,7 +262,7 @@ class RuleList[R](PaneList, WrappingView):
         if position.member is None and self._rows.groups[position.group].examples:
             sign = glyphs().open if position.group in self.contents.unfolded else glyphs().closed
             row = replace(row, sign=(sign, "accent"))
-        layout = self._rule_layout()
+        layout = self._layout_at(index)
         counts = (
             layout.counts(self.renderer.traffic(self._rows.rules(position)))
             if self.renderer.is_counted
@@ -269,6 +277,7 @@ class RuleList[R](PaneList, WrappingView):
 
     def lines_changed(self, *, cursor: int | None = None) -> None:
         self._columns = None
+        self._blocks = {}
         super().lines_changed(cursor=cursor)
 
     def on_resize(self, _: events.Resize) -> None:

@@ -16,6 +16,7 @@ from ko_tui.render.trace.packet import layer_lines, state_lines
 from ko_tui.render.trace.rail import CARD_INDENT, indented, is_effect_cut
 from ko_tui.render.trace.stage_card import (
     CardEntry,
+    applicable_notes,
     brief_card,
     fitted_card,
     joined_rows,
@@ -156,7 +157,7 @@ class TraceView(Group):
         table, flow, reads, writes, notes = stage_entries(view.rail.stages, view.current_number, watched)
         return fitted_card(
             [effect, table, *writes, reads, flow[0]],
-            [*flow[1:], *(() if self.rivals else notes)],
+            [*flow[1:], *(() if self.rivals else applicable_notes(stage, notes))],
             width,
             height,
         )

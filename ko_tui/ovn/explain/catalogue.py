@@ -57,13 +57,14 @@ def register_family(name: str) -> str:
 
 
 def purpose_parts(stage: Meaning) -> list[tuple[str, str]]:
-    """Return what a stage reads and sets, its use in Kube-OVN, and its common problem, each after its label."""
-    return [
+    """Return what a stage reads and sets, its use in Kube-OVN, and its pitfall: those that it has, after labels."""
+    parts = [
         (tr("Reads: "), stage.reads),
         (tr("Sets: "), stage.sets),
         (tr("Kube-OVN: "), stage.kube_ovn),
-        (tr("Common problem: "), stage.trouble),
+        (tr("Pitfall: "), stage.trouble),
     ]
+    return [(label, text) for label, text in parts if text]
 
 
 def purpose_text(stage: Meaning) -> str:

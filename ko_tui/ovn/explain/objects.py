@@ -65,8 +65,16 @@ class ObjectNames(Struct):
     def port_group(self, name: str) -> ObjectRef | None:
         """Return the object behind a port group, or None."""
         return self.known_port_group(name) or self._if_possible(
-            port_group_object(name) or self._network_policy(name)
+            self._subnet_on_node(name) or port_group_object(name) or self._network_policy(name)
         )
+
+    def _subnet_on_node(self, port_group: str) -> ObjectRef | None:
+        """Return the owner of ``<subnet>.<node>``, a group that Kube-OVN also makes for a node without such pods."""
+        for subnet in self.datapaths:
+            rest = port_group.removeprefix(f"{match_name(subnet)}.")
+            if rest != port_group and (node := self.port_groups.get(f"node.{rest}")):
+                return ObjectRef("Subnet", subnet, owner=node)
+        return None
 
     def known_port_group(self, name: str) -> ObjectRef | None:
         """Return the object behind a port group if that needs no guess, or None."""

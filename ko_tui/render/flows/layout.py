@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections import defaultdict
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from itertools import chain, repeat
 from statistics import median_high
 from typing import NamedTuple
@@ -10,6 +11,7 @@ from typing import NamedTuple
 from rich.cells import cell_len
 
 from ko_tui.ovn.output.dump_flows import Traffic
+from ko_tui.render.flows.cuts import distinct_cuts
 from ko_tui.render.flows.rows import RuleRow
 from ko_tui.render.flows.traffic import packets_text, rate_text
 from ko_tui.render.folding import wrapped
@@ -37,6 +39,22 @@ class RuleLayout(NamedTuple):
     action: int
     owner: int
     rate: int
+    cuts: Mapping[tuple[Hashable, str], str] = {}  # by the peers of a cell, and its text
+
+    def for_rows(self, rows: Sequence[RuleRow]) -> RuleLayout:
+        """Return the layout in which these rows look different, and a match keeps the owner that it names."""
+        columns = defaultdict[tuple[Hashable, int], set[str]](set)
+        for row in rows:
+            for text, width, _, peers in self._cells(row):
+                columns[peers, width].add(text)
+        named = {_shown(row.when) for row in rows if row.owner and row.when.endswith(row.owner)}
+        cuts = {
+            (peers, text): short
+            for (peers, width), texts in columns.items()
+            if width
+            for text, short in distinct_cuts(texts, width - GAP, () if self.owner else named).items()
+        }
+        return self._replace(cuts=cuts)
 
     def heading(self) -> Line:
         first = _right(tr("PRIO"), PRIORITY)
@@ -46,28 +64,29 @@ class RuleLayout(NamedTuple):
 
     def height(self, row: RuleRow) -> int:
         """Return the lines in which no cell of a row is cut."""
-        return max(len(_cell_lines(text, width)) for text, width, _ in self._cells(row))
+        return max(len(_cell_lines(text, width)) for text, width, *_ in self._cells(row))
 
     def lines(self, row: RuleRow, height: int = 1) -> list[Line]:
         """Return a row up to its counts, in ``height`` lines."""
         priority = "" if row.priority is None else str(row.priority)
         lines: list[list[Piece]] = [[(_right(priority, PRIORITY), "dim"), row.sign, (" ", "")]]
         lines += ([(" " * (PRIORITY + GAP), "")] for _ in range(1, height))
-        for text, width, tone in self._cells(row):
-            texts = _cell_lines(text, width) if height > 1 else [text]
-            texts[height - 1 :] = [" ".join(texts[height - 1 :])]
+        for text, width, tone, peers in self._cells(row):
+            texts = [self.cuts.get((peers, text), text)]
+            if height > 1:
+                texts = _cell_lines(text, width)
+                texts[height - 1 :] = [cut(" ".join(texts[height - 1 :]), width - GAP, middle=True)]
             for line, part in zip(lines, chain(texts, repeat("")), strict=False):
                 line.append((_cell(part, width), tone))
         return list(lines)
 
-    def _cells(self, row: RuleRow) -> list[tuple[str, int, Tone]]:
-        when = row.when
-        if self.owner and row.owner and cell_len(when) > self.match - GAP:
-            when = when.replace(tr("pods of {owner}", owner=row.owner), tr("its pods"))
+    def _cells(self, row: RuleRow) -> list[tuple[str, int, Tone, Hashable]]:
+        """Return the text, width and tone of each cell, and its peers: a key of the rows that are equal before it."""
+        peers = row.priority, row.group
         return [
-            (when, self.match, ""),
-            (row.action, self.action, row.tone),
-            (row.owner, self.owner, "warn" if row.warning else "dim"),
+            (_shown(row.when), self.match, "", peers),
+            (_shown(row.action), self.action, row.tone, (peers, row.when)),
+            (_shown(row.owner), self.owner, "warn" if row.warning else "dim", (peers, row.when, row.action)),
         ]
 
     def counts(self, traffic: Traffic | None) -> Line:
@@ -90,7 +109,8 @@ def rule_layout(rows: Sequence[RuleRow], width: int, *, has_rates: bool) -> Rule
     has_owners = width >= (ALL_COLUMNS_FROM if usual_action <= MIN_TEXT else OWNER_FROM)
     has_warnings = width >= ALL_COLUMNS_FROM and any(row.warning for row in rows)
     available = room if has_owners or has_warnings else room - match - usual_action - GAP
-    owner = _owner_width(rows, min(width // 5 - 1, available))
+    is_named = width < OWNER_FROM and all(row.owner in row.when for row in rows)
+    owner = 0 if is_named else _owner_width(rows, min(width // 5 - 1, available))
     room = max(2 * MIN_TEXT, room - owner)
     share = MIN_TEXT + GAP if usual_action <= MIN_TEXT else room * 9 // 20
     wanted = max(MIN_TEXT, _longest(row.action for row in rows) + GAP)
@@ -113,9 +133,13 @@ def _right(text: str, width: int) -> str:
     return " " * (width - cell_len(text)) + text if width else ""
 
 
+def _shown(text: str) -> str:
+    return adapt_glyphs(one_line(text))
+
+
 def _cell(text: str, width: int) -> str:
-    return padded(cut(adapt_glyphs(one_line(text)), width - GAP), width) if width else ""
+    return padded(cut(text, width - GAP), width) if width else ""
 
 
 def _cell_lines(text: str, width: int) -> list[str]:
-    return wrapped(adapt_glyphs(one_line(text)), width - GAP) if width and text else [""]
+    return wrapped(text, width - GAP) if width and text else [""]

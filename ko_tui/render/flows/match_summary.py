@@ -8,6 +8,7 @@ from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.labels import address_label, port_label, short_label
 from ko_tui.ovn.explain.match import MatchContext
 from ko_tui.ovn.explain.objects import ObjectNames
+from ko_tui.ovn.explain.rules import holds_acls
 from ko_tui.ovn.explain.values import describe_value
 from ko_tui.ovn.language.match import (
     AddressSet,
@@ -66,6 +67,7 @@ _SHORT_NAMES = {
     "mldv1": "MLDv1",
     "mldv2": "MLDv2",
     "eth.mcast": N_("multicast"),
+    "ip.later_frag": N_("a later fragment"),
     "ct.new": tr_in("conntrack", "new"),
     "ct.est": N_("established"),
     "ct.rel": N_("related"),
@@ -74,6 +76,8 @@ _SHORT_NAMES = {
     "ct_mark.blocked": N_("blocked"),
     "ct_label.blocked": N_("blocked"),
 }
+_SET_BITS = {"ct.new": N_("new connection"), "ct.est": N_("established connection")}
+_USUAL_TIER = "reg8[30..31] == 2"  # of all ACLs that Kube-OVN writes, except those of admin policies
 _IMPLIED_BY = {
     "ip": ("ip.", "ip4", "ip6", "tcp", "udp", "sctp", "icmp", "ct"),
     "ip4": ("ip4.", "icmp4"),
@@ -96,6 +100,8 @@ def match_conditions(
     With ``both_families`` the match stands for its twin of the other IP version too.
     """
     all_terms = [_any_family(term) if both_families else term for term in terms(match)]
+    if holds_acls(context.stage):
+        all_terms = [term for term in all_terms if str(term) != _USUAL_TIER]
     kept = sorted((term for term in all_terms if not _is_implied(term, all_terms)), key=_rank)
     return [
         Condition(_summarize_term(term, context, alone=len(kept) == 1), *_counted(term, context))
@@ -111,9 +117,9 @@ def _counted(term: Expression, context: MatchContext) -> tuple[str, str]:
     if name.startswith(TRANSPORTS):
         return name, tr("{protocol} to {{count:,}} ports", protocol=name.partition(".")[0].upper())
     if isinstance(term.value, PortGroup | AddressSet):
-        values = N_("{count:,} groups")
+        values = N_("{count:,} groups of pods") if _is_of_pods(term.value) else N_("{count:,} address sets")
     elif len(term.values) > 1:
-        values = N_("{count:,} lists")
+        values = N_("{count:,} lists of addresses")
     elif name in _PORT_DIRECTIONS or context.kind(name) == "port":
         values = N_("{count:,} ports")
     elif name.startswith("eth."):
@@ -123,6 +129,10 @@ def _counted(term: Expression, context: MatchContext) -> tuple[str, str]:
     if name in _DIRECTIONS:
         return name, tr(_DIRECTIONS[name], peer=str(tr(values)))
     return name, f"{context.short_title(name)}: {tr(values)}"
+
+
+def _is_of_pods(value: PortGroup | AddressSet) -> bool:
+    return isinstance(value, PortGroup) or value.port_group is not None
 
 
 def _any_family(term: Expression) -> Expression:
@@ -155,6 +165,8 @@ def _rank(term: Expression) -> int:
 def _summarize_term(term: Expression, context: MatchContext, *, alone: bool = False) -> str:
     if str(term) in _WHOLE_TERMS:
         return tr(_WHOLE_TERMS[str(term)])
+    if str(term) in _SET_BITS:
+        return tr(_SET_BITS[str(term)])
     match term:
         case Boolean(value):
             return tr("any packet") if value else tr("no packet")
@@ -243,12 +255,14 @@ def _summarize_value(value: Value, field: str, context: MatchContext) -> str:
 
 def _group_members(group: str, names: ObjectNames) -> str:
     owner = names.port_group(group)
-    return tr("pods of {owner}", owner=short_label(owner)) if owner else ""
+    return tr("the pods of {owner}", owner=short_label(owner)) if owner else ""
 
 
 def _set_members(addresses: AddressSet, names: ObjectNames) -> str:
     if addresses.port_group is not None:
         return _group_members(addresses.port_group[0], names)
+    if ".associated." in addresses.name:
+        return _group_members(addresses.name.partition(".associated.")[0], names)
     policy_set = _POLICY_SET.fullmatch(addresses.name)
     if policy_set is None or policy_set[1] != "allow":
         return ""

@@ -29,11 +29,11 @@ from ko_tui.ovn.packet import TRANSPORTS
 from ko_tui.ovn.versions import DEFAULT
 from ko_tui.render.flows.logical import priority_label
 from ko_tui.render.flows.match_summary import match_conditions
-from ko_tui.render.flows.rows import BLOCKED_TONE, Condition, RuleRow
+from ko_tui.render.flows.rows import Condition, RuleRow, as_loss
 from ko_tui.render.flows.tables import Card, dotted
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import highlight
-from ko_tui.render.lines import Line, Tone, text_lines
+from ko_tui.render.lines import Line, text_lines
 from ko_tui.render.trace.rail import table_name
 from ko_tui.render.trace.stage_card import register_pieces
 from ko_tui.texts.catalog import text_for
@@ -102,14 +102,20 @@ class OpenFlowRules:
         flow = rate.flow
         action, general = self._action(flow)
         stage = stage_of(self.dump, flow)
-        tone: Tone = "strong" if self.drops(rate) else "name"
-        if tone == "strong" and blocks_by_policy(stage):
-            tone = BLOCKED_TONE
-            action = general = text_for("effect.general.denied")
         conditions = self._conditions(flow) or [Condition(tr("any packet"))]
-        if holds_acls(stage) and (bit := _SETS_VERDICT.search(flow.actions)):
-            action = text_for(f"effect.general.{_VERDICTS[bit[1]]}")
-        return self._with_origin(RuleRow(flow.priority, conditions, action, general, tone), flow)
+        bit = _SETS_VERDICT.search(flow.actions) if holds_acls(stage) else None
+        verdict = _VERDICTS[bit[1]] if bit else ""
+        if verdict:
+            action = text_for(f"effect.general.{verdict}")
+        row = self._with_origin(RuleRow(flow.priority, conditions, action, general, "name"), flow)
+        if not self.drops(rate):
+            return row
+        if blocks_by_policy(stage) or flow.actions == "drop":
+            return as_loss(row, stage, rejects=verdict == "rejected")
+        sign = glyphs().bad  # it marks the packet for a drop, or replaces it with an error
+        return replace(
+            row, action=f"{sign} {action}", general_action=f"{sign} {general or action}", tone="drop"
+        )
 
     def drops(self, rate: Rate) -> bool:
         return can_drop(rate.flow, self.dump.version or DEFAULT)

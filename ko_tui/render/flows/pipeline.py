@@ -16,9 +16,9 @@ from ko_tui.ovn.explain.flow_values import with_values
 from ko_tui.ovn.explain.match import MatchContext
 from ko_tui.ovn.explain.model import ExplainedStage, StageEffect
 from ko_tui.ovn.explain.objects import owner_label
+from ko_tui.ovn.explain.priorities import acl_use
 from ko_tui.ovn.explain.rules import (
     Twins,
-    blocks_by_policy,
     hint_of,
     holds_acls,
     is_own_acl,
@@ -30,21 +30,21 @@ from ko_tui.ovn.output.dump_flows import Traffic
 from ko_tui.ovn.output.lflow_list import Flow, parse_flow
 from ko_tui.render.flows.logical import priority_label
 from ko_tui.render.flows.match_summary import match_conditions
-from ko_tui.render.flows.rows import BLOCKED_TONE, Condition, RuleRow
+from ko_tui.render.flows.rows import Condition, RuleRow, as_loss
 from ko_tui.render.flows.tables import Card, dotted
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import highlight
 from ko_tui.render.lines import Tone, text_lines
 from ko_tui.render.trace.stage_card import register_pieces
 from ko_tui.texts.catalog import has_text, text_for
-from ko_tui.texts.i18n import plural, tr
+from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.util.escaping import one_line
 from ko_tui.util.regex import regex
 
 _FAMILIES = {"IPv4": regex(r"\bip4\b"), "IPv6": regex(r"\bip6\b")}
 _REASON = regex(r"(?:: |：).*")  # after the verdict of a built-in ACL, whose match shows the same
 _ACL_VERDICTS = ("allowed", "denied", "rejected", "passed")
-_LOSSES = ("drop", "reject", "denied", "rejected", "bad_connection")
+_DEFAULT_DROPS = ("acl_np_drop", "acl_sg_deny_all", "acl_private_subnet")
 
 
 def flows_of(twins: Twins) -> list[Flow]:
@@ -80,19 +80,19 @@ class LogicalRules(Struct):
         text = with_values(effect.key, effect.text, parsed_actions(flow.actions, self.pipelines.version))
         if holds_acls(flow.stage):
             text = tr("no verdict") if effect.key == "no_rule_in_tier" else _REASON.sub("", text)
-        is_blocked = effect.key in _LOSSES and blocks_by_policy(flow.stage)
-        if is_blocked and effect.key == "drop":
-            text = general = text_for("effect.general.denied")
         is_taken = any(twin.uuid in self.pipelines.taken for twin in flows)
-        return RuleRow(
+        row = RuleRow(
             flow.priority,
-            _conditions(flows, self._context(flow).for_reads()),
+            _conditions(
+                flows, self._context(flow).for_reads(), is_default=acl_use(stage.stage) in _DEFAULT_DROPS
+            ),
             general if effect.key in (*_ACL_VERDICTS, "connected") else text,  # the conditions have the rest
             general or effect.text,
-            BLOCKED_TONE if is_blocked else _tone(effect),
+            _tone(effect),
             owners=list(filter(None, [self.owners.of(flow)])),
             sign=(glyphs().filled if is_taken else " ", "accent"),
         )
+        return as_loss(row, flow.stage, rejects=effect.key in ("reject", "rejected")) if effect.loses else row
 
     def heading(self, twins: Twins) -> str:
         flows = self._taken_first(twins)
@@ -128,10 +128,12 @@ class LogicalRules(Struct):
             "reject",
         )
 
-    def hit_table(self, tables: Sequence[RuleTable[Twins]], *, uses_counts: bool) -> RuleTable[Twins]:
-        """Return the table to open on: where policies drop packets, else where they are hit, else where any rule is.
+    def hit_table(
+        self, tables: Sequence[RuleTable[Twins]], *, uses_counts: bool, is_filtered: bool
+    ) -> RuleTable[Twins]:
+        """Return the table to open on: where policies drop packets, else the first.
 
-        Of equal tables, it is the last with policies, or else the first.
+        Among the results of a filter, those with hits come next, and then the last with policies.
         """
 
         def rank(index: int) -> tuple[float, ...]:
@@ -142,13 +144,16 @@ class LogicalRules(Struct):
             dropped, decided, passed = (
                 self.traffic(some) or Traffic(0, None) for some in (list(filter(self.drops, own)), own, rules)
             )
-            hits = (
-                dropped.per_second or 0.0,
-                dropped.packets,
+            drops = dropped.per_second or 0.0, dropped.packets, table.packets or 0
+            if not is_filtered:
+                return *drops, -index
+            return (
+                *drops,
                 decided.packets,
-                table.packets or bool(passed.packets),
+                bool(passed.packets),
+                has_policies,
+                index if has_policies else -index,
             )
-            return *hits, has_policies, index if has_policies else -index
 
         return tables[max(range(len(tables)), key=rank)]
 
@@ -189,24 +194,34 @@ def _general_action(stage: ExplainedStage) -> str:
 
 
 def _tone(effect: StageEffect) -> Tone:
-    """Return the tone of an action. A rule that drops is intended, so it is bold and not red."""
-    if effect.key in _LOSSES:
-        return "strong"
     if effect.kind == "doubt":
         return "warn"
     return "dim" if effect.key == "unchanged" else "name"
 
 
-def _conditions(flows: Sequence[Flow], context: MatchContext) -> list[Condition]:
+def _conditions(flows: Sequence[Flow], context: MatchContext, *, is_default: bool) -> list[Condition]:
     match = parse_or_none(without_hint(flows[0]), context.version)
     if match is None:
         return [Condition(flows[0].match)]
     families = _families(flows)
     conditions = match_conditions(match, context, both_families=len(families) > 1)
+    if is_default:
+        conditions = _other_traffic(conditions)
     # The name or the count that replaces an address does not show its IP version.
     if families == ["IPv6"] and not any("v6" in condition.text for condition in conditions):
         conditions.insert(0, Condition("IPv6"))
     return conditions
+
+
+def _other_traffic(conditions: Sequence[Condition]) -> list[Condition]:
+    """Return the conditions of the default drop of a policy, which matches all IP packets of its pods."""
+    template = N_("other traffic {pods}")
+    pods = [each for each in conditions if each.field in ("inport", "outport")]
+    named = [
+        Condition(tr(template, pods=text), name, tr(template, pods=str(many))) for text, name, many in pods
+    ]
+    others = [each for each in conditions if each.text != "IP" and each not in pods]
+    return [*(named or [Condition(tr("other traffic"))]), *others]
 
 
 def _families(flows: Sequence[Flow]) -> list[str]:

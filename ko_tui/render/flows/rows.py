@@ -9,17 +9,19 @@ from typing import NamedTuple
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.model.outcome import Outcome, is_blocked_by_policy
 from ko_tui.ovn.explain.labels import short_label
 from ko_tui.ovn.explain.objects import owner_label
+from ko_tui.ovn.explain.priorities import NORTHD_PRIORITY
 from ko_tui.ovn.explain.rule_groups import RuleGroup
+from ko_tui.ovn.explain.rules import blocks_by_policy
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Piece, Tone
 from ko_tui.render.outcome import outcome_sign
+from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import tr
 
-_, BLOCKED_TONE = outcome_sign(Outcome.BLOCKED)
 NEIGHBOURS = 3  # rows on each side with which a row is compared
 
 
@@ -50,6 +52,7 @@ class RuleRow(Struct, frozen=True):
     owners: Sequence[ObjectRef] = ()
     warning: str | None = None
     sign: Piece = (" ", "")
+    group: int | None = None  # below whose row it is
 
     @property
     def when(self) -> str:
@@ -64,6 +67,23 @@ class RuleRow(Struct, frozen=True):
     def text(self) -> str:
         """The text that a filter searches."""
         return " ".join((self.when, self.action, self.owner, *map(owner_label, self.owners)))
+
+
+def as_loss(row: RuleRow, stage: str, *, rejects: bool) -> RuleRow:
+    """Return the row of a rule that drops or rejects, with the sign and the word that a trace has for it.
+
+    It is meant to do that, so it does not have the colour of a fault.
+    """
+    reason = "policy" if stage == "lr_in_policy" else "acl"
+    is_blocked = (
+        blocks_by_policy(stage)
+        and (row.priority or 0) < NORTHD_PRIORITY
+        and all(is_blocked_by_policy(reason, each.owner) for each in row.owners)
+    )
+    sign, _ = outcome_sign(Outcome.of(False, is_by_policy=is_blocked))
+    key = "reject" if rejects else "general.denied" if is_blocked else "drop"
+    action = f"{sign} {text_for(f'effect.{key}')}"
+    return replace(row, action=action, general_action=action, tone="drop")
 
 
 class Position(NamedTuple):
@@ -92,7 +112,13 @@ class TableRows[R]:
             return _distinct_first(row, [other for other in neighbours if other.priority == row.priority])
         shared = self._described(Position(position.group)).conditions
         own = [condition for condition in row.conditions if condition not in shared]
-        return replace(row, priority=None, conditions=own or row.conditions, sign=(glyphs().tee, "dim"))
+        return replace(
+            row,
+            priority=None,
+            group=position.group,
+            conditions=own or row.conditions,
+            sign=(glyphs().tee, "dim"),
+        )
 
     def rules(self, position: Position) -> Sequence[R]:
         """Return the rule of a row, or all rules of a group."""

@@ -6,14 +6,14 @@ from collections.abc import Sequence
 from itertools import starmap
 from typing import Any, Protocol
 
+from msgspec.structs import replace
 from rich.cells import cell_len
 
 from ko_tui.backend.model.flows.owners import FlowOwners
 from ko_tui.backend.model.flows.pipeline import RuleTable
 from ko_tui.ovn.explain.catalogue import meaning_of, purpose_parts, section_text
-from ko_tui.ovn.explain.rules import blocks_by_policy
 from ko_tui.ovn.output.dump_flows import Traffic
-from ko_tui.render.flows.rows import BLOCKED_TONE, RuleRow
+from ko_tui.render.flows.rows import RuleRow
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, cut, padded, plain, short_count, text_lines
 from ko_tui.render.trace.rail import table_name
@@ -78,7 +78,7 @@ def _counter(table: RuleTable[Any], name: str) -> Piece:
     count = getattr(table, name)
     text = short_count(count) if count or (count == 0 and name == "packets") else ""
     if name == "drops":
-        return f"{text:>6}", BLOCKED_TONE if blocks_by_policy(table.stage) else "warn"
+        return f"{text:>6}", "drop"
     return f"{text:>5}", "" if count else "dim"
 
 
@@ -88,12 +88,13 @@ def counter_headings(counters: Sequence[str], width: int) -> Line:
     return [(" " * (width - cell_len(titles)) + titles, "dim")]
 
 
-def table_card(stage: str) -> Card:
+def table_card(stage: str, *, with_pitfall: bool = True) -> Card:
     """Return the purpose of a table, then the notes on it."""
     meaning = meaning_of("stages", stage)
     if meaning is None:
         return {tr("Table"): text_lines(section_text("oftables", stage) or "")}
-    notes = [f"{label}{text}" for label, text in purpose_parts(meaning)]
+    parts = purpose_parts(meaning if with_pitfall else replace(meaning, trouble=""))
+    notes = [f"{label}{text}" for label, text in parts]
     return {
         tr("Table"): text_lines(meaning.summary),
         "": text_lines(*notes[2:], " ".join(notes[:2]), tone="dim"),

@@ -188,6 +188,9 @@ def _stage_lines(stage: ExplainedStage, width: int) -> list[Line]:
         (one_line(flow.name), "name"),
         ("" if flow.priority is None else f" {flow.priority}", "dim"),
     ]
-    values = first_items(assigned_values(stage), width - cell_len(plain(title)) - 2)
     effect: Line = [(f"   {signed_effect(stage)}", effect_tone(stage))]
-    return [spread(title, (values, "dim"), width), *fold(effect, width, hanging=3)]
+    values = assigned_values(stage)
+    is_one_line = cell_len(f"{plain([*title, *effect])}  {first_items(values, 0)}") <= width
+    first = [*title, *effect] if is_one_line else title
+    line = spread(first, (first_items(values, width - cell_len(plain(first)) - 2), "dim"), width)
+    return [line] if is_one_line else [line, *fold(effect, width, hanging=3)]

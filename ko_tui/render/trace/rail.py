@@ -32,6 +32,7 @@ NAME_CELLS = 19  # for OVN's name of it; a longer one moves the rest of its row
 NAMES_FROM = 70  # cells of a row that has room for OVN's names
 UNCUT = 1000  # cells of a row that is searched, copied or folded
 CARD_INDENT = 7
+MIN_REGISTER_CELLS = 18  # that the first register of a row takes from a long effect
 MIN_NOTE_CELLS = 20  # of a note that is cut
 _EFFECT_TONES: dict[str, Tone] = {"rewrite": "strong", "doubt": "warn", "drop": "drop", "block": "drop"}
 
@@ -82,9 +83,9 @@ def effect_tone(stage: ExplainedStage) -> Tone:
 
 def signed_effect(stage: ExplainedStage) -> str:
     """Return what a stage does, for a list without a column of signs. A loss has its sign before it."""
-    return (
-        f"{loss_sign(stage.effect)[0]} {_effect_text(stage)}" if stage.effect.loses else _effect_text(stage)
-    )
+    if not stage.effect.loses or stage.stage.name.endswith("_action"):  # that applies an earlier verdict
+        return _effect_text(stage)
+    return f"{loss_sign(stage.effect)[0]} {_effect_text(stage)}"
 
 
 def text_column(width: int) -> int:
@@ -138,7 +139,10 @@ def _sets_column(stage: ExplainedStage, room: int, effect_cells: int) -> str:
     values = assigned_values(stage)
     if not values:
         return ""
-    return f"  {first_items(values, room - effect_cells - 2)}"
+    cells = room - effect_cells - 2
+    more = len(f" +{len(values) - 1}") if values[1:] else 0
+    first = cut(values[0], max(cells - more, MIN_REGISTER_CELLS))
+    return f"  {first_items([first, *values[1:]], cells)}"
 
 
 def assigned_values(stage: ExplainedStage) -> list[str]:
@@ -242,7 +246,8 @@ def _tunnel_note(rail: Rail, index: int) -> Piece:
 
 
 def _copies(rail: Rail, _index: int) -> tuple[Line, Piece]:
-    count = len(without_idle_tiers(rail.stages)) - len(rail.by_weight())
+    path = set(rail.path)
+    count = len(without_idle_tiers(stage for index, stage in enumerate(rail.stages) if index not in path))
     text = plural(count, "{count:,} stage of a copy or a reply", "{count:,} stages of copies or replies")
     return [(f"{glyphs().tee} {text}", "dim")], ("", "")
 

@@ -213,8 +213,14 @@ def _owner_entry(stage: ExplainedStage) -> CardEntry:
 def _table_notes(stage: ExplainedStage) -> Iterator[CardEntry]:
     yield CardEntry(tr("Assumed"), [[(one_line(text), "dim")] for text in stage.assumptions])
     if (meaning := meaning_of("stages", stage.stage.name)) is not None:
-        yield CardEntry("Kube-OVN", [[(meaning.kube_ovn, "dim")]])
-        yield CardEntry(tr("Pitfall"), [[(meaning.trouble, "dim")]])
+        yield CardEntry("Kube-OVN", text_lines(meaning.kube_ovn, tone="dim"))
+        yield CardEntry(tr("Pitfall"), text_lines(meaning.trouble, tone="dim"))
+
+
+def applicable_notes(stage: ExplainedStage, notes: Iterable[CardEntry]) -> list[CardEntry]:
+    """Return the notes for a card that was not opened: the pitfall only if the stage loses the packet, or may."""
+    applies = stage.effect.loses or stage.effect.kind == "doubt"
+    return [note for note in notes if applies or note.label != tr("Pitfall")]
 
 
 def _filled(rows: list[Line], extras: Iterable[list[Line]], height: int) -> list[Line]:

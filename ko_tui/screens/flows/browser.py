@@ -44,6 +44,7 @@ class BrowserScreen[R](BaseScreen):
         "●": N_("matched by the traced packet"),
         "▸ ▾": N_("folded, unfolded"),
         "├": N_("one of several similar flows"),
+        "⊘ ✖": N_("blocked by a policy, dropped by another rule"),
         "▲": N_("not from OVN"),
         "-": N_("not on any node that was read"),
     }

@@ -9,12 +9,13 @@ from typing import TYPE_CHECKING, ClassVar
 from msgspec.structs import replace
 
 from ko_tui.backend.model.flows.counts import CountedFlows, FlowCounts, openflow_selector
-from ko_tui.backend.model.flows.logical import DatapathInfo, logical_flows
+from ko_tui.backend.model.flows.logical import DatapathInfo, has_newer_flows, logical_flows
 from ko_tui.backend.model.flows.openflow import ovs_nodes
 from ko_tui.backend.model.flows.owners import FlowOwners, find_owners
 from ko_tui.backend.model.flows.pipeline import Pipelines, RuleTable, TracedFlows, uuid_of
 from ko_tui.backend.model.flows.subjects import Subjects, find_subjects, nodes_of_match
 from ko_tui.ovn.explain.objects import owner_label
+from ko_tui.ovn.explain.openflow.tables import table_numbers
 from ko_tui.ovn.explain.rules import Twins
 from ko_tui.render.flows.pipeline import LogicalRules, flows_of
 from ko_tui.render.flows.rows import Position
@@ -69,6 +70,9 @@ class FlowsScreen(BrowserScreen[Twins]):
         self._traced = traced or TracedFlows()
         self._counter = FlowCounter(self, self._show_counts)
         self._guess = ""  # the table that was selected before the packets were counted
+        self._cookies: dict[
+            tuple[str, int] | None, set[str]
+        ] = {}  # of the last reading of each counted table
         self._subjects_by_text: dict[str, Subjects] = {}
 
     @property
@@ -88,6 +92,10 @@ class FlowsScreen(BrowserScreen[Twins]):
         super().set_up()
         self._counter.start()
 
+    def on_screen_resume(self) -> None:
+        if self.session and self.taken_at and has_newer_flows(self.session, self.loaded.taken_at):
+            self.load()
+
     def crumbs(self) -> Sequence[str]:
         pods = [endpoint.display_key for endpoint in self.subjects.endpoints]
         return (self.datapath.name, named(pods, 1) if pods != [self.text] else "")
@@ -103,6 +111,7 @@ class FlowsScreen(BrowserScreen[Twins]):
 
     def show_result(self, result: LoadedFlows) -> None:
         self.keep_table()
+        selected = self.loaded.rules.uuids(self.browser.rules.selected) or self._traced.uuids
         self.loaded = result
         result.rules.counts = self._counter.counts
         self.browser.rules.renderer = result.rules
@@ -120,15 +129,16 @@ class FlowsScreen(BrowserScreen[Twins]):
             warning = tr("Table {name!r} not found. Choose one from the list.", name=requested)
         self.apply_filter()
         self.notices.warn(warning)
-        self._select_traced_flow()
+        self._select_flow(selected[:1])
 
-    def _select_traced_flow(self) -> None:
-        table = self.browser.table
-        if table is None:
-            return
-        for index in table.taken:
-            if any(flow.uuid == self._traced.uuids[0] for flow in _flows(table.groups[index].rules)):
-                self.browser.rules.fold(Position(index))
+    def _select_flow(self, uuids: Sequence[str]) -> None:
+        """Put the cursor on the rule that has one of these flows, unless it is there."""
+        rules = self.browser.rules
+        wanted = set(uuids)
+        if wanted.isdisjoint(self.loaded.rules.uuids(rules.selected)):
+            for index, group in enumerate(rules.table.groups):
+                if not wanted.isdisjoint(self.loaded.rules.uuids(group.rules)):
+                    rules.fold(Position(index))
 
     def apply_filter(self) -> None:
         """Show the flows that contain the text at once, and add those of the pods it names once they are known."""
@@ -165,6 +175,10 @@ class FlowsScreen(BrowserScreen[Twins]):
         """Whether it has few enough flows to describe them all, and to count the packets of all its tables."""
         return self.total <= MAX_DESCRIBED_FLOWS
 
+    @property
+    def _counted_table(self) -> tuple[str, int] | None:
+        return None if self._is_small else _position(self.browser.table)
+
     def _show(self, tables: Sequence[RuleTable[Twins]]) -> None:
         self.shown = tables
         rules = self.loaded.rules
@@ -177,7 +191,7 @@ class FlowsScreen(BrowserScreen[Twins]):
         stages = [table.stage for table in tables]
         stage = next((stage for stage in (self.text, self.stage) if stage in stages), "")
         if not stage and tables:
-            stage = rules.hit_table(tables, uses_counts=self._is_small).stage
+            stage = rules.hit_table(tables, uses_counts=self._is_small, is_filtered=bool(self.text)).stage
             self._guess = "" if rules.is_counted else stage
         self._mark_counts()
         self.browser.show(tables, total=len(self.pipelines.tables), stage=stage, empty=empty)
@@ -190,8 +204,7 @@ class FlowsScreen(BrowserScreen[Twins]):
         if rule is not None:
             self._counter.match = flows_of(rule)[0].match
         if self.browser.table is not None:
-            position = None if self._is_small else _position(self.browser.table)
-            self._counter.watch(CountedFlows(self.datapath.uuid, position))
+            self._counter.watch(CountedFlows(self.datapath.uuid, self._counted_table))
         if self.loaded.rules.counts is not self._counter.counts:
             self._mark_counts()
             self.browser.show_rules()
@@ -205,10 +218,30 @@ class FlowsScreen(BrowserScreen[Twins]):
         self.browser.rules.folds_idle = is_whole and not (self.text or self.only_drops)
 
     def _show_counts(self) -> None:
-        """Show a new reading. The first one moves the cursor to what is hit, unless the user has moved it."""
-        if "filter" in self.tasks or not (self._guess or self.only_drops):
+        """Show a new reading. The first one moves the cursor to what is hit, unless the user has moved it.
+
+        If the nodes have other rules than the screen, these are read first.
+        """
+        if self._has_other_rules():
+            self.load(fresh=True)
+        elif "filter" in self.tasks or not (self._guess or self.only_drops):
             self.show_details()
-            return
+        else:
+            self._show_hit_table()
+
+    def _has_other_rules(self) -> bool:
+        """Return whether the last reading has a rule that is not listed, or has lost one. Each is reported once."""
+        if self._counter.counts is None or not (self.session and self.session.live):
+            return False
+        first = table_numbers(self.pipelines.version)
+        tables = self.pipelines.tables
+        cookies = self._counter.counts.cookies({first[table.pipeline] + table.number for table in tables})
+        earlier = self._cookies.get(self._counted_table, set())
+        self._cookies[self._counted_table] = cookies
+        listed = (uuid for table in tables for uuid in self.loaded.rules.uuids(table.rules))
+        return cookies != earlier and bool(earlier - cookies or (cookies - earlier).difference(listed))
+
+    def _show_hit_table(self) -> None:
         self.keep_table()
         if self.stage == self._guess and (self.text or not self.in_rules):
             self.stage = ""

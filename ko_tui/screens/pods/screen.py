@@ -73,7 +73,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
     topic = "inventory"
     activity = N_("listing pods")
     legend = {
-        "✔": N_("Delivered"),
+        "✔": N_("Port is up"),
         "▷": N_("Allowed"),
         "⊘": N_("Blocked"),
         "✖": N_("Fails"),

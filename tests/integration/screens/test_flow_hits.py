@@ -10,7 +10,6 @@ from msgspec.structs import replace
 
 from ko_tui.backend.model.flows.counts import FlowCounts, count_packets
 from ko_tui.render.flows.pipeline import flows_of
-from ko_tui.render.flows.rows import BLOCKED_TONE
 from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.flows.openflow import LoadedDump
 from tests.integration.screens.conftest import Driven, Running, open_demo
@@ -36,9 +35,7 @@ async def test_enter_leads_from_the_list_to_the_rule_that_blocks(running: Runnin
         screen = await counted(driven)
         rules = screen.browser.rules
         assert (rules.table.stage, flows_of(rules.current)[0].priority) == ("ls_out_acl_eval", 3000)
-        assert any(
-            text.strip() == "blocked" and tone == BLOCKED_TONE for text, tone in rules.line(rules.cursor)
-        )
+        assert any(text.strip() == "⊘ blocked" and tone == "drop" for text, tone in rules.line(rules.cursor))
         await driven.press("enter", "enter")
         shown = await driven.sees("Table Finds the receiver's")
         assert driven.app.screen is screen

@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
+from itertools import cycle
 from pathlib import Path
 
 import pytest
 from rich.cells import cell_len
 
+from ko_tui.backend.paths.connection.tracing import trace_request
+from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.config import ConfigError, Settings, format_settings, parse_settings, resolve_theme
 from ko_tui.render.glyphs import ASCII, UNICODE, use_glyphs
 from ko_tui.render.highlight import highlight
 from ko_tui.render.lines import cut, plain
-from ko_tui.render.trace.path import picture
+from ko_tui.render.trace.stages import path_lines
 from ko_tui.util.escaping import one_line
 from ko_tui.util.filters import read_filter
 from ko_tui.widgets.content import content
 from tests.integration.screens.conftest import Running
+from tests.support.saved import open_model
 
 HOSTILE = [
     "[/foo]",
@@ -56,17 +60,12 @@ def test_text_stays_text(text: str) -> None:
 
 
 @pytest.mark.parametrize("width", [30, 60, 80, 200])
-def test_the_picture_fits_whatever_the_names_are(width: int) -> None:
-    from ko_tui.ovn.explain.model import Waypoint
-
-    hops = [
-        Waypoint("port", HOSTILE[4]),
-        Waypoint("switch", HOSTILE[0]),
-        Waypoint("router", HOSTILE[3]),
-        Waypoint("drop", "", HOSTILE[1]),
-    ]
-    for line in picture(hops, width)[:3]:
-        assert cell_len(plain(line)) <= width
+def test_the_printed_path_fits_whatever_the_names_are(width: int) -> None:
+    result = trace_request(open_model(), parse_line("default/server prod/api tcp 80"))
+    for stage, name in zip(result.leg.flows.stages, cycle(HOSTILE)):
+        stage.datapath = stage.node = name
+    for line in path_lines(result, width)[2:]:  # below its title
+        assert cell_len(plain(line).rstrip()) <= width
         assert "\x1b" not in plain(line)
 
 

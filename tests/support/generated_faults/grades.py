@@ -50,7 +50,7 @@ def read_claim(document: dict[str, Any]) -> Claim:
     """Return what the JSON of a trace states. Only this function depends on its shape."""
     steps = json_hops(document)
     places = [step["place"] for step in steps if step["effect"] in ("stops", "blocks", "stops_some")]
-    places += [f"OVN {end['stage']}" for end in document.get("outcomes", ()) if end["verdict"] == "dropped"]
+    places += [f"OVN {end['stage']}" for end in document.get("branches", ()) if end["verdict"] == "dropped"]
     parts = [document.get(key) for key in ("headline", "cause", "decided")]
     parts += [path["why"] for path in document.get("paths", ())]
     for finding in document.get("findings", ()):

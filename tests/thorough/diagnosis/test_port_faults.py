@@ -32,7 +32,7 @@ from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Trace
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.lines import plain
 from ko_tui.render.status.health import health_lines
-from ko_tui.render.trace.path import path_lines
+from ko_tui.render.trace.stages import path_lines
 from tests.support.changed_model import NO_NODE, Change, changed_model, model_with_early_drop
 from tests.support.saved import uncached
 from tests.support.sources import reach_all, reach_from
@@ -334,7 +334,7 @@ def test_a_vm_that_is_migrated_gets_copies_on_both_nodes() -> None:
 
 
 def test_what_leaves_without_an_snat_rule_has_the_address_of_the_pod() -> None:
-    line, told = "default/dhcp-pod 203.0.113.1 icmp", "SNAT: 10.17.0.5 → 203.0.113.254"
+    line, told = "default/dhcp-pod 203.0.113.1 icmp", "source 10.17.0.5 → 203.0.113.254"
 
     def model(*changes: Change) -> Cluster:
         """Return the saved model where OVN has learned the MAC address of the next hop."""
@@ -356,7 +356,7 @@ def test_what_leaves_without_an_snat_rule_has_the_address_of_the_pod() -> None:
         return session
 
     session = model()
-    assert told in "\n".join(map(plain, path_lines(traced(session, line).explained, 100)))
+    assert told in "\n".join(map(plain, path_lines(traced(session, line), 100)))
     flows = session.rows("sb", "Logical_Flow", ("_uuid", "match", "priority")).value
     (rule,) = (
         str(row["_uuid"]) for row in flows if "10.17.0.0/16" in row["match"] and row["priority"] == 145

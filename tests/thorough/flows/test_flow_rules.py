@@ -140,7 +140,8 @@ def repeated_rows(rows: TableRows[Any]) -> list[str]:
     }
     texts = Counter[tuple[int, int | None, str]]()
     for width in WIDTHS:
-        layout = rule_layout(list(described.values()), width, has_rates=True)
+        listed = list(described.values())
+        layout = rule_layout(listed, width, has_rates=True).for_rows(listed)
         for (index, member), row in described.items():
             text = plain([*layout.lines(row)[0], *layout.counts(Traffic(999_999, 0.01))])
             assert cell_len(text) == cell_len(plain(layout.heading())) == width

@@ -28,7 +28,7 @@ from ko_tui.render.lines import plain
 from ko_tui.render.trace.head import head_lines
 from ko_tui.render.trace.packet import state_lines
 from ko_tui.render.trace.rail import row_line
-from ko_tui.render.trace.stage_card import brief_card
+from ko_tui.render.trace.stage_card import applicable_notes, brief_card, stage_entries
 from ko_tui.render.trace.verdict import note_lines
 from tests.unit.explain_fixtures import VERSIONS, traces
 
@@ -309,3 +309,32 @@ def test_only_the_stage_that_decides_a_drop_is_marked(version: str) -> None:
     assert [index for index, text in rows.items() if text[0] in "✖⊘"] == [rail.culprit]
     assert [index for index in rail.path if rail.is_decided_by_rule(index)] == [rail.culprit]
     assert recorded("acl-np-ingress-allow", version).culprit is None
+
+
+@pytest.mark.parametrize("width", [60, WIDTH, 120])
+def test_each_row_that_sets_registers_shows_one(width: int) -> None:
+    for name in ("svc-dns-udp", "acl-np-ingress-drop", "pod-external-snat"):
+        rail = recorded(name)
+        for row in (row for row in rail.rows(Weight.IDLE) if row.kind == "stage"):
+            line = plain(row_line(rail, row, width))
+            names = [f"{register.name}=" for register in registers_set(rail.stages[row.stage])]
+            assert cell_len(line) <= width
+            assert not names or any(name in line for name in names), line
+
+
+def test_spare_rows_go_only_to_stages_that_do_something() -> None:
+    rail = recorded("svc-dns-udp")
+    names = {rail.stages[index].stage.name for index in rail.by_weight()}
+    assert "ls_in_pre_acl" in names
+    assert "ls_in_pre_hairpin" not in names
+
+
+def test_a_pitfall_is_shown_unasked_only_where_the_packet_is_lost() -> None:
+    rail = recorded("acl-np-ingress-drop")
+    with_pitfall = {
+        stage.stage.name
+        for index, stage in enumerate(rail.stages)
+        for note in applicable_notes(stage, stage_entries(rail.stages, index).notes)
+        if note.label == "Pitfall" and note.items
+    }
+    assert with_pitfall == {"ls_out_acl_eval", "ls_out_acl_action"}

@@ -62,6 +62,7 @@ class Cell(Struct, frozen=True):
 
 
 PENDING = Cell(Outcome.NOT_CHECKED, is_pending=True)
+PORT_UP = Cell(Outcome.DELIVERED)  # for its sign and its rank; its word is "up"
 
 
 class PodCells(Struct, frozen=True):
@@ -168,11 +169,9 @@ class _CellMaker:
         coverage = checks.failure or checks.unread_nodes.get(end.node) or port_coverage(end, checks)
         if coverage.severity is Severity.UNKNOWN:
             return _not_checked(coverage)
-        if coverage.key == RowState.WELL.key or self._was_followed(end):
-            return Cell(
-                Outcome.DELIVERED, tr("The port is bound, and its interface is up. Its MTU was not checked.")
-            )
-        return Cell(Outcome.ALLOWED, coverage.title)
+        if coverage.key == RowState.NODE_UNQUERIED.key and not self._was_followed(end):
+            return _not_checked(coverage)
+        return PORT_UP
 
     def _was_followed(self, end: Endpoint) -> bool:
         summary = self._traced["gateway"].get(end.key)

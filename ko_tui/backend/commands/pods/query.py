@@ -13,7 +13,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.label_selectors import parse_label_selector
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.pod_states.cells import PodCells
+from ko_tui.backend.commands.pod_states.cells import PORT_UP, PodCells
 from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
 from ko_tui.backend.commands.pod_states.row_state import RowState
 from ko_tui.backend.commands.pods.groups import GROUP_FIELDS, count_pods, group_key
@@ -85,9 +85,9 @@ class EndpointRow(NetworkRow, frozen=True):
     also_in_json: ClassVar = (*NetworkRow.also_in_json, "outcomes")
 
     @property
-    def outcomes(self) -> dict[str, Outcome | None]:
+    def outcomes(self) -> dict[str, Outcome | Literal["up"] | None]:
         """Those of its port, gateway, dns, api and policy. None does not apply."""
-        return {name: cell.outcome for name, cell in self.cells.cells.items()}
+        return {name: "up" if cell == PORT_UP else cell.outcome for name, cell in self.cells.cells.items()}
 
 
 class PodGroupRow(NetworkRow, frozen=True):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from msgspec import Struct
@@ -67,6 +67,11 @@ class FlowCounts(Struct, frozen=True):
         for node, rate in self.openflow(uuids):
             packets[node] += rate.flow.packets or 0
         return packets
+
+    def cookies(self, tables: Collection[int]) -> set[str]:
+        """Return the cookies of the flows in some OpenFlow tables."""
+        flows = (rate.flow for reading in self.nodes.values() for rate in reading.rates)
+        return {flow.cookie for flow in flows if flow.table in tables and flow.cookie.strip("0")}
 
     def openflow(self, uuids: Iterable[str]) -> list[tuple[str, Rate]]:
         """Return each OpenFlow flow of some logical flows once, with its node."""

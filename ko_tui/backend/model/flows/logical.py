@@ -8,6 +8,8 @@ from collections import Counter
 from collections.abc import Sequence
 from functools import partial
 from itertools import chain, islice
+from math import inf
+from operator import is_
 from typing import Literal
 
 from msgspec import Struct
@@ -17,14 +19,16 @@ from ko_tui.backend.access.cluster.connection import ROWS_AGE, Cluster
 from ko_tui.backend.access.progress import step
 from ko_tui.backend.access.snapshot.saved_lflows import lflow_list
 from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.model.simulator import TRACE_AGE
 from ko_tui.ovn.output.lflow_list import FlowStore
-from ko_tui.ovn.ovsdb.database import Table
+from ko_tui.ovn.ovsdb.database import Database, Table
 from ko_tui.ovn.ovsdb.query import find_rows
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.simulate.flow_locations import flows_by_datapath
 from ko_tui.texts.i18n import N_
 
 _BATCH_LINES = 5000
+_FLOWS_AGE = 300.0  # seconds for which listed flows are kept, if they do not change
 
 
 class DatapathInfo(Struct, frozen=True):
@@ -69,7 +73,21 @@ def datapaths(cluster: Cluster, *, refresh: bool = False) -> Cached[list[Datapat
 
 def has_all_flows(cluster: Cluster) -> bool:
     """Return whether all flows can be searched without a request, for at least another minute."""
-    return not cluster.live or cluster.cache.recent(("flows", ""), 240.0) is not None
+    cached = cluster.cache.recent(("flows", ""), _FLOWS_AGE - 60.0)
+    return not cluster.live or (cached is not None and not has_newer_flows(cluster, cached.taken_at))
+
+
+def has_newer_flows(cluster: Cluster, taken_at: float) -> bool:
+    """Return whether the copy of the database has got other flows since a time. This makes no request."""
+    replica = cluster.cache.peek(("replica", "sb"))
+    if replica is None:
+        return False
+    tables = [replica.value.database.tables.get(name) for name in ("Logical_Flow", "Logical_DP_Group")]
+    seen = cluster.cache.peek("flow tables")
+    known, changed_at = seen.value if seen else (tables, -inf)
+    changed_at = changed_at if all(map(is_, known, tables, strict=True)) else replica.taken_at
+    cluster.cache.put("flow tables", (tables, changed_at))
+    return changed_at > taken_at
 
 
 def flow_counts(cluster: Cluster) -> Cached[dict[str, int]]:
@@ -80,13 +98,20 @@ def flow_counts(cluster: Cluster) -> Cached[dict[str, int]]:
 def logical_flows(
     cluster: Cluster, datapath: str, *, refresh: bool = False, cancel: Cancel | None = None
 ) -> Cached[FlowStore]:
-    """Return the logical flows of a datapath, given by name or UUID, or of all for "". Raises ClusterError."""
-    read = partial(_read_flows, cluster, datapath, cancel)
-    return cluster.cache.get(("flows", datapath), read, max_age=0.0 if refresh else 300.0)
+    """Return the logical flows of a datapath, given by name or UUID, or of all for "". Raises ClusterError.
+
+    They are never older than those of an earlier trace, and those of one datapath are as new as a trace would get.
+    """
+    max_age = 0.0 if refresh else TRACE_AGE if datapath else _FLOWS_AGE
+    replica = cluster.replica("sb", cancel=cancel, max_age=max_age)
+    last = cluster.cache.peek(("flows", datapath))
+    is_old = has_newer_flows(cluster, last.taken_at if last else -inf)
+    read = partial(_read_flows, replica.value.database, datapath)
+    flows = cluster.cache.get(("flows", datapath), read, max_age=0.0 if is_old else _FLOWS_AGE)
+    return Cached(flows.value, max(flows.taken_at, replica.taken_at)) if datapath else flows
 
 
-def _read_flows(cluster: Cluster, datapath: str, cancel: Cancel | None) -> FlowStore:
-    database = cluster.database("sb", cancel=cancel)
+def _read_flows(database: Database, datapath: str) -> FlowStore:
     store = FlowStore()
     lines = lflow_list(database, [datapath] if datapath else [], uuids=True)
     with step(N_("{done:,} flows listed")) as listing:

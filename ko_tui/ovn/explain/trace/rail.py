@@ -108,8 +108,8 @@ class Rail(Struct, frozen=True, dict=True):
         return min(losses, key=lambda step: not step.stops, default=None)
 
     def by_weight(self) -> list[int]:
-        """Return the stages of the path that can have a row, the most important first."""
-        stages = (index for index in self.path if not self.stages[index].is_idle_tier)
+        """Return the stages of the path that do something, the most important first."""
+        stages = (index for index in self.path if self._is_shown(index, Weight.DETAIL))
         return sorted(stages, key=self._weight, reverse=True)
 
     def crosses_tunnel(self, index: int) -> bool:
