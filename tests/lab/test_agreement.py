@@ -171,7 +171,7 @@ def test_different_faults_of_both_dns_pods_are_an_outage(running_lab: RunningLab
         (dns,) = (check for check in answer["connections"]["checks"] if check["target"] == "dns")
         assert (answer["severity"], dns["reached"], dns["partly"]) == ("critical", 0, 0)
     elif command.startswith("trace"):
-        assert answer["verdict"] == "stops"
+        assert (answer["outcome"], answer["findings"][0]["verdict"]) == ("fails", "stops")
     else:
         assert ("connection.dns", "critical") in [
             (item["key"], item["severity"]) for item in answer["findings"]

@@ -192,7 +192,7 @@ FAULTS: dict[str, tuple[Maker, str, str]] = {  # the fault, a packet, and a part
     ),
     "ACL": (
         commands(f"nb: acl-add {ACL} drop", f"nb: acl-del {ACL}"),
-        "vpc2/tenant-a vpc2/tenant-b icmp", "kube-ovn-worker2 drops them: blocked by an ACL",
+        "vpc2/tenant-a vpc2/tenant-b icmp", "kube-ovn-worker2 drops them: dropped by an ACL",
     ),
     "route of replies": (
         commands("nb: lr-route-add ovn-cluster 10.17.0.5/32 100.64.0.4", "nb: lr-route-del ovn-cluster 10.17.0.5/32"),

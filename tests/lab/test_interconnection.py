@@ -52,8 +52,8 @@ def test_a_learned_route_concerns_only_routed_packets(
         assert "unreachable.api" not in findings or not works
     elif command == "trace":
         trace = answers.json("trace", NODE, SERVER, "icmp")
-        assert (trace["verdict"], trace["reason"]) == (verdict, key)
-        assert answers.json("trace", NEIGHBOR, SERVER, "icmp")["verdict"] == "passes"
+        assert (trace["findings"][0]["verdict"], trace["reason"]) == (verdict, key)
+        assert answers.json("trace", NEIGHBOR, SERVER, "icmp")["findings"][0]["verdict"] == "passes"
     else:
         sources = answers.json("why", "default/server", "icmp")["sources"]
         assert key in str(next(source for source in sources if source["source"] == NODE))

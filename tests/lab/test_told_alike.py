@@ -77,7 +77,7 @@ STATES = {
         "default/dhcp-pod default/web-1 icmp",
         False,
         "",
-        "blocked by a router policy",
+        "by a router policy",
     ),
     "a policy to a next hop that is not there": State(
         [f"lr-policy-add {ROUTER} 32000 'ip4.src == 10.16.0.10 && ip4.dst == 10.17.0.5' reroute 100.64.0.77"],

@@ -25,7 +25,7 @@ from ko_tui.cli.entry import main
 PLANTED = "zqx"
 """The start of every planted word. No replacement has these letters."""
 _NAME_PART = re.compile(r"\d+[-.]\d+[-.]\d+|[^\W_]+")
-_VERDICT_FIELDS = ("ok", "key", "severity", "verdict", "works", "state", "stage", "kind")
+_VERDICT_FIELDS = ("ok", "key", "severity", "verdict", "outcome", "works", "state", "stage", "kind")
 
 
 def redact(source: Path, target: Path, seed: int = 1) -> Mapping[str, str]:

@@ -112,7 +112,7 @@ def test_a_trace_keeps_only_a_loss(
     monkeypatch.setattr(places, "BEFORE_TABLES", (Place(Part.PORT, [fail]), *places.BEFORE_TABLES))
     result = run(demo.open(), command)
     assert_one_crash(result)
-    assert to_json(result)["verdict"] == verdict
+    assert to_json(result)["findings"][0]["verdict"] == verdict
 
 
 def test_no_source_reaches_a_service_by_a_crashed_trace(

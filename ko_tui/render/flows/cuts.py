@@ -18,7 +18,7 @@ _TOKEN = regex(r"[\da-zA-Z]+\W*|.")  # a word or a part of a name or address, wi
 def distinct_cuts(texts: Collection[str], width: int, keeps_end: Container[str] = ()) -> dict[str, str]:
     """Return each of some different texts in ``width`` cells.
 
-    A text loses its end, unless it is in ``keeps_end``. If it then looks like another, it keeps what tells it apart.
+    A text loses its end, unless it is in ``keeps_end``. If it then looks like another, it keeps the parts that differ.
     """
     tokens = {text: tuple(_TOKEN.findall(text)) for text in texts}
     cuts = {

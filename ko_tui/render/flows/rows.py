@@ -81,8 +81,8 @@ def as_loss(row: RuleRow, stage: str, *, rejects: bool) -> RuleRow:
         and all(is_blocked_by_policy(reason, each.owner) for each in row.owners)
     )
     sign, _ = outcome_sign(Outcome.of(False, is_by_policy=is_blocked))
-    key = "reject" if rejects else "general.denied" if is_blocked else "drop"
-    action = f"{sign} {text_for(f'effect.{key}')}"
+    key = "effect.general.denied" if is_blocked else "effect.drop"
+    action = f"{sign} {text_for('effect.reject' if rejects else key)}"
     return replace(row, action=action, general_action=action, tone="drop")
 
 

@@ -105,7 +105,9 @@ def _title(flow: ListedFlow, table: str, *, is_selected: bool) -> Line:
     label = tr(_STANDINGS.get(flow.rival.standing, N_("Lost")))
     action = signed_effect(flow.stage)
     owners = [each.owner or each for each in flow.stage.objects[:1]]
-    tone: Tone = "drop" if flow.stage.effect.loses else "" if flow.reasons else "strong"
+    tone: Tone = "" if flow.reasons else "strong"
+    if flow.stage.effect.loses:
+        tone = "drop"
     return [
         (
             padded(f"{label} {glyphs().crumb}" if is_selected else label, LABEL_CELLS),

@@ -60,7 +60,7 @@ def ask(cluster: Cluster, fault: Fault, start: float) -> Answers:
         str(pod.reason),
         Why(fault.victim).run(cluster).ok,
         trace and trace.ok,
-        getattr(trace, "verdict", "") == "passes",
+        bool(trace and trace.findings[0].verdict == "passes"),
         _mentions(trace.findings if trace else (), fault.owners),
         [f"{change.object.kind} {change.object.path}" for change in changes if change.time >= start],
     )

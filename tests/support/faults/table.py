@@ -305,7 +305,7 @@ FAULTS = (
         report="kubeovn/kube-ovn#1216",
     ),
     Fault(
-        "ACL of a subnet", "default/client default/web-0 icmp", f"{WORKER2} tunnel", "blocked by an ACL",
+        "ACL of a subnet", "default/client default/web-0 icmp", f"{WORKER2} tunnel", "dropped by an ACL",
         [
             "nb: acl-add ovn-default from-lport 1900 'ip4.src == 10.16.0.0/16' allow-related",
             "nb: acl-add ovn-default to-lport 1000 'ip4.src == 10.16.0.10 && ip4.dst == 10.16.0.12' drop",

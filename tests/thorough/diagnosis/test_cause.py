@@ -254,7 +254,7 @@ def test_subnets_and_routers_name_their_entry() -> None:
     )
     for match in ("ip4", "reg0[9] == 1 && (ip4)", "(reg0[9] == 1) && ip4"):  # as ovn-northd writes it
         assert explain_subnet_acl(Subnet(named("safe", {})), replace(STAGE, match=match)) == (
-            "An ACL of subnet safe with priority 2500 denies it: ip4."
+            "An ACL of subnet safe with priority 2500 drops it: ip4."
         )
     routes = {"policyRoutes": [{"priority": 3500, "match": STAGE.match, "action": "drop"}]}
     assert explain_policy_route(Vpc(named("vpc1", routes)), STAGE).startswith(

@@ -17,6 +17,7 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.snapshot.source import demo_path
 from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.model.flows.counts import CountedFlows, count_packets
 from ko_tui.backend.model.flows.logical import datapaths, logical_flows
 from ko_tui.backend.model.flows.openflow import dump_flows
 from ko_tui.backend.model.flows.openflow_tables import openflow_tables
@@ -186,6 +187,19 @@ def assert_has_value(flow: Flow, action: str) -> None:
     if flow.stage.startswith(("lr_in_ip_routing", "lr_in_policy")):
         hop = re.search(r"reg0 = ([\da-f.:]+);", flow.actions)
         assert hop is None or hop[1] in action
+
+
+def test_without_drops_a_datapath_opens_on_its_first_table() -> None:
+    opened = {}
+    with closing(open_session(SessionOptions(demo=True))) as session:
+        for datapath in datapaths(session).value:
+            flows = logical_flows(session, datapath.name)
+            rules = load_flows(session, flows, datapath, TracedFlows(), Cancel()).rules
+            rules.counts = count_packets(session, CountedFlows(datapath.uuid))
+            table = rules.hit_table(rules.pipelines.tables, uses_counts=True, is_filtered=False)
+            if table is not rules.pipelines.tables[0]:
+                opened[datapath.name] = table.stage
+    assert opened == {"ovn-default": "ls_out_acl_eval"}
 
 
 def test_openflow_rows_are_distinct_and_name_their_pods() -> None:

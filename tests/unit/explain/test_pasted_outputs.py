@@ -267,7 +267,7 @@ NO_BACKEND = """\
     [
         (DISABLED_SENDER, "the port is disabled"),
         (DISABLED_RECEIVER, "the port with the destination MAC is disabled"),
-        (OWN_ACL, "blocked by an ACL"),
+        (OWN_ACL, "by an ACL."),
         (NO_BACKEND, "the load balancer has no active backend"),
     ],
     ids=["disabled sender", "disabled receiver", "own ACL", "no endpoint"],

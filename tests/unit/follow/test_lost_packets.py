@@ -214,7 +214,7 @@ def found(way: PathCapture, seen: Sequence[int], cluster: Cluster | None = None)
     return lost
 
 
-def dropped(where: str, new: int, match: str, rule: str = "blocked by an ACL") -> RuleDrops:
+def dropped(where: str, new: int, match: str, rule: str = "dropped by an ACL") -> RuleDrops:
     flow = OpenFlow("", "", 0, 0, match, "drop")
     return RuleDrops("b", where, "", rule, "", None, new, 0, 1.0, 0, new, 1.0, flow)
 
@@ -226,7 +226,7 @@ def test_a_rule_that_names_the_address_is_the_cause(model: Cluster, monkeypatch:
     ]
     monkeypatch.setattr(switch, "read_drop_counters", lambda *_, **__: DropReport(0.0, rows))
     lost = found(way(model, "default/client default/web-0", CLIENT, SENT, RECEIVED, SERVER), (3, 3, 3, 0))
-    assert lost.title == "b drops them: blocked by an ACL."
+    assert lost.title == "b drops them: dropped by an ACL."
 
 
 def test_a_pod_that_sends_to_an_old_mac_address(model: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -258,7 +258,7 @@ def test_only_a_rule_that_may_have_dropped_them_is_the_cause(
     monkeypatch.setattr(switch, "COUNTER_DELAY_SECONDS", 0)
     monkeypatch.setattr(switch, "read_drop_counters", lambda *_, **__: DropReport(0.0, [drop]))
     lost = found(way(model, "default/client default/web-0", CLIENT, SENT, RECEIVED, SERVER), (3, 3, 3, 0))
-    assert ("blocked by an ACL" in lost.title) is named
+    assert ("dropped by an ACL" in lost.title) is named
     assert named or lost.title == "Open vSwitch on b receives them but does not forward them."
 
 

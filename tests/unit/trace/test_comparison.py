@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+from math import inf
 from pathlib import Path
 
 import pytest
@@ -15,7 +16,7 @@ from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.trace.comparison import TraceComparison, compare
 from ko_tui.render.lines import plain
-from ko_tui.render.trace.fork import fork_rows
+from ko_tui.render.trace.fork import fitting_fork_rows
 from tests.support.saved import ON_MODEL
 
 
@@ -63,10 +64,16 @@ def test_only_the_field_that_decides_is_named(model: Cluster) -> None:
 @pytest.mark.parametrize("width", [60, 80, 160])
 def test_stages_that_are_alike_are_folded(model: Cluster, width: int) -> None:
     found = compared(model, "default/client prod/api-6b9f7 tcp 80", "default/web-1 prod/api-6b9f7 tcp 80")
-    folded, unfolded = ([*map(plain, fork_rows(found, width, is_unfolded=each))] for each in (False, True))
+    folded, unfolded = ([*map(plain, fitting_fork_rows(found, width, height))] for height in (0, inf))
     assert [row[0] for row in folded if re.search(r"\d+ l[sr]_", row)] == ["◆"]
     assert sum(bool(re.search(r"\d+ l[sr]_", row)) for row in unfolded) == len(found.pairs)
     assert max(map(len, unfolded)) <= width
+
+
+def test_all_stages_are_unfolded_where_they_fit(model: Cluster) -> None:
+    found = compared(model, "default/client prod/api-6b9f7 tcp 80", "default/web-1 prod/api-6b9f7 tcp 80")
+    assert fitting_fork_rows(found, 155, 36) == fitting_fork_rows(found, 155, inf)
+    assert len(fitting_fork_rows(found, 75, 12)) <= 12
 
 
 def test_recorded_traces_are_compared_without_a_cluster(

@@ -92,7 +92,7 @@ class StagesReport(Result, frozen=True, kw_only=True):
 
 
 class FlowsReport(StagesReport, frozen=True, kw_only=True):
-    """The result of ``--microflow``. It is no connection, so it has the ``verdict`` of the flows and no outcome."""
+    """The result of ``--microflow``. It has the ``verdict`` of the flows in place of an outcome."""
 
     verdict: str
 

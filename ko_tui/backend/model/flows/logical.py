@@ -102,8 +102,8 @@ def logical_flows(
 
     They are never older than those of an earlier trace, and those of one datapath are as new as a trace would get.
     """
-    max_age = 0.0 if refresh else TRACE_AGE if datapath else _FLOWS_AGE
-    replica = cluster.replica("sb", cancel=cancel, max_age=max_age)
+    max_age = TRACE_AGE if datapath else _FLOWS_AGE
+    replica = cluster.replica("sb", cancel=cancel, max_age=0.0 if refresh else max_age)
     last = cluster.cache.peek(("flows", datapath))
     is_old = has_newer_flows(cluster, last.taken_at if last else -inf)
     read = partial(_read_flows, replica.value.database, datapath)

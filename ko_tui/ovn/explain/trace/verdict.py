@@ -31,8 +31,8 @@ NEXT_HOP = ("reg0", "xxreg0")
 """The registers in which a router keeps the next hop, for IPv4 and IPv6."""
 MAX_NAMED_PORTS = 5  # of a flooded packet; the others are counted
 _DROPPED_BY = {
-    "acl": N_("Dropped by an ACL on {datapath} in {stage}."),
-    "policy": N_("Dropped by a router policy on {datapath} in {stage}."),
+    "acl": N_("Dropped on {datapath} in {stage} by an ACL."),
+    "policy": N_("Dropped on {datapath} in {stage} by a router policy."),
 }
 
 
