@@ -30,6 +30,6 @@ def _trace_lines(trace: dict[str, Any]) -> Iterator[str]:
             hops = (
                 hop
                 for hop in path.get(direction) or ()
-                if (hop["part"], hop["effect"]) != ("table", "passes")
+                if hop["part"] != "table" or hop["effect"] not in ("passes", "rewrites")
             )
             yield from (" | ".join(map(str, (direction, *hop.values()))) for hop in hops)

@@ -114,7 +114,7 @@ def rule_layout(rows: Sequence[RuleRow], width: int, *, has_rates: bool) -> Rule
     room = max(2 * MIN_TEXT, room - owner)
     share = MIN_TEXT + GAP if usual_action <= MIN_TEXT else room * 9 // 20
     wanted = max(MIN_TEXT, _longest(row.action for row in rows) + GAP)
-    if width >= OWNER_FROM and wanted <= WHOLE_ACTION:
+    if wanted <= (WHOLE_ACTION if width >= OWNER_FROM else room * 11 // 20):
         share = wanted
     action = min(wanted, max(room - match, share)) if width >= ACTION_FROM else 0
     return RuleLayout(room - action, action, owner, rate)

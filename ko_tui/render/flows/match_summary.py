@@ -117,7 +117,7 @@ def _counted(term: Expression, context: MatchContext) -> tuple[str, str]:
     if name.startswith(TRANSPORTS):
         return name, tr("{protocol} to {{count:,}} ports", protocol=name.partition(".")[0].upper())
     if isinstance(term.value, PortGroup | AddressSet):
-        values = N_("{count:,} groups of pods") if _is_of_pods(term.value) else N_("{count:,} address sets")
+        values = N_("{count:,} port groups") if _is_of_pods(term.value) else N_("{count:,} address sets")
     elif len(term.values) > 1:
         values = N_("{count:,} lists of addresses")
     elif name in _PORT_DIRECTIONS or context.kind(name) == "port":

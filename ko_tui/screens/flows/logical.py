@@ -181,6 +181,7 @@ class FlowsScreen(BrowserScreen[Twins]):
 
     def _show(self, tables: Sequence[RuleTable[Twins]]) -> None:
         self.shown = tables
+        self._mark_counts()
         rules = self.loaded.rules
         if self.only_drops and self._is_small and rules.is_counted:
             counted = ((table, rules.traffic(table.rules)) for table in tables)
@@ -193,7 +194,6 @@ class FlowsScreen(BrowserScreen[Twins]):
         if not stage and tables:
             stage = rules.hit_table(tables, uses_counts=self._is_small, is_filtered=bool(self.text)).stage
             self._guess = "" if rules.is_counted else stage
-        self._mark_counts()
         self.browser.show(tables, total=len(self.pipelines.tables), stage=stage, empty=empty)
         self.update_title()
         self.show_details()

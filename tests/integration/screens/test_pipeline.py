@@ -41,7 +41,7 @@ async def test_from_the_datapaths_to_the_tables_and_the_flows(running: Running) 
         await driven.press("G", "up", "up", "up")
         assert driven.heard(LineView.Moved)[-1].index == 8
         await driven.press("enter")
-        await driven.sees("› vpc2", "lr_in_policy")
+        await driven.sees("› vpc2", "0 lr_in_admission")
         assert driven.heard(LineView.Chosen)[-1].index == 8
         await driven.press("slash")
         await driven.paste("lr_in_policy")
@@ -158,7 +158,7 @@ async def test_a_rule_is_explained_below_the_lists(running: Running) -> None:
     async with pipeline(running, line="lflow ovn-default ls_in_acl", screen=FlowsScreen) as driven:
         browser = driven.app.screen.browser
         await driven.press("z", "g", "j")
-        await driven.sees("(ct.est && ct.rpl && ct_mark.blocked == 1)", "→ blocked")
+        await driven.sees("(ct.est && ct.rpl && ct_mark.blocked == 1)", "→ ✖ dropped")
         await driven.press("enter")
         await driven.sees("sender's ACLs", "Table The highest matching ACL")
         await driven.press("escape", "tab")

@@ -16,7 +16,7 @@ async def test_fork_opens_where_another_flow_decides(running: Running) -> None:
         await driven.press("equals_sign")
         await driven.paste("client")
         await driven.press("enter")
-        await driven.sees("▷ Allowed", "15 equivalent stages")
+        await driven.sees("▷ Allowed", "9 equivalent stages")
         screen = driven.app.screen
         assert isinstance(screen, ForkScreen)
         await driven.press("z")

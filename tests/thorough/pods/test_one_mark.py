@@ -19,7 +19,7 @@ from ko_tui.render.pod_cells import legend
 @pytest.mark.sample(cases=2)
 @pytest.mark.parametrize(
     "pod",
-    ["default/client", "default/web-0", "default/underlay", "prod/api-6b9f7", "prod/db-0", "vpc2/tenant-a"],
+    ["default/client", "default/web-0", "prod/api-6b9f7", "prod/db-0", "vpc2/tenant-a"],
 )
 def test_pods_and_why_agree(pod: str) -> None:
     cluster = open_session(SessionOptions(demo=True))

@@ -30,7 +30,7 @@ from ko_tui.screens.flows.loaded_flows import load_flows
 from ko_tui.screens.frame.app.themes import THEMES, theme_variables
 from ko_tui.widgets import content
 from tests.integration.screens.conftest import open_demo
-from tests.unit.screens.test_themes import contrast
+from tests.support.colours import contrast
 
 MIN_DEGREES = 60  # of the colour wheel
 MIN_CHROMA = 0.1  # below which a colour is a grey

@@ -11,6 +11,7 @@ from ko_tui.app import KoTuiApp
 from ko_tui.config import Settings
 from ko_tui.screens.frame.app.themes import THEMES, muted_colour
 from tests.integration.screens.conftest import open_demo
+from tests.support.colours import contrast
 
 ALL = [*THEMES, *(theme for name, theme in BUILTIN_THEMES.items() if not name.startswith("ansi"))]
 
@@ -34,13 +35,3 @@ def test_no_navy_on_black() -> None:
     for name in ("panel", "ko-bar"):
         shown = Color.parse(night.get_css_variables()[name]).rich_color.downgrade(ColorSystem.EIGHT_BIT)
         assert len(set(shown.get_truecolor())) == 1, "a grey"
-
-
-def contrast(one: Color, other: Color) -> float:
-    light, dark = sorted((luminance(one), luminance(other)), reverse=True)
-    return (light + 0.05) / (dark + 0.05)
-
-
-def luminance(colour: Color) -> float:
-    parts = (c / 12.92 if c <= 0.03928 else ((c + 0.055) / 1.055) ** 2.4 for c in colour.normalized)
-    return sum(weight * part for weight, part in zip((0.2126, 0.7152, 0.0722), parts, strict=True))
