@@ -24,3 +24,7 @@ class ObjectRef(Struct):
     def path(self) -> str:
         """``namespace/name``, or only the name if the object has no namespace."""
         return f"{self.namespace}/{self.name}" if self.namespace else self.name
+
+
+class ManualRule(ObjectRef):
+    """An ACL or a router policy without external IDs, which Kube-OVN did not write. Its ``owner`` only contains it."""

@@ -6,7 +6,7 @@ from enum import StrEnum
 from functools import cached_property
 
 from ko_tui.backend.access.kinds.registry import CLUSTER_POLICY_KINDS
-from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.object_ref import ManualRule, ObjectRef
 from ko_tui.texts.i18n import tr
 
 LOST_REPLY = "reply_lost"  # the key for a packet that arrives, but whose reply does not
@@ -73,3 +73,9 @@ def is_blocked_by_policy(reason: str, cause: ObjectRef | None) -> bool:
     if reason in ("acl", "reject", "nic_sends", LOST_REPLY):
         return kind in _FILTERING_KINDS
     return (reason, kind) == ("policy", "Vpc")
+
+
+def is_rule_of_policy(row: ObjectRef) -> bool:
+    """Return whether the packets that a northbound row drops count as blocked."""
+    reason = "acl" if row.kind == "ACL" else "policy"
+    return not isinstance(row, ManualRule) and is_blocked_by_policy(reason, row.owner)

@@ -21,7 +21,7 @@ from ko_tui.ovn.explain.objects import (
 )
 from ko_tui.ovn.explain.other_platforms import other_platform_owner
 from ko_tui.ovn.explain.priorities import ACL_OFFSET
-from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.object_ref import ManualRule, ObjectRef
 from ko_tui.ovn.row_names import POLICY_ID_KEYS, may_have_prefix, port_group_of
 
 _KINDS_BY_EXTERNAL_ID = {"vpc-egress-gateway": "VpcEgressGateway", "ippool": "IPPool"}
@@ -62,7 +62,9 @@ def _acl_of_flow(match: str, priority: int, rows: NbRows) -> NbRow | None:
 
 def describe_row(row: NbRow, rows: NbRows) -> ObjectRef:
     """Return a reference to a northbound row. Its ``owner`` is the object that Kube-OVN made it from."""
-    return ObjectRef(row.table, _name(row), uuid=row.uuid, detail=_detail(row), owner=owner_of(row, rows))
+    is_manual = row.table in ("ACL", "Logical_Router_Policy") and not row.mapping("external_ids")
+    reference = ManualRule if is_manual else ObjectRef
+    return reference(row.table, _name(row), uuid=row.uuid, detail=_detail(row), owner=owner_of(row, rows))
 
 
 def _name(row: NbRow) -> str:

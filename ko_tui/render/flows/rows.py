@@ -9,7 +9,7 @@ from typing import NamedTuple
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.model.outcome import Outcome, is_blocked_by_policy
+from ko_tui.backend.model.outcome import Outcome, is_rule_of_policy
 from ko_tui.ovn.explain.labels import short_label
 from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.ovn.explain.priorities import NORTHD_PRIORITY
@@ -74,11 +74,10 @@ def as_loss(row: RuleRow, stage: str, *, rejects: bool) -> RuleRow:
 
     It is meant to do that, so it does not have the colour of a fault.
     """
-    reason = "policy" if stage == "lr_in_policy" else "acl"
     is_blocked = (
         blocks_by_policy(stage)
         and (row.priority or 0) < NORTHD_PRIORITY
-        and all(is_blocked_by_policy(reason, each.owner) for each in row.owners)
+        and all(map(is_rule_of_policy, row.owners))
     )
     sign, _ = outcome_sign(Outcome.of(False, is_by_policy=is_blocked))
     key = "effect.general.denied" if is_blocked else "effect.drop"

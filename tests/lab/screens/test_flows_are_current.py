@@ -13,6 +13,7 @@ from ko_tui.config import Settings
 from ko_tui.screens.flows.logical import FlowsScreen
 from tests.integration.screens.conftest import Driven, Running
 from tests.support.lab.running import RunningLab
+from tests.support.trace_views import other_words
 
 
 @contextmanager
@@ -54,9 +55,11 @@ async def test_flows_has_the_rules_of_its_counters_and_of_the_last_trace(
         await opened_flows(driven)
         with dropping(running_lab, 7771):
             trace = await driven.traced("default/client default/server tcp 7771")
-            assert trace.result.outcome == "fails"
+            assert trace.result.outcome == "fails", "no policy has this ACL"
+            assert not other_words(trace.result.outcome, driven.text())
             screen = await opened_flows(driven)
             assert lists(screen, 7771)
+            assert any("7771" in row and "✖ dropped" in row for row in driven.text().splitlines())
 
         async def count() -> None:
             screen._counter.read()

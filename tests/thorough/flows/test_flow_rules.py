@@ -64,8 +64,8 @@ def line(match: str, actions: str, priority: int = 3001) -> bytes:
 @pytest.mark.parametrize(
     ("stage", "actions", "kind"),
     [
-        ("ls_out_acl", "/* drop */", "drop"),
-        ("ls_out_acl", "ct_commit { ct_mark.blocked = 1; }; /* drop */", "drop"),
+        ("ls_out_acl", "/* drop */", "denied"),
+        ("ls_out_acl", "ct_commit { ct_mark.blocked = 1; }; /* drop */", "denied"),
         ("ls_out_acl", "reg0[1] = 1; next;", "allowed"),
         ("ls_out_acl_eval", "reg8[17] = 1; ct_commit { ct_mark.blocked = 1; }; next;", "denied"),
         ("ls_out_acl_eval", "reg8[18] = 1; next;", "rejected"),
@@ -114,7 +114,7 @@ def test_a_policy_has_one_row_for_each_rule(switch: Pipelines) -> None:
     [table] = switch.matching(flow_test("@np1.prod"))
     rows = map(LogicalRules(switch).row, table.rules)
     assert [len(twins) for twins in table.rules] == [4, 2]
-    assert [(row.priority, row.action) for row in rows] == [(3001, "allowed"), (3000, "blocked")]
+    assert [(row.priority, row.action) for row in rows] == [(3001, "allowed"), (3000, "⊘ blocked")]
 
 
 def test_5000_similar_flows_are_one_row_that_hides_no_difference() -> None:

@@ -14,7 +14,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.question import THIS_QUESTION
 from ko_tui.backend.access.kinds.ips import Vip
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.model.flows.logical import cookie_of, flow_rows, stage_hint
+from ko_tui.backend.model.flows.logical import cookie_of, flow_rows, stage_hint, stage_name
 from ko_tui.backend.model.flows.services import services_by_address
 from ko_tui.backend.model.names.port_group_owners import objects_by_port_group
 from ko_tui.backend.model.unread import read_or
@@ -23,6 +23,7 @@ from ko_tui.ovn.canonical_rows import canonical_row
 from ko_tui.ovn.explain.northbound import HINT_TABLES, NbRow, NbRows
 from ko_tui.ovn.explain.other_platforms import is_of_other_platform
 from ko_tui.ovn.explain.row_owners import find_owner
+from ko_tui.ovn.explain.rules import holds_acls
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.lflow_list import Flow
 from ko_tui.ovn.ovsdb.database import Database
@@ -134,17 +135,20 @@ def flow_objects(
 
     If cancelled, some may be missing. Raises ClusterError, also if the northbound table ``required`` cannot be read.
     """
-    index = partial(NorthboundRows, cluster, required=required)
-    northbound = cluster.cache.get((NorthboundRows, required), index, max_age=THIS_QUESTION).value
 
     @cache
-    def owner_of(hint: str, match: str, priority: int) -> ObjectRef | None:
+    def owner_of(hint: str, match: str, priority: int, age: float = OWNER_AGE) -> ObjectRef | None:
+        index = partial(NorthboundRows, cluster, age, required=required)
+        northbound = cluster.cache.get((NorthboundRows, required, age), index, max_age=THIS_QUESTION).value
         return find_owner(hint, northbound, match, priority) if hint else None
 
     owners = {}
     columns = ("_uuid", "external_ids", "logical_datapath", "match", "priority")
     for flow in flow_rows(cluster, cookies, columns, cancel=cancel):
-        owner = owner_of(stage_hint(flow), str(flow["match"]), int(flow["priority"]))
+        key = stage_hint(flow), str(flow["match"]), int(flow["priority"])
+        owner = owner_of(*key)
+        if owner is None and cluster.live and holds_acls(stage_name(flow)):
+            owner = owner_of(*key, THIS_QUESTION)  # the ACL may be newer than the cached table
         # Equal flows of several datapaths share one row, which has the hint of only one of them.
         if owner is not None and (flow["logical_datapath"] or not belongs_to_one_datapath(owner)):
             owners[cookie_of(flow)] = owner

@@ -8,6 +8,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.model.flows.owners import belongs_to_one_datapath
+from ko_tui.backend.model.outcome import is_rule_of_policy
 from ko_tui.backend.model.simulator import SIMULATOR_LOCK
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.trace.model import Leg
@@ -19,6 +20,7 @@ from ko_tui.ovn.explain.northbound import NbRows
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.row_owners import find_owner
 from ko_tui.ovn.explain.rules import FlowVerdict, verdict_of
+from ko_tui.ovn.explain.trace.effect import mark_loss
 from ko_tui.ovn.output.lflow_list import Flow
 from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.simulate.flow_index import FlowIndex, FlowTable, Step
@@ -136,3 +138,5 @@ def name_owners(tables: Iterable[TableFlows], northbound: NbRows) -> None:
         # Kube-OVN puts all Services into a few load balancers, so the address in the match is more exact.
         if row and row.kind != "Load_Balancer" and not (is_shared and belongs_to_one_datapath(row)):
             listed.stage.objects = [row]
+            if listed.stage.effect.kind == "drop" and row.owner and is_rule_of_policy(row):
+                mark_loss(listed.stage, row.owner)

@@ -12,7 +12,7 @@ from ko_tui.backend.paths.diagnosis.model import ENDPOINT_NOTES, Diagnosis
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.explain.model import EndpointRemark, ExplainedStage, ExplainedTrace, Remark, Waypoint
-from ko_tui.ovn.explain.trace.effect import acl_effect
+from ko_tui.ovn.explain.trace.effect import mark_loss
 from ko_tui.texts.i18n import join
 
 
@@ -44,9 +44,7 @@ def _word_loss(stages: Sequence[ExplainedStage], end: Hop) -> None:
     stage = next((stage for stage in stages if stage.effect.loses), None)
     cause = end.causes[0].cause if end.causes and end.effect is Effect.BLOCKS else None
     if stage and (cause or stage.effect.kind == "block"):
-        verdict = "rejected" if stage.effect.key in ("reject", "rejected") else "denied"
-        effect = acl_effect(verdict, stage.stage.priority or 0, f"{cause.kind} {cause.path}" if cause else "")
-        stage.effect = replace(effect, key=stage.effect.key)
+        mark_loss(stage, cause)
 
 
 def _waypoints(points: Sequence[Waypoint], end: Hop) -> Sequence[Waypoint]:

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ko_tui.ovn.explain.catalogue import meaning_of, section_text
 from ko_tui.ovn.explain.dataflow import registers_set
@@ -21,6 +22,7 @@ from ko_tui.ovn.explain.trace.reasons import reason_text
 from ko_tui.ovn.explain.trace.symbolic_packet import NO_MAC, UNKNOWN, RunningPacket
 from ko_tui.ovn.explain.trace.trail import ROUTING_STAGES
 from ko_tui.ovn.explain.trace.verdict import NEXT_HOP, known_value
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import Outcome
 from ko_tui.ovn.packet import split_port, with_port
 from ko_tui.ovn.verdict import Verdict
@@ -162,6 +164,13 @@ def acl_effect(verdict: str, priority: int, owner: str) -> StageEffect:
         return _effect(verdict, Weight.MAJOR, rule=rule)
     text = text_for("effect.dropped" if verdict == "denied" and not owner else f"effect.{verdict}", rule=rule)
     return StageEffect(verdict, text, Weight.MAJOR, "block" if owner else "drop")
+
+
+def mark_loss(stage: ExplainedStage, policy: ObjectRef | None) -> None:
+    """Set the effect of a stage that loses the packet: it is blocked by a ``policy``, or else dropped by an ACL."""
+    verdict = "rejected" if stage.effect.key in ("reject", "rejected") else "denied"
+    effect = acl_effect(verdict, stage.stage.priority or 0, f"{policy.kind} {policy.path}" if policy else "")
+    stage.effect = replace(effect, key=stage.effect.key)
 
 
 def _no_acl_matches(visit: _Visit) -> StageEffect:
