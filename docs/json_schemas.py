@@ -2,23 +2,21 @@
 
 from __future__ import annotations
 
+import ast
 import inspect
 import sys
 from collections.abc import Collection, Mapping
 from functools import cache, reduce
 from importlib import import_module
-from pkgutil import walk_packages
-from types import UnionType
+from types import ModuleType, UnionType
 from typing import Any, Union, get_args, get_origin, get_type_hints
 
 import msgspec
 
-import ko_tui
 from ko_tui import JSON_SCHEMA
 from ko_tui.backend.commands.query import Query, Result, json_keys
 
 Schema = dict[str, Any]
-_PACKAGES = ("ko_tui.backend", "ko_tui.ovn")
 
 
 def result_schema(command: str, query_type: type[Query[Result]]) -> Schema:
@@ -75,7 +73,8 @@ def _hint(struct: type, name: str) -> Any:
     owner = next(
         base for base in struct.__mro__ if name in vars(base) or name in inspect.get_annotations(base)
     )
-    names = _classes() | vars(sys.modules[owner.__module__])
+    module = sys.modules[owner.__module__]
+    names = _imported(module) | vars(module)
     attribute = getattr(struct, name)
     if (
         getter := getattr(attribute, "fget", None)
@@ -87,15 +86,13 @@ def _hint(struct: type, name: str) -> Any:
 
 
 @cache
-def _classes() -> dict[str, type]:
-    """Return the classes that the backend uses, for annotations whose import is only for the type checker."""
-    modules = (
-        import_module(info.name)
-        for info in walk_packages(ko_tui.__path__, "ko_tui.")
-        if info.name.startswith(_PACKAGES)
-    )
+def _imported(module: ModuleType) -> dict[str, Any]:
+    """Return what a module imports from the package, also if only for the type checker."""
     return {
-        name: value for module in modules for name, value in vars(module).items() if isinstance(value, type)
+        alias.asname or alias.name: getattr(import_module(node.module), alias.name)
+        for node in ast.walk(ast.parse(inspect.getsource(module)))
+        if isinstance(node, ast.ImportFrom) and node.module and node.module.startswith("ko_tui.")
+        for alias in node.names
     }
 
 

@@ -51,7 +51,7 @@ def test_the_service_without_endpoints_had_some_at_first(capsys: pytest.CaptureF
             "why 10.96.0.102 tcp 80",
         ),
         ("trace vpc2/tenant-a dns --ovs", "handed to ovn-controller"),
-        ("trace client prod/db-0 tcp 22 -v", "blocked by the default of security groups"),
+        ("trace client prod/db-0 tcp 22 -v", "blocked by SecurityGroup sg1"),
         ("snapshot show", "demo.kosnap"),
     ],
 )

@@ -12,6 +12,7 @@ from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import cut
 from ko_tui.util.regex import regex
 
+MIN_START = 8  # cells
 _TOKEN = regex(r"[\da-zA-Z]+\W*|.")  # a word or a part of a name or address, with the separator after it
 
 
@@ -21,15 +22,21 @@ def distinct_cuts(texts: Collection[str], width: int, keeps_end: Container[str] 
     A text loses its end, unless it is in ``keeps_end``. If it then looks like another, it keeps the parts that differ.
     """
     tokens = {text: tuple(_TOKEN.findall(text)) for text in texts}
-    cuts = {
-        text: _around(own, {len(own) - 1}, width) if text in keeps_end else cut(text, width)
-        for text, own in tokens.items()
-    }
+    cuts = {text: _with_end(text, width) if text in keeps_end else cut(text, width) for text in texts}
     for group in _alike(cuts):
         cuts |= _at_forks(group, [tokens[text] for text in group], width)
     for group in _alike(cuts):  # now like a text of another group
         cuts |= _at_forks(group, tokens.values(), width)
     return cuts
+
+
+def _with_end(text: str, width: int) -> str:
+    """Return a list of conditions with its last one whole, if that leaves room for the start of the first."""
+    start, _, last = text.rpartition(", ")
+    room = width - cell_len(last) - 1
+    if cell_len(text) <= width or room < MIN_START:
+        return cut(text, width)
+    return f"{cut(f'{start},', room)} {last}"
 
 
 def _alike(cuts: Mapping[str, str]) -> list[list[str]]:

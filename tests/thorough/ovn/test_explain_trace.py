@@ -165,7 +165,7 @@ def test_the_packet_is_read_from_the_first_line():
         ("outport == @ovn.sg.web && tcp", 3295, "blocked by security group web, rule with priority 5"),
         ("outport == @ovn.sg.web && tcp", 19474, "blocked by security group web, rule with priority 10"),
         ("ip", 2000, "blocked by the default drop ACL of subnet ovn-default"),
-        ("ip4.src == 10.0.0.1", 2500, "dropped by an ACL"),
+        ("ip4.src == 10.0.0.1", 2500, ""),
     ],
 )  # fmt: skip
 def test_a_refusal_names_whose_rule_it_was(match: str, priority: int, words: str) -> None:
@@ -174,5 +174,7 @@ def test_a_refusal_names_whose_rule_it_was(match: str, priority: int, words: str
         f" 4. ls_out_acl (northd.c:1): {match}, priority {priority}, uuid 01020304\n    drop;\n"
     )
     made = explain_trace(parse(text))
-    assert made.headline == f"Dropped on ovn-default in ls_out_acl: {words}."
+    assert made.headline == "Dropped on ovn-default in ls_out_acl" + (
+        f": {words}." if words else " by an ACL."
+    )
     assert match in made.decided

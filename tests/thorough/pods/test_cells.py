@@ -69,7 +69,7 @@ def test_what_was_not_checked_has_no_good_result(model: Cluster) -> None:
 
     assert port_and_dns() == [Outcome.DELIVERED, Outcome.ALLOWED]
     survey.checks = replace(checks, unqueried_nodes={"kube-ovn-worker"})
-    assert port_and_dns() == [Outcome.ALLOWED] * 2
+    assert port_and_dns() == [Outcome.NOT_CHECKED, Outcome.ALLOWED]
     survey.checks = replace(checks, result=CheckResult(unread={None: [UnreadError("late", is_error=True)]}))
     assert port_and_dns() == [Outcome.NOT_CHECKED] * 2
     foreign = ForeignDrop(NodeDrops("kube-ovn-worker", "kube-ovn-worker"), 0, "udp")

@@ -31,9 +31,7 @@ class TraceOptions(Query[AnyTraceReport], frozen=True):
 
     words: Annotated[tuple[str, ...], connection_argument("SOURCE DESTINATION [MAC] [PROTOCOL [PORT]]")] = ()
 
-    verbose: Annotated[
-        bool, option("print all stages with their meanings, and the commands that ran", "-v")
-    ] = False
+    verbose: Annotated[bool, option("explain all stages, and print the commands that ran", "-v")] = False
     why_not: Annotated[bool, option("for a drop: list the flows that nearly matched")] = False
     probe: Annotated[bool, option("try it from the source: a TCP handshake, a ping or a DNS query")] = False
 
