@@ -15,7 +15,7 @@ from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.ovn.explain.dataflow import omitted_tables
 from ko_tui.ovn.explain.flow_effect import flow_as_stage
 from ko_tui.ovn.explain.match import MatchContext
-from ko_tui.ovn.explain.model import ExplainedStage
+from ko_tui.ovn.explain.model import ExplainedStage, StageEffect
 from ko_tui.ovn.explain.northbound import NbRows
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.row_owners import find_owner
@@ -54,6 +54,7 @@ class Visit(Struct, frozen=True):
     index: FlowIndex
     step: Step
     omitted: Sequence[int] = ()
+    effect: StageEffect = StageEffect()  # as the trace has it
 
     def at_table(self, number: int) -> tuple[FlowTable, Step]:
         """Return its own table or an omitted one, and the packet's step there."""
@@ -88,11 +89,11 @@ def visit_in(simulation: Simulation, stages: Sequence[ExplainedStage], stage: St
     index = next((index for index, each in enumerate(stages) if each.stage is stage), None)
     if step is None or index is None or simulation.index is None:
         return None
+    effect = stages[index].effect
     while (earlier := index - stages[index].distance) >= 0 and stages[earlier].is_idle_tier:
         index = earlier
-    return Visit(
-        simulation.index, step, [table for table in omitted_tables(stages, index) if table < step.table]
-    )
+    omitted = [table for table in omitted_tables(stages, index) if table < step.table]
+    return Visit(simulation.index, step, omitted, effect)
 
 
 def list_rivals(visit: Visit, names: ObjectNames) -> list[TableFlows]:
@@ -107,6 +108,9 @@ def list_rivals(visit: Visit, names: ObjectNames) -> list[TableFlows]:
             if rivals or step is visit.step:
                 listed = [_listed(rival, names) for rival in rivals]
                 tables.append(TableFlows(table.name or "", len(losers), listed))
+    winner = next((flow.stage for flow in tables[0].flows if not flow.reasons), None)
+    if winner and visit.effect.loses and visit.effect.kind != winner.effect.kind:
+        winner.effect = visit.effect  # the trace has read whether a policy blocks it
     return tables
 
 
@@ -138,5 +142,5 @@ def name_owners(tables: Iterable[TableFlows], northbound: NbRows) -> None:
         # Kube-OVN puts all Services into a few load balancers, so the address in the match is more exact.
         if row and row.kind != "Load_Balancer" and not (is_shared and belongs_to_one_datapath(row)):
             listed.stage.objects = [row]
-            if listed.stage.effect.kind == "drop" and row.owner and is_rule_of_policy(row):
+            if listed.reasons and listed.stage.effect.kind == "drop" and row.owner and is_rule_of_policy(row):
                 mark_loss(listed.stage, row.owner)
