@@ -118,7 +118,7 @@ class RuleBrowser[R](Vertical):
         drops = (
             self.in_rules and self.rules.current is not None and self.rules.renderer.drops(self.rules.current)
         )
-        card = table_card(self.rules.table.stage, with_pitfall=self.is_open or drops)
+        card = table_card(self.rules.table.stage, with_pitfall=drops)
         if self.in_rules and (rule := self.rules.current) is not None:
             card = {**self.rules.renderer.card(rule), **card}
         return card_lines(card, *size)

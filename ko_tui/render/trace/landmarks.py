@@ -41,7 +41,7 @@ def landmark_facts(path: WholePath, row: RailRow, width: int) -> Sequence[Line]:
             return text_lines(tr("An endpoint of Service {name}", name=end.title))
         return endpoint_lines(end, width)
     if row.kind == "point":
-        return list(point_lines(path.result.counts))
+        return point_lines(path.result.counts)
     if row.kind != "pipeline":
         return []
     stage = path.stages[row.stage]

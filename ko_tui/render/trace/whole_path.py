@@ -56,6 +56,15 @@ def path_line(
     return line
 
 
+def point_lines(counts: Sequence[PointCounts]) -> list[Line]:
+    """Return a heading, and a line with the requests and the replies at each point."""
+    rows: list[Line] = [
+        [*_packet_pieces(point), (f"  {_point_name(point)}", "name"), (f"  {one_line(point.node)}", "dim")]
+        for point in counts
+    ]
+    return [[(tr("Requests and replies"), "head")], *rows]
+
+
 def path_title(path: WholePath, rows: Sequence[RailRow]) -> str:
     """Return how many stages a path has, and how many of them the ``rows`` lack."""
     count = len(path.listed_stages)

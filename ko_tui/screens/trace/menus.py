@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -30,7 +30,9 @@ from ko_tui.widgets.shortcuts import Shortcut
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.endpoints import Endpoint
     from ko_tui.ovn.explain.model import ExplainedStage
-    from ko_tui.screens.trace.result import TraceScreen
+    from ko_tui.screens.trace.rivals import StageRivals
+    from ko_tui.screens.trace.verdict import VerdictScreen
+    from ko_tui.widgets.trace_view import TraceView
 
 _FIRST_ACTIONS = 3  # of a row, before the way to the verdict: that must be in sight
 
@@ -38,13 +40,24 @@ _FIRST_ACTIONS = 3  # of a row, before the way to the verdict: that must be in s
 class TraceMenus:
     """Makes the menu for the position of a screen's cursor."""
 
-    def __init__(self, screen: TraceScreen) -> None:
+    def __init__(
+        self,
+        screen: VerdictScreen,
+        trace_view: TraceView,
+        rivals: StageRivals,
+        *,
+        follow_register: Callable[[str], None],
+        show_endpoint: Callable[[int], None],
+    ) -> None:
         self._screen = screen
-        self._view = screen.stages
+        self._trace_view = trace_view
+        self._view = trace_view.rail_view
+        self._rivals = rivals
+        self._follow_register = follow_register
+        self._show_endpoint = show_endpoint
 
     def of_row(self) -> Menu:
         """Return the menu of the selected row. Each leads to that of the verdict."""
-        screen = self._screen
         view = self._view
         if view.is_on_verdict or not view.rows:
             return self.of_verdict()
@@ -53,7 +66,7 @@ class TraceMenus:
         actions.insert(_FIRST_ACTIONS, whole)
         row = view.current_row
         return Menu(
-            screen.trace_view.title(), actions, screen.trace_view.facts, (row.kind, row.stage, row.table)
+            self._trace_view.title(), actions, self._trace_view.facts, (row.kind, row.stage, row.table)
         )
 
     def of_verdict(self) -> Menu:
@@ -80,7 +93,7 @@ class TraceMenus:
             choices = [
                 Action(
                     each.pod or each.address,
-                    partial(self._screen.show_endpoint, index),
+                    partial(self._show_endpoint, index),
                     note=[(each.address, "dim")],
                 )
                 for index, each in enumerate(endpoints)
@@ -101,7 +114,7 @@ class TraceMenus:
 
     def _show_rivals(self) -> None:
         self._view.select_deciding_row()
-        self._screen.rivals.action_why_not()
+        self._rivals.action_why_not()
 
     def _row_actions(self) -> Iterator[Action]:
         view = self._view
@@ -129,12 +142,12 @@ class TraceMenus:
 
     def _stage_actions(self, stage: ExplainedStage) -> Iterator[Action]:
         screen = self._screen
-        rivals = screen.trace_view.rivals
+        rivals = self._trace_view.rivals
         for flow in rivals.losers[:1] if rivals else ():
             note: Line = [(flow.stage.effect.text, "dim")]
             yield Action(
                 tr("Try the nearest rule that lost"),
-                partial(screen.rivals.trace_nearest, flow.rival),
+                partial(self._rivals.trace_nearest, flow.rival),
                 note=note,
             )
         if not stage.assumed:
@@ -160,7 +173,7 @@ class TraceMenus:
         for name in names:
             item = items.get(name, [(name, "")])
             note: Line = [(plain(item[2:]).strip(), "dim")]
-            follow = partial(self._screen.follow_register, name)
+            follow = partial(self._follow_register, name)
             yield Action(tr("Follow {name}", name=plain(item[:2])), follow, keys.get(name), note)
 
     def _node_actions(self) -> Iterator[Action]:

@@ -123,7 +123,13 @@ class TraceScreen(VerdictScreen):
         self.trace_view = TraceView(WholePath(self.result))
         self.rivals = StageRivals(self, self.trace_view)
         self.add_commands(PacketCommands(self), RealPackets(self), self.rivals)
-        self._menus = TraceMenus(self)
+        self._menus = TraceMenus(
+            self,
+            self.trace_view,
+            self.rivals,
+            follow_register=self.follow_register,
+            show_endpoint=self.show_endpoint,
+        )
         self._logical = result  # before the hosts are read
         self._pending_endpoint = 0  # its index, while its trace runs
 
