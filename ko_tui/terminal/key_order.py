@@ -21,6 +21,7 @@ from textual.events import Key, Paste
 from textual.screen import Screen
 from textual.widgets import Input
 
+from ko_tui.terminal.address_digits import AddressDigits
 from ko_tui.terminal.key_reader import ESC
 from ko_tui.widgets.textual_compat import is_exiting
 
@@ -41,6 +42,7 @@ class KeyOrder:
         self._reaction = reaction
         self._deliver = deliver
         self._waiting: deque[Key | Paste] = deque()
+        self._address_digits = AddressDigits(app)
         self._work: asyncio.Task[None] | None = None
         # For each pending screen or result: until when typed keys are meant for it, and the keys that need not wait.
         self._holds: WeakKeyDictionary[object, tuple[float, frozenset[str]]] = WeakKeyDictionary()
@@ -108,7 +110,8 @@ class KeyOrder:
                 await self._wait_until_ready()
                 if self._waiting:
                     event, *more = intended_keys(self._waiting.popleft(), self._app.screen)
-                    self._waiting.extendleft(more)
+                    event, *more = *self._address_digits.intended(event), *more
+                    self._waiting.extendleft(reversed(more))
                     await self._deliver_and_wait(event)
         finally:
             self._work = None

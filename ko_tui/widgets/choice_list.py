@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 from rich.cells import cell_len
 from textual.binding import Binding
@@ -17,12 +17,13 @@ from ko_tui.widgets.shortcuts import Shortcut
 
 
 class ChoiceItem(NamedTuple):
-    """A choice. ``text`` and ``about`` are shown, and ``value`` goes into the field."""
+    """A choice. ``text`` and ``about`` are shown, and ``value`` is a name, or what ``kind`` states."""
 
     value: str
     text: str
     about: str = ""
     tone: Tone = ""
+    kind: Literal["name", "destination", "trace", "action"] = "name"
 
 
 MAX_CHOICES = 60  # items that are offered

@@ -58,6 +58,8 @@ class FieldInput(LineInput):
         Binding("shift+tab", "step(-1, 'tab')", show=False),
     ]
 
+    was_emptied = False  # by the last key
+
     @dataclass
     class Stepped(Message):
         """Up, down or tab in a field."""
@@ -95,6 +97,13 @@ class FieldInput(LineInput):
             event.prevent_default()
         elif event.key not in ("enter", "escape"):
             self.idle = False
+
+    def replace(self, text: str, start: int, end: int) -> None:
+        super().replace(text, start, end)
+        self.was_emptied = not self.value.strip()
+
+    def on_blur(self) -> None:
+        self.was_emptied = False
 
     def on_mouse_down(self) -> None:
         self.idle = False
@@ -163,3 +172,17 @@ class Field(Horizontal):
         for field in self.query(FieldInput):
             field.value = text
             field.cursor_position = len(text)
+
+    def put(self, text: str) -> None:
+        """Replace the value without posting a Changed message."""
+        with self.prevent(Input.Changed):
+            self.value = text
+
+    def propose(self, text: str) -> None:
+        """Show a value. While the user has just emptied the field, it stands in place of the hint."""
+        field = self.input
+        field.placeholder = text or adapt_glyphs(tr(self._hint))
+        if text != self.value and not (field.has_focus and field.was_emptied):
+            self.put(text)
+            if field.has_focus:
+                field.select_all()

@@ -75,14 +75,14 @@ class RailView(LineView, inherit_bindings=False):
         self.rail = rail
         self.followed = None
         self._fork = {}
-        if comparison and comparison.fork:
-            arrivals = [stage.stage for stage in comparison.arrivals(comparison.fork)]
+        if comparison and (fork := comparison.loss or comparison.fork):
+            arrivals = [stage.stage for stage in comparison.arrivals(fork)]
             flows = (
                 index
                 for index, stage in enumerate(rail.stages)
                 if any(stage.stage is each for each in arrivals)
             )
-            self._fork = dict.fromkeys(flows, comparison.fork)
+            self._fork = dict.fromkeys(flows, fork)
         chosen = (index for index, stage in enumerate(rail.stages) if flow and stage.stage.uuid == flow)
         row = next((RailRow("stage", index) for index in chosen), rail.deciding_row())
         self._first = row.stage

@@ -5,9 +5,11 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.model.names.lookup import owners_of_address
 from ko_tui.backend.model.names.pod_lookup import workload_pods
+from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.backend.paths.trace.name_errors import reporting_both_names
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.targets import with_named_target
@@ -46,6 +48,31 @@ def with_chosen_pods(
             source=choose_pod(cluster, request.source, frontend, request.namespace),
             destination=choose_pod(cluster, request.destination, frontend, request.namespace),
         )
+
+
+def with_whole_names(plan: TracePlan) -> TraceRequest:
+    """Return the request of a plan, with the key of each end that was found by a prefix or in another namespace."""
+    request = plan.request
+    return replace(
+        request,
+        source=_whole_name(request.source, plan.client, request.namespace),
+        destination=_whole_name(request.destination, plan.service, request.namespace),
+    )
+
+
+def note_whole_names(plan: TracePlan, frontend: Frontend) -> None:
+    """Note each end that does not have the name that was given for it."""
+    whole = with_whole_names(plan)
+    for name, key in ((plan.request.source, whole.source), (plan.request.destination, whole.destination)):
+        if key != name:
+            frontend.note(tr("using {destination} for {name}.", destination=key, name=name))
+
+
+def _whole_name(text: str, end: Endpoint, namespace: str) -> str:
+    given, _, name = text.partition("@")[0].rpartition("/")
+    is_part = name not in (end.name, end.vm) and name in end.name and end.kind != "address"
+    is_elsewhere = not given and name == end.name and end.namespace not in ("", namespace)
+    return end.display_key if is_part or is_elsewhere else text
 
 
 def _note_other_vpcs(cluster: Cluster, request: TraceRequest, frontend: Frontend) -> None:

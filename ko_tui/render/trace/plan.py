@@ -18,7 +18,7 @@ LABEL_CELLS = 12
 
 def plan_lines(plan: TracePlan) -> list[Line]:
     """Return a packet that is ready to be traced."""
-    return [[(tr("Enter traces this packet"), "head")], *packet_lines(plan)]
+    return [[(tr("Packet to trace"), "head")], *packet_lines(plan)]
 
 
 def packet_lines(plan: TracePlan) -> list[Line]:

@@ -27,6 +27,12 @@ class EndpointMatcher:
         self.endpoints = endpoints
         self._by_key = {endpoint.key: endpoint for endpoint in endpoints}
         self._by_display_key = {endpoint.display_key: endpoint for endpoint in endpoints}
+        self.services = [endpoint for endpoint in endpoints if endpoint.kind == "service"]
+        self._by_address: dict[str, list[Endpoint]] = {}
+        for endpoint in endpoints:
+            if endpoint.kind == "node" or (_can_trace(endpoint, False) and not endpoint.host_network):
+                for address in endpoint.ips:
+                    self._by_address.setdefault(address, []).append(endpoint)
         self._search_texts = [_search_text(endpoint) for endpoint in endpoints]
         self._last_query: tuple[str, bool] | None = None
         self._last_matches: list[Endpoint] = []
@@ -39,6 +45,22 @@ class EndpointMatcher:
             return self._by_key.get(f"svc/{name}" if "/" in name else f"svc/{namespace}/{name}")
         qualified = text if "/" in text else f"{namespace}/{text}"
         return self._by_key.get(text) or self._by_key.get(qualified) or self._by_display_key.get(qualified)
+
+    def owner(self, address: str, client: Endpoint | None = None) -> Endpoint | None:
+        """Return the only endpoint that has an address; for a ``client``, the only one outside of other VPCs."""
+        owners = self._by_address.get(address, ())
+        owners = [each for each in owners if client is None or each.vpc in ("", client.vpc)]
+        return owners[0] if len(owners) == 1 else None
+
+    def is_meant(self, text: str, choices: Sequence[ChoiceItem]) -> bool:
+        """Return whether the first choice completes a text. A similar name does not, nor ``db-10`` for ``db-1``."""
+        words = text.lower().split()
+        if not (words and choices):
+            return False
+        endpoint = self._by_key[choices[0].value]
+        rest = endpoint.key.lower().partition(words[-1])[2]
+        is_other_replica = words[-1][-1].isdecimal() and rest.isdecimal()
+        return all(word in _search_text(endpoint) for word in words) and not is_other_replica
 
     def matching(self, text: str, *, sources: bool) -> list[Endpoint]:
         """Return the endpoints that have the address ``text``, or that contain each of its words."""
@@ -93,7 +115,7 @@ def _rank(endpoint: Endpoint, word: str) -> tuple[int, int]:
     name = endpoint.name.lower()
     key = endpoint.key.lower()
     if word in (name, key, *endpoint.ips):
-        return (0, len(name))
+        return (0, endpoint.host_network)  # a node before the pods that share its address
     if name.startswith(word) or key.startswith(word):
         return (1, len(name))
     return (2 if word in name else 3, len(name))

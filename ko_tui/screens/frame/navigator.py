@@ -19,15 +19,15 @@ class Navigator:
         self._screen = screen
 
     async def action_go(self, mode: str) -> None:
-        """Go to a mode as it was left, without transient screens; from within that mode, to its first screen."""
+        """Go to a mode as it was left, without transient screens."""
         app = self._screen.app
         origin = app.current_mode
-        if origin == mode:
-            await self._pop_to_first()
-            return
-        await app.switch_mode(mode)
+        if origin != mode:
+            await app.switch_mode(mode)
         while len(app.screen_stack) > 1 and self._top_covers(mode):
             await app.pop_screen()
+        if origin == mode:
+            return
         if isinstance(first := app.screen_stack[0], ContentScreen):
             first.came_from = origin
         if isinstance(app.screen, ContentScreen):
@@ -44,12 +44,12 @@ class Navigator:
             await app.pop_screen()
 
     async def visit(self, mode: str, args: str) -> None:
-        """Go to a mode. With ``args``, go to its first screen and pass them to its ``apply_args``."""
+        """Go to a mode; from within it, to its first screen. ``args`` go to ``apply_args`` of that screen."""
         app = self._screen.app
         key_order = self._screen.ko.key_order
         origin = app.current_mode
         if not args:
-            await self.action_go(mode)
+            await (self._pop_to_first() if origin == mode else self.action_go(mode))
             return
         with self._passing(skips_form=args.partition(" ")[0] not in FORM_WORDS):
             await self.action_go(mode)

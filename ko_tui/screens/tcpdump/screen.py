@@ -61,6 +61,7 @@ class TcpdumpScreen(FormScreen):
     """The form for a capture, and below it the packets."""
 
     mode = "tcpdump"
+    wide_fields = 2
     commands: ClassVar[tuple[Command, ...]] = (
         Command("capture.trace", Shortcut.TRACE, N_("Trace this packet"), of_row=True),
         Command("capture.fields", Shortcut.EDIT, N_("Edit fields")),
@@ -133,9 +134,9 @@ class TcpdumpScreen(FormScreen):
 
     def on_input_changed(self, event: Input.Changed) -> None:
         event.stop()
-        self.offer_choices()
+        self.update_form()
 
-    def offer_choices(self) -> None:
+    def update_form(self) -> None:
         """List the endpoints that match the last name in the first field."""
         text = self.field("endpoint").value
         last_name = text.rpartition(",")[2].strip()
@@ -144,7 +145,7 @@ class TcpdumpScreen(FormScreen):
             matches = self.matcher.choices(last_name, sources=True)
         self.choices.display = bool(matches)
         self.choices.border_title = matches_title(matches)
-        self.choices.offer(matches, selected=0 if text else None)
+        self.choices.offer(matches, selected=0 if self.matcher.is_meant(last_name, matches) else None)
 
     def leave_field(self, field: Field, key: str) -> Widget | None:
         """Select a suggestion on Down. Complete the file name on Tab, and stay in its field if that adds to it."""
@@ -163,12 +164,14 @@ class TcpdumpScreen(FormScreen):
         event.stop()
         field = self.field("endpoint")
         choice = self.choices.current
-        if self.begin_editing(field.input):
+        was_idle = field.input.idle
+        field.input.idle = False
+        if was_idle and not field.value:  # this Enter only starts editing
             return
         if choice is not None:
             earlier_names = field.value.rpartition(",")[0]
             field.value = f"{earlier_names},{choice.value}" if earlier_names else choice.value
-            self.offer_choices()
+            self.update_form()
         else:
             self.action_refresh()
 

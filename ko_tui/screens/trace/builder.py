@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, ClassVar
 
+from msgspec.structs import replace
 from textual.containers import Container, Vertical
 from textual.widget import Widget
 from textual.widgets import Input
 
-from ko_tui.backend.model.names.lookup import allowed_ports
+from ko_tui.backend.commands.workloads import with_whole_names
+from ko_tui.backend.model.names.lookup import AllowedPorts, allowed_ports
 from ko_tui.backend.paths.connection.tracing import trace_whole_path
 from ko_tui.backend.paths.debugger.fork import trace_beside
 from ko_tui.backend.paths.trace.plan import prepare_trace
@@ -21,13 +24,14 @@ from ko_tui.screens.frame.content import paragraph_lines
 from ko_tui.screens.frame.demo_guide import show_hint
 from ko_tui.screens.frame.form import FormScreen
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
-from ko_tui.screens.trace.fields import ENDPOINT_FIELDS, FieldError, field_problem, request_of
+from ko_tui.screens.trace.choices import FormChoices
+from ko_tui.screens.trace.fields import ENDPOINT_FIELDS, FieldError, values_of_endpoint
 from ko_tui.screens.trace.packet_form import PacketForm
 from ko_tui.screens.trace.preview import Previewer
-from ko_tui.screens.trace.recent import recent_traces, recorded_traces, remember_trace
+from ko_tui.screens.trace.recent import remember_trace
 from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.texts.i18n import N_, tr
-from ko_tui.widgets.choice_list import ChoiceItem, ChoiceList, matches_title
+from ko_tui.widgets.choice_list import ChoiceList
 from ko_tui.widgets.commands import FORM_WORDS, Command
 from ko_tui.widgets.form import Field, FieldInput
 from ko_tui.widgets.panel import Panel
@@ -39,9 +43,13 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.inventory import Inventory
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.paths.connection.model import Connection
+    from ko_tui.backend.paths.trace.model import TracePlan
     from ko_tui.screens.frame.endpoint_matcher import EndpointMatcher
 
-EMPTY_FORM_HINT = N_("Type a name, or press Enter first to type an address. The verdict appears here.")
+EMPTY_FORM_HINT = N_("Type a pod, node or address. The verdict appears here.")
+NO_DESTINATION_HINT = N_("Type a pod, Service, node or address, or choose a destination with ↓ and Enter.")
+
+_ENTER_HINTS = {"name": N_("accept"), "destination": N_("accept"), "trace": N_("trace"), "action": N_("run")}
 
 
 class BuilderScreen(FormScreen):
@@ -51,6 +59,7 @@ class BuilderScreen(FormScreen):
     """
 
     mode = "trace"
+    wide_fields = 4
     activity = N_("listing pods")
     AUTO_FOCUS = ""  # no field has the focus while a trace runs
     commands: ClassVar[tuple[Command, ...]] = (
@@ -77,10 +86,14 @@ class BuilderScreen(FormScreen):
         super().__init__()
         self.edited = edited
         self._has_form = not self.ko.skips_form
-        self.form = PacketForm(self, edited.plan.request if edited else None)
-        self.previewer = Previewer(self)
+        self.form = PacketForm(self)
+        self.previewer = Previewer(self, self._take_plan)
+        self._rows = FormChoices(self, self.form)
         self.add_commands(self.form)
         self._focus_before_trace: FieldInput | None = None
+        self._last_field = "source"  # that had the focus; the list is for that one
+        self._listed_for: tuple[object, ...] = ()  # when this changes, the selection starts over
+        self._failure: KoError | None = None  # of the last trace; it replaces the preview until the next edit
         self._notice_is_on_field = False  # so the next edit clears it
         self._wants_first_source = False  # From becomes the first endpoint, once they are loaded
 
@@ -116,7 +129,7 @@ class BuilderScreen(FormScreen):
             self._has_form = True
             self.field("source").input.idle = True
             self.set_focus(self.focused if self.typing else self.field("source").input)
-            self._update_preview()
+            self.update_form()
             self.load()
 
     def tasks_changed(self) -> None:
@@ -130,13 +143,15 @@ class BuilderScreen(FormScreen):
         if not self._has_form:
             self.load()  # the result has the names of the pods from it
             return
-        self.previewer.show_waiting(tr(EMPTY_FORM_HINT))
-        self.set_focus(self.field("source").input)
         if self.edited is not None:
-            self.form.fill(self.edited.plan.request)
-            self._update_preview()
-            self.set_focus(self.field(self.form.field_to_edit()).input)
-        self.offer_choices()
+            self._fill_as_traced(self.edited)
+        self.set_focus(self.field("destination" if self.edited else "source").input)
+        self.update_form()
+
+    def _fill_as_traced(self, result: Connection) -> None:
+        request = replace(with_whole_names(result.plan), any_protocol=False)
+        self.form.fill(request)
+        self._take_plan(request, result.plan)
 
     def on_screen_resume(self) -> None:
         self._return_to_form()
@@ -147,36 +162,48 @@ class BuilderScreen(FormScreen):
             self.set_focus(self.field("source").input)
 
     def hints(self) -> Sequence[tuple[str, str]]:
-        focused = self.focused
-        if isinstance(focused, ChoiceList):
-            return (("enter", tr("trace it again") if self.choices.current else tr("trace")),)
-        if not isinstance(focused, FieldInput):
+        if not isinstance(self.focused, (FieldInput, ChoiceList)):
             return ()
-        enter = tr("trace")
-        if self.choices.current:
-            enter = tr("accept match")
-        elif self.focused_field == "source" and not focused.idle:
-            enter = tr("accept")
-        elif self.focused_field == "source" and not focused.value:
-            enter = tr("edit")
-        return (("enter", enter), ("tab", tr("next field")), ("esc", tr("back")))
+        return (("enter", tr(self._enter()[0])), ("↑ ↓", tr("move")), ("esc", tr("back")))
+
+    def _enter(self) -> tuple[str, Callable[[], object]]:
+        """Return the hint for Enter in a field, and its effect."""
+        name = self.focused_field
+        if choice := self.choices.current:
+            return _ENTER_HINTS[choice.kind], self._run_choice
+        if name in ENDPOINT_FIELDS and not self.field(name).value:
+            return N_("choose"), self.choices.action_first
+        is_done = self._whole_line() or (self.field("source").input.idle and not self.form.empty_endpoint())
+        if name == "source" and not is_done:
+            return N_("next field"), partial(self.form.focus, "destination")
+        return N_("trace"), self.action_run_trace
 
     def load(self, *, fresh: bool = False) -> None:
         super().load(fresh=fresh)
+        if fresh:
+            self._failure = None
         if self._has_form:
-            self.run_task("ports", lambda session, _: allowed_ports(session), self.form.set_allowed_ports)
+            self.run_task("ports", lambda session, _: allowed_ports(session), self._take_allowed_ports)
+
+    def _take_allowed_ports(self, allowed: AllowedPorts) -> None:
+        self.form.allowed_ports = allowed
+        self.update_form()
+
+    def _take_plan(self, request: TraceRequest, plan: TracePlan) -> None:
+        """Use the ends that the backend has found for names such as ``deploy/api``."""
+        self.form.resolved["source", request.source] = plan.client
+        self.form.resolved["destination", request.destination] = plan.service
+        self.update_form()
 
     def show_result(self, result: tuple[Inventory, EndpointMatcher]) -> None:
         inventory, _ = result
-        self.mark_loaded(tr("{count:,} items", count=len(inventory.endpoints)), inventory.taken_at)
+        self.mark_loaded("", inventory.taken_at)
         if self._wants_first_source and not self.field("source").value:
             sources = (endpoint.key for endpoint in inventory.endpoints if not endpoint.why_untraceable)
-            self.field("source").value = next(sources, "")
+            self.field("source").put(next(sources, ""))
         self._wants_first_source = False
         self.previewer.forget_endpoints()
         super().show_result(result)
-        self.form.suggest_missing_port()
-        self._update_preview()
 
     def show_load_error(self, paragraphs: Sequence[str]) -> bool:
         if self._has_form:
@@ -197,6 +224,8 @@ class BuilderScreen(FormScreen):
             self.call_next(self.apply_args, args)
             return
         self._return_to_form()  # for an invalid packet
+        self._failure = None
+        self._listed_for = ()
         if args.startswith("only "):
             self.form.action_clear()
             args = args.removeprefix("only ")
@@ -207,14 +236,16 @@ class BuilderScreen(FormScreen):
             self._wants_first_source = True
             self.form.focus("destination")
         elif keyword in ("from", "to") and rest:
-            self.form.fill_endpoint("source" if keyword == "from" else "destination", rest)
+            name = "source" if keyword == "from" else "destination"
+            self._rows.forget_tried()
+            self.form.fill_endpoint(name, values_of_endpoint(name, rest))
             show_hint(self, "form", self.field("source").value)
-            self._update_preview()
         elif keyword == "edit":
             if self._fill_from_line(rest):
-                self.form.focus(self.form.field_to_edit())
+                self.form.focus("destination")
         elif request := self._fill_from_line(args):
             self._start_trace(request)
+        self.call_later(self.update_form)  # after the focus has moved
 
     def _fill_from_line(self, line: str) -> TraceRequest | None:
         """Fill the fields from a packet in one line, and return it. If it is invalid, show the error."""
@@ -222,15 +253,10 @@ class BuilderScreen(FormScreen):
             request = parse_line(line, namespace=self.form.namespace)
         except KoError as error:
             self.form.action_clear()  # the packet that it holds is not the one that was asked for
-            self._update_preview()
             self.notices.show_error(error)
             return None
         self.form.fill(request)
-        self._update_preview()
         return request
-
-    def _request(self) -> TraceRequest:
-        return request_of(self.form.values(), namespace=self.form.namespace)
 
     def on_input_changed(self, event: Input.Changed) -> None:
         event.stop()
@@ -242,71 +268,90 @@ class BuilderScreen(FormScreen):
         if self._notice_is_on_field:
             self._notice_is_on_field = False
             self.notices.clear()
-        if self.focused_field == "port":
-            self.form.keep_port()
-        self.offer_choices()
-        self._update_preview()
+        if event.input.has_focus and not event.input.has_class("-idle"):
+            self._failure = None
+        self.update_form()
+
+    def update_form(self) -> None:
+        """Update the list, the defaults and the preview."""
+        if self._has_form:
+            self._follow_focus()
+            self._update_list()
+            self._update_preview()
+
+    def _follow_focus(self) -> None:
+        """Keep the selected name of a field that was left, so that the packet stays the same."""
+        left = self._last_field
+        if self.focused_field in ("", left):
+            return
+        if self._listed_for[:2] == (left, self.field(left).value):
+            self.form.choose(self._selected_values())
+        self.form.split_destination()
+        self._last_field = self.focused_field
+
+    def _update_list(self) -> None:
+        choices = self.choices
+        name = self._last_field
+        title, rows, selected = self._rows.rows(name)
+        listed_for = (self.focused_field, self.field(name).value, selected)
+        is_same = listed_for == self._listed_for or isinstance(self.focused, ChoiceList)
+        if is_same:  # rows may have arrived
+            values = [row.value for row in rows]
+            current = choices.current and choices.current.value
+            selected = values.index(current) if current in values else None
+        self._listed_for = listed_for
+        choices.offer(rows, selected)
+        self.query_one("#choices-panel", Panel).set_titles(title)
+        self._set_layout("-no-choices", is_set=not rows)
+        self._set_layout("-all-fields", is_set=self.form.more.display)
+        self.refresh_bindings()
+
+    def _selected_values(self) -> dict[str, str]:
+        """Return what the selected choice would put into the fields."""
+        choice = self.choices.current
+        if choice is None or choice.kind in ("trace", "action"):
+            return {}
+        name = self._last_field
+        if choice.kind == "destination":
+            name = "destination"
+        elif name not in ENDPOINT_FIELDS or not (self.form.is_partial(name) or not self.field(name).value):
+            name = self.form.empty_endpoint() or "destination"
+        return values_of_endpoint(name, choice.value)
+
+    def _whole_line(self) -> str:
+        """Return the packet that replaces the fields: a selected trace, or a line that is typed into From."""
+        choice = self.choices.current
+        if choice and choice.kind == "trace":
+            return choice.value
+        source = self.field("source").value
+        return source if "->" in source else ""
+
+    def _request(self) -> TraceRequest:
+        """Return the request that the form shows, for the preview and for Enter alike. Raises UsageError."""
+        if line := self._whole_line():
+            return parse_line(line, namespace=self.form.namespace)
+        return self.form.request(self._selected_values())
 
     def _update_preview(self) -> None:
-        if not self._has_form:
-            return
-        previewer = self.previewer
-        previewer.stop()
-        values = self.form.values()
-        is_complete = all(map(self.form.is_known, ENDPOINT_FIELDS))
-        self._set_layout("-complete", is_set=is_complete)
-        if "->" in values["source"]:
-            previewer.show_waiting(tr("A complete trace command: press Enter to run it."))
-            return
-        # A mistake in the field that is being edited comes first.
-        if problem := field_problem(self.focused_field, values) or self.form.unknown_endpoint():
-            previewer.show_problem(problem)
-            return
-        if not (values["source"] or values["destination"]):
-            previewer.show_waiting(tr(EMPTY_FORM_HINT))
+        is_choosing = (
+            self.choices.current or self.focused_field == "destination" or self.form.empty_endpoint()
+        )
+        self._set_layout("-complete", is_set=bool(self._failure) or not is_choosing)
+        if self.error_banner.current and not self.matcher.endpoints:  # the pane has that error
             return
         try:
             request = self._request()
         except KoError as error:
-            previewer.show_problem(error)
-            return
-        if is_complete:
-            previewer.start(request)
+            field = error.field if isinstance(error, FieldError) else ""
+            if hint := {"source": EMPTY_FORM_HINT, "destination": NO_DESTINATION_HINT}.get(field):
+                self.previewer.show_waiting(tr(hint))
+            else:
+                self.previewer.show_problem(error)
         else:
-            previewer.show_waiting(request.line())
-
-    def _known_traces(self) -> tuple[str, list[ChoiceItem]]:
-        """Return the recent traces with their title. An empty form also lists those of a snapshot."""
-        recent = recent_traces(self)
-        recorded = [] if self.field("source").value else recorded_traces(self, self.matcher.endpoints)
-        if not recorded:
-            return tr("recent traces"), recent
-        return tr("recent and recorded traces" if recent else "recorded traces"), recent + recorded
-
-    def offer_choices(self) -> None:
-        """List the endpoints that match the focused field, or else the recent traces."""
-        if not self._has_form:
-            return
-        name = self.focused_field
-        title, recent = self._known_traces()
-        text = ""
-        matches = []
-        if name in ENDPOINT_FIELDS and not self.form.is_known(name):
-            text = self.field(name).value
-            matches = self.matcher.choices(text, sources=name == "source")
-        if matches and text:
-            title = matches_title(matches)
-            self.choices.offer(matches, selected=0)
-        elif matches and not recent:
-            title = tr("suggestions")
-            self.choices.offer(matches)
-        elif isinstance(self.focused, ChoiceList):
-            return
-        else:
-            self.choices.offer(recent)
-        self.query_one("#choices-panel", Panel).set_titles(title[:1].upper() + title[1:])
-        self._set_layout("-no-choices", is_set=not self.choices.items)
-        self.refresh_bindings()
+            if self._failure and self.choices.current is None:
+                self.previewer.show_problem(self._failure)
+            else:
+                self.previewer.start(request)
 
     def _set_layout(self, name: str, *, is_set: bool) -> None:
         """Set a class that resizes the panels. To style every field again would delay typing."""
@@ -315,94 +360,96 @@ class BuilderScreen(FormScreen):
             self.app.stylesheet.update_nodes(self.query("#form, #choices-panel, #choices, #preview-panel"))
 
     def on_option_list_option_highlighted(self) -> None:
-        self.refresh_bindings()  # the hint for Enter depends on the selected choice
+        super().on_option_list_option_highlighted()
+        self._update_preview()
 
     def leave_field(self, field: Field, key: str) -> Widget | None:
+        """Enter the list on Down from a name that is not complete."""
         name = field.field_name
-        if key == "down" and name in ENDPOINT_FIELDS and self.choices.items and not field.value:
+        is_open = self.form.is_partial(name) or (name in ENDPOINT_FIELDS and not field.value)
+        if key == "down" and is_open and self.choices.items:
             self.choices.action_first()
-            return self.choices
-        self.form.complete_name(name)
-        self.form.suggest_port(name)
+            return field.input
         return None
 
     def on_input_submitted(self, event: Input.Submitted) -> None:
         event.stop()
-        choice = self.choices.current
-        field = event.input.query_ancestor(Field)
-        name = field.field_name
-        was_idle = field.input.idle
-        if self.begin_editing(field.input):
-            self.offer_choices()
-        elif choice is not None and name in ENDPOINT_FIELDS:
-            self.form.choose(name, choice.value)
-            self.offer_choices()
-        elif name == "source" and "->" in field.value:  # a whole packet in one line
-            self.apply_args(field.value)
-        elif name == "source" and not was_idle:
-            self.form.complete_name(name)
-            self.form.focus("destination")
-        else:
-            self.form.suggest_port(name)
-            self.action_run_trace()
+        _, effect = self._enter()
+        self.field(self._last_field).input.idle = False
+        effect()
 
     def on_option_list_option_selected(self) -> None:
-        """Put the selected endpoint into a field, or repeat the selected trace."""
+        self._run_choice()
+
+    def _run_choice(self) -> None:
+        """Run the selected action or trace, or put the selected name into its field."""
         choice = self.choices.current
         if choice is None:
             return
-        if self.form.find(choice.value) is None:
-            self.apply_args(choice.value)
+        if choice.kind == "trace":
+            self.action_run_trace()
+        elif choice.kind == "action":
+            self.form.focus(self._last_field)
+            getattr(self, f"action_{choice.value}")()
         else:
-            self.form.choose(self.form.empty_endpoint() or "destination", choice.value)
-            self.offer_choices()
+            values = self._selected_values()
+            self.form.choose(values)
+            self.form.focus(self.form.empty_endpoint() or ("destination" if "source" in values else "port"))
+        self.choices.highlighted = None
+        self.update_form()
 
     def action_run_trace(self) -> None:
-        for name in ENDPOINT_FIELDS:
-            self.form.complete_name(name)
-        unknown = self.form.unknown_endpoint()
         try:
-            if unknown is not None and self.form.matches(unknown.field):  # a name without matches is tried
-                raise unknown
             request = self._request()
         except FieldError as error:
-            self.previewer.show_problem(error)
             self.form.focus(error.field)
-            self.notices.warn(tr("{problem} {advice}", problem=error.what, advice=error.next_step))
-            self._notice_is_on_field = True
+            if error.field in ENDPOINT_FIELDS:  # the preview has any other error
+                self.notices.warn(error.what)
+                self._notice_is_on_field = True
         except KoError as error:
             self.previewer.show_problem(error)
-            self.notices.warn(error.what)
-            self._notice_is_on_field = True
         else:
+            if self._whole_line():
+                self.form.fill(request)
             self._start_trace(request)
 
     def _start_trace(self, request: TraceRequest) -> None:
-        preview = self.previewer.current
-        plan = preview.plan if preview is not None and preview.plan.request == request else None
+        preview = self.previewer.current if self.previewer.request == request else None
+        earlier = preview.result if preview else self.edited
         self.crumb = request.line()
-        self.cancel_task("plan")
+        self._failure = None
+        if not preview:
+            self.previewer.stop()
         self.notices.clear()
 
         def trace(session: Cluster, cancel: Cancel) -> Connection:
             if self.edited:
                 return trace_beside(session, request, self.edited, cancel)
-            return trace_whole_path(
-                session, plan or prepare_trace(session, request, cancel=cancel), cancel=cancel
-            )
+            plan = preview.plan if preview else prepare_trace(session, request, cancel=cancel)
+            return trace_whole_path(session, plan, cancel=cancel)
 
         def open_result(result: Connection) -> None:
             self.mark_loaded(self.count_text, self.taken_at or None)
             remember_trace(self, request, result.outcome)
+            screen = TraceScreen(result, previous=self.edited)
+            screen.earlier_answer = earlier
             if self.edited:
-                self.app.switch_screen(TraceScreen(result, previous=self.edited))
+                self.app.switch_screen(screen)
             else:
-                self.navigator.forward_to(TraceScreen(result))
+                self.navigator.forward_to(screen)
+            if request.any_protocol or request != with_whole_names(result.plan):
+                self._fill_as_traced(result)
 
-        self.run_task("trace", trace, open_result, label=tr("tracing"), opens_screen=True)
+        self.run_task(
+            "trace", trace, open_result, label=tr("tracing"), on_error=self._fail, opens_screen=True
+        )
         if isinstance(self.focused, FieldInput):  # keys from now on are meant for the result
             self._focus_before_trace = self.focused
             self.set_focus(None)
+
+    def _fail(self, error: KoError) -> None:
+        self._failure = error
+        self.update_form()
 
     async def action_back(self) -> None:
         """Return to where the form was opened from; if there is nowhere to return to, stop editing."""

@@ -19,6 +19,7 @@ from ko_tui.ovn.packet import TRANSPORTS, split_port
 from ko_tui.texts.i18n import N_, tr
 
 ENDPOINT_FIELDS = ("source", "destination")
+TRANSPORT_FIELDS = ("protocol", "port")
 PROTOCOLS = ("tcp", "udp", "icmp", "sctp", "arp-request", "arp-reply", "nd-ns")
 SUGGESTED_VALUES = {"ct": ("", "est", "est,rpl", "rel", "inv")}  # Left and Right cycle through them
 
@@ -30,23 +31,20 @@ class FieldSpec(Struct, frozen=True):
     label: str
     hint: str
     choices: Sequence[str] = ()
-    default: str = ""
     main: bool = False
 
 
 FIELDS: tuple[FieldSpec, ...] = (
     FieldSpec("source", N_("From"), N_("a pod, VM or node"), main=True),
     FieldSpec("destination", N_("To"), N_("a pod, Service, node or address"), main=True),
-    FieldSpec("protocol", N_("Protocol"), "", ("auto", *PROTOCOLS), "auto", main=True),
+    FieldSpec("protocol", N_("Protocol"), N_("e.g. tcp"), PROTOCOLS, main=True),
     FieldSpec("port", N_("Port"), N_("e.g. 80, http"), main=True),
     *(
         FieldSpec(
             setting.name,
             setting.label,
             setting.hint,
-            ("auto", *setting.choices) if setting.choices else SUGGESTED_VALUES.get(setting.name, ()),
-            "auto" if setting.choices else "",
-            main=setting.name in ("ct", "backend"),
+            ("", *setting.choices) if setting.choices else SUGGESTED_VALUES.get(setting.name, ()),
         )
         for setting in SETTINGS
     ),
@@ -75,20 +73,29 @@ def request_of(values: Mapping[str, str], *, namespace: str = "default") -> Trac
         raise FieldError("source", tr("From is required."), tr("Enter a pod, VM or node."))
     if not texts["destination"]:
         raise FieldError("destination", tr("To is required."), tr("Enter a pod, Service, node or address."))
-    protocol = [] if texts["protocol"] in ("", "auto") else texts["protocol"].lower().split()
-    port = (
-        texts["port"] if not protocol or protocol[0] in TRANSPORTS else ""
-    )  # a suggested port does not stop a ping
     request = parse_connection(
-        texts["source"], texts["destination"], protocol, namespace=namespace, port=port
+        texts["source"],
+        texts["destination"],
+        texts["protocol"].lower().split(),
+        namespace=namespace,
+        port=texts["port"],
     )
     for setting in SETTINGS:
-        if texts[setting.name] != "auto":
-            try:
-                request = with_settings(request, {setting.name: texts[setting.name]})
-            except UsageError as error:
-                raise FieldError(setting.name, error.what, error.next_step) from None
+        try:
+            request = with_settings(request, {setting.name: texts[setting.name]})
+        except UsageError as error:
+            raise FieldError(setting.name, error.what, error.next_step) from None
     return check_request(request)
+
+
+def has_port(protocol: str) -> bool:
+    """Return whether the text of Protocol is, or may still become, a protocol with ports."""
+    return any(name.startswith(protocol.lower().partition(" ")[0]) for name in TRANSPORTS)
+
+
+def values_of_endpoint(name: str, words: str) -> dict[str, str]:
+    """Return the values of the fields for ``KEY [PROTOCOL [PORT]]``. ``name`` is the field of the key."""
+    return dict(zip((name, *TRANSPORT_FIELDS), words.split(), strict=False))
 
 
 def values_in_destination(text: str) -> dict[str, str]:
@@ -107,14 +114,23 @@ def values_in_destination(text: str) -> dict[str, str]:
     return values | ({"protocol": target.protocol, "port": target.port} if target.port else {})
 
 
+def transport_of(destination: str) -> dict[str, str]:
+    """Return the protocol and the port that the text of To has itself, as a URL does. Raises UsageError."""
+    request = parse_connection("", destination, (), namespace="")
+    if not (request.dst_port or request.port_name):
+        return {}
+    values = values_of(request)
+    return {name: values[name] for name in TRANSPORT_FIELDS}
+
+
 def values_of(request: TraceRequest) -> dict[str, str]:
     """Return the values of the fields for a request. Defaults stay empty."""
     return {
         "source": request.source,
         "destination": request.destination,
-        "protocol": "auto" if request.any_protocol else str(request.protocol),
+        "protocol": "" if request.any_protocol else str(request.protocol),
         "port": request.port_name or str(request.dst_port or ""),
-        **{setting.name: setting.text(request) or BY_NAME[setting.name].default for setting in SETTINGS},
+        **{setting.name: setting.text(request) for setting in SETTINGS},
     }
 
 
@@ -123,10 +139,8 @@ def field_problem(name: str, values: Mapping[str, str]) -> KoError | None:
     value = values.get(name, "").strip()
     if name not in BY_NAME or not value or name in ENDPOINT_FIELDS:
         return None
-    valid = {spec.name: spec.default for spec in FIELDS}
-    valid |= {"source": "ns/pod", "destination": "ns/pod"}
     try:
-        request_of(valid | {name: value})
+        request_of({"source": "ns/pod", "destination": "ns/pod", name: value})
     except KoError as error:
         return error
     return None

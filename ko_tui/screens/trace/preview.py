@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -45,22 +45,29 @@ class Preview(Struct, frozen=True):
 
 
 class Previewer:
-    """Fills the preview pane of a screen."""
+    """Fills the preview pane of a screen. ``on_plan`` gets each request with its plan, before they are shown."""
 
-    def __init__(self, screen: FormScreen) -> None:
+    def __init__(self, screen: FormScreen, on_plan: Callable[[TraceRequest, TracePlan], None]) -> None:
         self._screen = screen
+        self._on_plan = on_plan
+        self.request: TraceRequest | None = None  # that the pane shows, or is about to
         self._timer: Timer | None = None
         self.current: Preview | None = None  # of what the fields hold now
         self._previous: Preview | None = None  # its resolved endpoints are reused
 
     def start(self, request: TraceRequest) -> None:
         """Make the preview at once if that needs no request to the cluster, else after a pause."""
+        if request == self.request:
+            return
+        self.stop()
+        self.request = request
         screen = self._screen
         previous = self._previous
         if previous is not None and not can_adapt(previous.plan, request):
             previous = None
-        show_waiting = partial(self.show_waiting, request.line())
+        show_waiting = partial(self._show, waiting_lines(request.line()))
         if not screen.is_current or "trace" in screen.tasks:  # the preview would not be seen
+            self.request = None
             show_waiting()
         elif previous is not None or (screen.session is not None and not screen.session.live):
             self._timer = screen.set_timer(PAUSE_SECONDS, show_waiting)  # until then the old verdict stays
@@ -72,14 +79,17 @@ class Previewer:
 
     def stop(self) -> None:
         """Drop the current preview, and cancel the one that is being made."""
-        self.current = None
+        self.current = self.request = None
         self._screen.cancel_task(TOPIC)
+        self._stop_timer()
+
+    def _stop_timer(self) -> None:
         if self._timer is not None:
             self._timer.stop()
 
     def forget_endpoints(self) -> None:
         """Resolve the endpoints again for the next request, because they may have changed."""
-        self._previous = None
+        self._previous = self.request = None
 
     def draw(self) -> None:
         """Show the current preview, if there is one: the verdict, and the packet's fields."""
@@ -91,7 +101,7 @@ class Previewer:
         live = screen.session is not None and screen.session.live
         keys = {Shortcut.PROBE.id: tr("a probe")}  # its key works only on the result
         verdict = preview_lines(preview.result, screen.pane.size.width - 1, keys, flows_alone=live)
-        self.show_lines([*verdict, BLANK, *plan_lines(preview.plan)])
+        self._show([*verdict, BLANK, *plan_lines(preview.plan)])
 
     def show_waiting(self, text: str) -> None:
         """Show a hint in place of a preview."""
@@ -102,21 +112,27 @@ class Previewer:
         self.show_lines(problem_lines(error))
 
     def show_lines(self, lines: Sequence[Line]) -> None:
-        """Show lines in the pane, which keeps its scroll position."""
+        """Show lines in place of a preview."""
+        self.stop()
+        self._show(lines)
+
+    def _show(self, lines: Sequence[Line]) -> None:
         self._screen.pane.show(lines, stay=True)
 
     def _resolve(self, request: TraceRequest, previous: Preview | None, label: str = "") -> None:
         make_preview = partial(_make_preview, request, previous)
-        self._screen.run_task(TOPIC, make_preview, self._resolved, label=label, on_error=self._failed)
+        resolved = partial(self._resolved, request)
+        self._screen.run_task(TOPIC, make_preview, resolved, label=label, on_error=self._failed)
 
-    def _resolved(self, preview: Preview) -> None:
-        self.stop()
+    def _resolved(self, request: TraceRequest, preview: Preview) -> None:
+        self._stop_timer()
         self.current = self._previous = preview
+        self._on_plan(request, preview.plan)  # which may start another preview
         self.draw()
 
     def _failed(self, error: KoError) -> None:
-        self.stop()
-        self.show_problem(error)
+        self._stop_timer()
+        self._show(problem_lines(error))
 
 
 @background_work()

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
-from ko_tui.backend.access.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.access.recorded import RecordedConnection
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.trace.recorded import recorded_connections
 from ko_tui.ovn.packet import split_port
+from ko_tui.screens.frame.endpoint_matcher import EndpointMatcher
 from ko_tui.screens.frame.worker import WorkerScreen
 from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import from_recorded
@@ -36,22 +36,20 @@ def recent_traces(screen: WorkerScreen) -> list[ChoiceItem]:
     return [_choice(entry) for entry in entries[:MAX_LISTED]]
 
 
-def recorded_traces(screen: WorkerScreen, endpoints: Sequence[Endpoint]) -> list[ChoiceItem]:
+def recorded_traces(screen: WorkerScreen, matcher: EndpointMatcher) -> list[ChoiceItem]:
     """Return the connections that the open snapshot has recorded, those that failed first."""
     recorded = recorded_connections(screen.session) if screen.session else []
-    if not recorded:
-        return []
-    owners = by_address(end for end in endpoints if end.kind == "node" or not end.host_network)
-    owners |= {address: [end] for end in endpoints if end.kind == "service" for address in end.ips}
-    return [_recorded_choice(connection, owners) for connection in recorded[:MAX_LISTED]]
+    return [_recorded_choice(connection, matcher) for connection in recorded[:MAX_LISTED]]
 
 
-def _recorded_choice(connection: RecordedConnection, owners: Mapping[str, Sequence[Endpoint]]) -> ChoiceItem:
+def _recorded_choice(connection: RecordedConnection, matcher: EndpointMatcher) -> ChoiceItem:
     line = connection.key.line()
-    receivers = owners.get(split_port(connection.key.target)[0], ())
-    name = receivers[0].display_key if len(receivers) == 1 else ""
+    receiver = matcher.owner(split_port(connection.key.target)[0])
+    name = receiver.display_key if receiver else ""
     state = tr("failed") if connection.has_failed else ""
-    return ChoiceItem(line, line.ljust(LINE_WIDTH), f"{state:<6}  {name}", "bad" if state else "name")
+    return ChoiceItem(
+        line, line.ljust(LINE_WIDTH), f"{state:<6}  {name}", "bad" if state else "name", "trace"
+    )
 
 
 def _choice(entry: Mapping[str, Any]) -> ChoiceItem:
@@ -59,7 +57,7 @@ def _choice(entry: Mapping[str, Any]) -> ChoiceItem:
     label = next((outcome.label for outcome in Outcome if outcome == entry.get("outcome")), "")
     age = age_text(from_recorded(float(entry.get("at", 0))))
     summary = f"{label} {age}"
-    return ChoiceItem(line, line.ljust(LINE_WIDTH), summary, "name")
+    return ChoiceItem(line, line.ljust(LINE_WIDTH), summary, "name", "trace")
 
 
 def _cluster_name(screen: WorkerScreen) -> str:

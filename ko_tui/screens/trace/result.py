@@ -11,10 +11,11 @@ from textual.widgets import Static
 
 from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.recorded import RecordedPackets
+from ko_tui.backend.commands.workloads import with_whole_names
 from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.paths.connection.rows import WholePath
 from ko_tui.backend.paths.connection.service import show_endpoint
-from ko_tui.backend.paths.debugger.fork import trace_beside
+from ko_tui.backend.paths.debugger.fork import compare_verdicts, trace_beside
 from ko_tui.backend.paths.trace.recorded import connection_key, has_whole_path, recorded_packets
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.trace.comparison import compare
@@ -182,7 +183,7 @@ class TraceScreen(VerdictScreen):
         stages = self.result.explained.stages
         if self.is_reply and stages:
             return (tr("reply from {sender}", sender=RunningPacket(stages[0].packet_before).endpoint("src")),)
-        return (self.result.plan.request.line(),)
+        return (with_whole_names(self.result.plan).line(),)
 
     def set_up(self) -> None:
         self.stages.keys = self.first_keys()
@@ -204,7 +205,7 @@ class TraceScreen(VerdictScreen):
         """Show the stages of a new result, with a row where they diverge from those of the previous one."""
         previous = self.previous_result
         self.rivals.forget()
-        comparison = compare(previous.explained, self.result.explained) if previous else None
+        comparison = compare_verdicts(previous, self.result) if previous else None
         self.stages.show(WholePath(self.result), comparison, self._first_flow)
 
     def show_result(self, result: Connection) -> None:
@@ -333,6 +334,7 @@ class TraceScreen(VerdictScreen):
 
         def show(result: Connection) -> None:
             self.previous_result = self.result
+            self.earlier_answer = None if self.is_provisional else self.result
             self.taken_at = 0.0
             self._replace_result(result)
             if fork := compare(self.previous_result.explained, result.explained).fork:

@@ -61,6 +61,7 @@ class VerdictScreen(BaseScreen):
         self.packets = RecordedPackets()  # the last probe and the last capture
         self.is_verdict_selected = False
         self.is_provisional = False  # until the whole path is read
+        self.earlier_answer: Connection | None = None  # that the user has seen, perhaps for this packet
         self._completed = result  # the whole connection, without real packets
         self._waiting: Callable[[Connection], None] | None = None
 
@@ -101,16 +102,27 @@ class VerdictScreen(BaseScreen):
         width, height = self.app.size
         rows = TALL_VERDICT_ROWS if height >= TALL_TERMINAL_ROWS else SHORT_VERDICT_ROWS
         spare = height - FRAME_ROWS - len(WholePath(self.result).rows(Weight.IDLE, is_unfolded=True))
+        known = self._known_answer()
         lines = head_lines(
-            self.result,
+            known or self.result,
             width,
             max(rows, min(spare, TALL_VERDICT_ROWS)),
             self.first_keys(),
-            is_provisional=self.is_provisional,
+            is_provisional=self.is_provisional and not known,
         )
         if self.is_verdict_selected:
             lines[0] = [(padded(glyphs().crumb + plain(lines[0])[1:], width), "cursor")]
         show_folded(self.query_one("#verdict", Static), lines)
+
+    def _known_answer(self) -> Connection | None:
+        """Return the earlier answer in place of a provisional one, if it is for the same packet in a snapshot."""
+        earlier = self.earlier_answer
+        if not (self.is_provisional and earlier and self.session and not self.session.live):
+            return None
+        packets = {
+            (plan.packet, plan.lb_dst, plan.request.hostname) for plan in (earlier.plan, self.result.plan)
+        }
+        return earlier if len(packets) == 1 else None
 
     def on_resize(self) -> None:
         if self.is_mounted:
@@ -125,6 +137,7 @@ class VerdictScreen(BaseScreen):
             datapath = self.result.datapath  # it may have arrived meanwhile
             self._completed = checked
             self.is_provisional = False
+            self.earlier_answer = None
             self.show_result(
                 self._after_failed_probe(add_openflow(checked, datapath) if datapath else checked)
             )

@@ -47,7 +47,7 @@ async def test_a_firewall_is_exported_and_its_port_stays_in_the_form(running: Ru
         assert "✖    firewall" in texts[0]
         await driven.command("trace from default/server")
         await driven.sees("9100", "Packet")
-        await driven.type("prod")
+        await driven.type("node/kube-ovn-worker2")
         assert driven.app.screen.field("port").value == "9100"
 
 

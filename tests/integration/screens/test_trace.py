@@ -70,7 +70,7 @@ async def test_a_port_that_was_typed_stays_when_the_name_is_completed(running: R
         await driven.command("trace default/server prod/api tcp 80")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
         assert driven.app.screen.result.plan.request.dst_port == 80
-        await driven.press("3")
+        await driven.press("escape")
         await driven.until(lambda: driven.app.screen is form)
         form.field("destination").input.focus()
         form.field("destination").value = ""
@@ -97,7 +97,8 @@ async def test_what_is_missing_is_said_while_one_types(running: Running) -> None
         await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen))
         await driven.settled()
         driven.app.screen.field("source").value = CLIENT
-        await driven.sees("To is required", "Enter a pod, Service, node or address.")
+        await driven.sees("Type a pod, Service, node or address")
+        driven.app.screen.field("port").input.focus()
         await driven.press("enter")
         field = driven.app.screen.field("destination")
         await driven.until(lambda: driven.app.focused is field.input)
@@ -132,7 +133,7 @@ async def test_the_verdict_follows_the_form_and_esc_returns_to_the_trace(running
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
         trace = driven.app.screen
-        await driven.press("e", "8", "1")
+        await driven.press("e", "down", "down", "8", "1")
         await driven.sees("edit trace", "NetworkPolicy prod/np1")
         await driven.press("escape")
         assert driven.app.screen is trace
@@ -151,27 +152,19 @@ async def test_a_part_of_a_name_that_fits_one_alone_is_that_one(running: Running
         await driven.sees("ls_in_lb", "coredns")
 
 
-async def test_a_part_of_a_name_that_fits_several_is_told_and_asked_for(running: Running) -> None:
-    async with running() as driven:
+async def test_a_part_of_a_name_that_fits_several_is_not_traced_without_a_choice(running: Running) -> None:
+    async with running(open_session=open_model) as driven:
         screen = await in_builder(driven)
-        await driven.type("e")
-        await driven.sees("From: e is not a complete name.", "matches: ↑/↓ select")
-        await driven.press("tab")
-        assert screen.field("source").value == "e"
-        await driven.type("10.96.0.10")
-        screen.field("port").value = "53"
-        screen.field("port").input.focus()
-        await driven.press("enter")
-        assert driven.app.focused is screen.field("source").input
-        await driven.until(lambda: screen.choices.current, "the matches")
-        assert driven.app.screen is screen and "trace" not in screen.tasks
+        await driven.type("web-")
+        await driven.press("up", "tab", *"10.96.0.10", "enter")
+        await driven.sees("2 pods begin with default/web-")
+        assert driven.app.screen is screen and screen.field("source").value == "web-"
 
 
 async def test_a_pod_is_found_by_its_address_too(running: Running) -> None:
     async with running() as driven:
         screen = await in_builder(driven)
         address = next(e.ips[0] for e in screen.matcher.endpoints if e.key == CLIENT)
-        await driven.press("enter")
         await driven.type(address)
         await driven.press("tab")
         assert screen.field("source").value == CLIENT
@@ -181,7 +174,7 @@ async def test_the_whole_trace_may_be_typed_into_the_first_field(running: Runnin
     async with running() as driven:
         await in_builder(driven)
         await driven.paste(f"{CLIENT} -> svc/kube-system/kube-dns:53 udp")
-        await driven.sees("A complete trace command: press Enter to run it.")
+        await driven.until(lambda: driven.app.screen.previewer.current, "its preview")
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen), "traced")
 
@@ -229,7 +222,7 @@ async def test_what_was_traced_is_offered_again(running: Running) -> None:
     async with running() as driven:
         await driven.traced(DNS)
         driven.app.trace_history.add("default/stranger -> default/web-0 icmp", cluster="another")
-        await driven.press("3")
+        await driven.command("trace")
         await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen))
         await driven.choose("Clear form")
         await driven.sees("Recent traces", f"{CLIENT} -> ")
@@ -239,19 +232,18 @@ async def test_what_was_traced_is_offered_again(running: Running) -> None:
 async def test_enter_traces_what_the_form_shows(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         await driven.traced("default/client svc/kube-system/kube-dns udp 53")
-        await driven.press("3")
+        await driven.command("trace")
         await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen), "the form")
         screen = driven.app.screen
         screen.apply_args("to default/server")
-        assert (screen.field("protocol").value, screen.field("port").value) == ("auto", ""), (
-            "not those of DNS"
-        )
+        await driven.until(lambda: screen.field("protocol").value == "icmp", "not that of DNS")
+        assert screen.field("port").value == ""
         screen.apply_args("to prod/db-0 tcp 5432")
-        await driven.sees("Recent traces", "kube-dns:53 udp")
+        await driven.until(lambda: any("kube-dns:53 udp" in item.value for item in screen.choices.items))
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen), "a result")
         assert driven.app.screen.result.plan.request.line() == "default/client -> prod/db-0:5432 tcp"
-        await driven.press("escape", *["down"] * 6, "j", "j", "enter")
+        await driven.press("escape", *["down"] * 4, "G", "enter")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen), "an older one")
         assert driven.app.screen.result.plan.request.destination == "svc/kube-system/kube-dns"
 
@@ -354,9 +346,9 @@ async def test_what_is_typed_wrong_is_told_where_one_types(
         await driven.press("ctrl+u")
         await driven.paste(word)
         await driven.sees(f"{glyphs().warn} ")
-        assert said in driven.text() and "From is required" not in driven.text()
+        assert said in driven.text() and "Type a pod" not in driven.text()
         await driven.press("ctrl+u")
-        await driven.sees("From is required")
+        await driven.sees("Type a pod, node or address.")
 
 
 async def test_all_fields_leave_room_for_the_matches(running: Running) -> None:
@@ -367,7 +359,7 @@ async def test_all_fields_leave_room_for_the_matches(running: Running) -> None:
         screen.field("source").input.focus()
         await driven.type("clie")
         await driven.sees(f"│ {CLIENT}")
-        assert "From: clie is not a complete name" in driven.text()
+        assert "Preview" in driven.text() and screen.choices.current.value == CLIENT
 
 
 async def test_a_stopped_trace_leaves_one_in_its_fields(
@@ -401,7 +393,7 @@ async def test_a_mistake_in_the_command_does_not_show_the_earlier_packet(running
         await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen))
         shown = await driven.sees("smtp")
         assert driven.app.screen.field("destination").value == ""
-        assert driven.app.screen.previewer.current is None and "Enter traces this packet" not in shown
+        assert driven.app.screen.previewer.current is None and "Packet to trace" not in shown
 
 
 async def test_a_stage_is_explained_in_one_language(running: Running) -> None:

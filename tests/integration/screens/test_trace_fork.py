@@ -38,8 +38,8 @@ async def test_repeated_trace_is_compared_with_the_one_before(running: Running) 
 async def test_an_edit_keeps_the_fields_and_shows_one_trace(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         await driven.traced("client svc/kube-system/kube-dns udp 53")
-        await driven.press("e", "shift+tab", "shift+tab", *"8.8.8.8", "enter")
-        await driven.sees("client -> 8.8.8.8:53 udp", "◆", "[=] show both")
+        await driven.press("e", *"8.8.8.8", "enter")
+        assert "◆" not in await driven.sees("client -> 8.8.8.8:53 udp", "Path"), "the verdict is the same"
         await driven.press("equals_sign")
         await driven.sees("A client ->", "B client -> 8.8.8.8")
 
@@ -49,7 +49,7 @@ async def test_one_key_swaps_the_ends(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         await driven.traced(BLOCKED)
         await driven.press("b")
-        await driven.sees("prod/api -> server:80 tcp")
+        await driven.sees("prod/api-6b9f7 -> server:80 tcp")
 
 
 async def test_an_edit_keeps_a_protocol_without_a_port_and_marks_the_fork_of_a_lost_reply(

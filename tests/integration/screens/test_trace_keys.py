@@ -55,7 +55,7 @@ async def test_a_pod_is_traced_to_what_is_typed_next(running: Running) -> None:
     """The form keeps the ends of the trace before."""
     async with running((120, 40), open_session=open_model) as driven:
         await driven.traced(DELIVERED)
-        await driven.press("3")
+        await driven.command("trace")
         await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen), "the first screen of Trace")
         await driven.press("escape", "2", "slash")
         await driven.type("web-0")
@@ -66,18 +66,18 @@ async def test_a_pod_is_traced_to_what_is_typed_next(running: Running) -> None:
         await driven.type("prod/api")
         assert builder.field("destination").value == "prod/api"
         assert builder.field("source").value == "default/web-0"
-        builder.field("protocol").value = "auto"
+        builder.field("protocol").value = ""
         builder.field("port").value = ""
         for end, port in (
             ("svc/kube-system/kube-dns", "53"),
-            ("default/server", "53"),
+            ("default/server", ""),
             ("svc/default/web", "80"),
         ):
             builder.field("destination").value = ""
             builder.field("destination").input.focus()
             await driven.type(end)
             await driven.press("tab")
-            assert builder.field("port").value == port, "only another known port replaces a suggested one"
+            assert builder.field("port").value == port, "a default belongs to its destination"
 
 
 @drives("trace.left", "trace.right", "trace.unfold")
@@ -149,7 +149,9 @@ async def test_a_result_leads_on(running: Running) -> None:
         await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen))
         builder = driven.app.screen
         assert builder.field("destination").value
-        await driven.until(lambda: driven.app.focused is builder.field("port").input, "where one types next")
+        await driven.until(
+            lambda: driven.app.focused is builder.field("destination").input, "where one types next"
+        )
         await driven.press("escape")
         await driven.traced(DELIVERED)
         result = driven.app.screen

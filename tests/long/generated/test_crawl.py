@@ -6,6 +6,7 @@ import pytest
 
 from tests.integration.screens.conftest import immediate_second_reading, own_files
 from tests.integration.screens.crawler.crawl import Limits, assert_no_defects
+from tests.integration.screens.crawler.form_rules import form_findings
 from tests.integration.screens.crawler.menu_rules import assert_menus_work
 from tests.integration.screens.crawler.starts import CLUSTERS, SIZES
 
@@ -23,3 +24,8 @@ async def test_three_keys_from_every_start(cluster: str, size: tuple[int, int]) 
 @pytest.mark.parametrize("size", SIZES)
 async def test_every_listed_action_runs(size: tuple[int, int]) -> None:
     await assert_menus_work(size, runs=True)
+
+
+@pytest.mark.timeout(5400)
+async def test_the_form_and_the_trace_agree_on_each_pair_of_ends() -> None:
+    assert not [finding async for finding in form_findings()]

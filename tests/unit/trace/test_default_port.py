@@ -5,8 +5,11 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import has_own_port
+from ko_tui.backend.commands.workloads import with_whole_names
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
+from ko_tui.backend.paths.trace.targets import usual_targets, with_named_target
 from ko_tui.errors import UsageError
 from ko_tui.screens.trace.fields import request_of, values_of
 
@@ -42,3 +45,26 @@ def test_every_way_to_enter_a_connection(model: Cluster, words: str, protocol: s
 def test_a_port_is_not_guessed(model: Cluster, words: str) -> None:
     with pytest.raises(UsageError, match="port"):
         prepare_trace(model, parse_line(f"client {words}"))
+
+
+@pytest.mark.parametrize(
+    ("given", "whole"),
+    [
+        ("cli prod/api", "default/client prod/api-6b9f7"),
+        ("client tenant-b", "client vpc2/tenant-b"),
+        ("worker2 svc/web", "node/kube-ovn-worker2 svc/web"),
+        ("multi@net1 10.16.0.11", "multi@net1 10.16.0.11"),
+    ],
+)
+def test_an_end_with_another_name_is_named(model: Cluster, given: str, whole: str) -> None:
+    request = with_whole_names(prepare_trace(model, parse_line(given)))
+    assert f"{request.source} {request.destination}" == whole
+
+
+@pytest.mark.parametrize("name", ["gateway", "dns", "api"])
+def test_the_form_and_the_shell_have_the_same_targets(model: Cluster, name: str) -> None:
+    endpoints = model.inventory().endpoints
+    for source in (end for end in endpoints if end.kind == "pod" and has_own_port(end)):
+        offered = dict(usual_targets(source, endpoints)).get(name)
+        in_shell = with_named_target(model, parse_line(f"{source.key} {name}"))
+        assert offered is None or offered.destination == in_shell.destination

@@ -14,7 +14,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint, by_address, has_own_port
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.pods import CLUSTER_DNS, NODE_DNS
-from ko_tui.backend.access.kinds.services import RULE_PREFIXES, SwitchLBRule
+from ko_tui.backend.access.kinds.services import SwitchLBRule
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import VpcDns
 from ko_tui.backend.access.progress import step
@@ -40,7 +40,7 @@ from ko_tui.backend.paths.reach.results import SourceSummary
 from ko_tui.backend.paths.reach.tracer import TargetPort
 from ko_tui.backend.paths.trace.next_hop import gateway_in_use
 from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest
-from ko_tui.backend.paths.trace.targets import API_SERVICE
+from ko_tui.backend.paths.trace.targets import API_SERVICE, cluster_dns
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import Protocol, host_of
 from ko_tui.texts.i18n import N_, join, tr
@@ -331,20 +331,4 @@ def _shares_family(pod: Endpoint, destination: Endpoint) -> bool:
 def _unknown_dns(pods: Sequence[Endpoint], why: str) -> TargetCheck:
     return TargetCheck(
         "dns", dict.fromkeys((pod.key for pod in pods), ConnectionSummary(Outcome.NOT_CHECKED, why=why))
-    )
-
-
-def cluster_dns(endpoints: Iterable[Endpoint]) -> Endpoint | None:
-    services = (
-        endpoint
-        for endpoint in endpoints
-        if endpoint.kind == "service"
-        and endpoint.ips
-        and any(port.startswith("53/UDP") for port in endpoint.ports)
-        and not endpoint.name.startswith(RULE_PREFIXES)
-    )
-    return min(
-        services,
-        key=lambda service: (service.name != "kube-dns", service.namespace != "kube-system"),
-        default=None,
     )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Collection
 from functools import partial
 from typing import TYPE_CHECKING
@@ -22,7 +23,7 @@ from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.diagnosis.model import CHANGE_NOTE
-from ko_tui.texts.i18n import english, format_duration, join, tr
+from ko_tui.texts.i18n import english, join, tr
 
 if TYPE_CHECKING:
     from ko_tui.ovn.explain.changes.northbound import ObjectChange
@@ -35,7 +36,7 @@ CHANGES_UNREAD = "path.changes_unread"
 def with_changes(cluster: Cluster, result: Connection) -> Connection:
     """Return a connection with the notes on changes that fit its present outcome. Raises only when cancelled."""
     model = current_model(cluster)
-    keys = deciding_objects(model, result)
+    keys = deciding_objects(model, result) if result.works is False else ()
     notes = (
         change_notes(model, keys, stated_objects(model, result), with_policies=is_filtered(result))
         if keys
@@ -77,8 +78,8 @@ def change_notes(
     recent.sort(key=lambda entry: (entry[0] not in stated, entry[1][0]))
     texts = [
         tr(
-            "Changed {age} ago: {kind} {name}: {text}",
-            age=format_duration(age),
+            "Changed at {time}: {kind} {name}: {text}",
+            time=time.strftime("%H:%M UTC", time.gmtime(cluster_now(model.cluster) - age)),
             kind=kind,
             name=name,
             text=text,

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.trace.tried_destinations import request_to
 from ko_tui.backend.commands.why.connections import advice_for_loss
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.traffic import (
@@ -29,9 +30,8 @@ from ko_tui.backend.paths.connection.round_trip import follow_connections
 from ko_tui.backend.paths.connection.summary import ConnectionSummary, summarize_connection
 from ko_tui.backend.paths.connection.traffic import CHECK_SERVER, NO_CAUSE, in_other_family, with_traffic
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.effects import Effect
-from ko_tui.ovn.packet import Protocol, split_port
+from ko_tui.ovn.packet import split_port
 from ko_tui.texts.i18n import abbreviate, english, join, tr
 
 FAILING_DESTINATION = "connection.destination"
@@ -39,7 +39,6 @@ UNACCEPTED = "pod.unaccepted"
 MAX_TRACED = 3
 MAX_SUSPECTS = 2
 MAX_NAMED = 5
-_LOCAL = "127.0.0.0/8,::1/128,fe80::/10"
 _Target = tuple[str, str]  # the protocol, and ADDRESS:PORT
 
 
@@ -52,10 +51,7 @@ def destination_steps(
     """
     services = {ip for end in endpoints if end.kind == "service" for ip in end.ips}
     traffic = outgoing_traffic(current_model(cluster), nic)
-    seen: dict[_Target, list[SeenConnection]] = {}
-    for each in traffic.connections:
-        if not in_networks(split_port(each.target)[0], _LOCAL):
-            seen.setdefault((each.protocol, each.target), []).append(each)
+    seen = traffic.by_target()
     failures = {target: failure for target, own in seen.items() if (failure := find_failure(own))}
     failing = sorted(
         (target for target, failure in failures.items() if failure.effect is not Effect.MAY_STOP),
@@ -67,7 +63,7 @@ def destination_steps(
     )
     others = {target: own for target, own in seen.items() if target not in failures}
     targets = [*failing, *_suspects(others, services)][:MAX_TRACED]
-    requests = [_request(nic, target) for target in targets]
+    requests = [replace(request_to(nic, *target), engine="local") for target in targets]
     steps: list[Finding] = []
     for target, request, result in zip(
         targets, requests, follow_connections(cluster, requests, cancel), strict=True
@@ -127,11 +123,6 @@ def _is_suspect(connections: list[SeenConnection], services: Container[str]) -> 
     if any(each.backend == each.target and split_port(each.target)[0] in services for each in streams):
         return True
     return bool(in_state(connections, State.WAITING))
-
-
-def _request(nic: Endpoint, target: _Target) -> TraceRequest:
-    address, port = split_port(target[1])
-    return TraceRequest(nic.key, address, Protocol(target[0]), int(port or 0), engine="local")
 
 
 def _traced_step(result: Connection, request: TraceRequest, own: Traffic) -> Iterator[Finding]:

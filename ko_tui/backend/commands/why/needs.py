@@ -16,7 +16,7 @@ from ko_tui.backend.access.kinds.pods import CLUSTER_DNS, NETWORK_ANNOTATIONS, P
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.workloads import DaemonSet
 from ko_tui.backend.commands.status.connections import TargetCheck
-from ko_tui.backend.commands.status.tracing import MAX_SERVERS, cluster_dns, dns_servers
+from ko_tui.backend.commands.status.tracing import MAX_SERVERS, dns_servers
 from ko_tui.backend.commands.trace.resolver import name_servers
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.fact import fact
@@ -26,12 +26,12 @@ from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.model.vms.guest import read_guest
 from ko_tui.backend.paths.trace.next_hop import gateway_in_use
 from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.backend.paths.trace.targets import PUBLIC_ADDRESSES, cluster_dns
 from ko_tui.ovn.addresses import is_plain_address, split_addresses
 from ko_tui.ovn.packet import Protocol, is_address
 from ko_tui.texts.i18n import tr
 
 Purpose = Literal["gateway", "dns", "outside"]
-_PUBLIC_ADDRESSES = ("1.1.1.1", "2606:4700:4700::1111")  # only traced; the defaults of Kube-OVN's pinger
 _ROUTES = ".kubernetes.io/routes"
 _EXTERNAL_FLAG = "--external-address="
 
@@ -118,7 +118,7 @@ class PodNeeds:
             return
         if nic.kind == "pod" and _leaves_by_other_network(current_model(self._cluster), nic):
             return
-        for public in _PUBLIC_ADDRESSES:
+        for public in PUBLIC_ADDRESSES:
             if not (_can_send(nic, public) and self._guest_can_send(nic, public, needs_route=True)):
                 continue
             if own := [address for address in pinged if (":" in address) == (":" in public)]:

@@ -11,7 +11,7 @@ from ko_tui.backend.access.cluster.opening import start_reads
 from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.kinds.pods import CLUSTER_DNS, Pod
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.status.tracing import MAX_SERVERS, cluster_dns, dns_servers, target_backends
+from ko_tui.backend.commands.status.tracing import MAX_SERVERS, dns_servers, target_backends
 from ko_tui.backend.commands.why.needs import given_name_servers
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.traffic import traffic_reads
@@ -27,6 +27,7 @@ from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.network.services.endpoints import service_slices
 from ko_tui.backend.paths.connection.host_reads import connection_reads
 from ko_tui.backend.paths.connection.hosts import stack_reads
+from ko_tui.backend.paths.trace.targets import cluster_dns
 
 
 def prefetch_for_why(cluster: Cluster, nic: Endpoint, cancel: Cancel | None) -> None:

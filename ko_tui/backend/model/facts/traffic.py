@@ -28,9 +28,10 @@ from ko_tui.backend.model.facts.routes import in_netns
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import SkippedError, UnreadError
+from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.linux.sockets import Socket, parse_sockets
 from ko_tui.ovn.output.conntrack import ConntrackEntry, parse_connections
-from ko_tui.ovn.packet import with_port
+from ko_tui.ovn.packet import host_of, with_port
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
@@ -38,6 +39,7 @@ MIN_RETRANSMISSIONS = 3  # of data, which take at least 1.4 s
 WAIT_SECONDS = 2  # after which a request counts as not read, or not answered
 SMALL_BYTES = 1000  # of data that fits into one packet on any path
 DNS_PORT = 53  # the only UDP port on which each packet must get a reply
+_LOCAL = "127.0.0.0/8,::1/128,fe80::/10"
 _SETTING = regex(r"(?m)^(?:\S*conntrack_)?(\w+):(\d+)$")
 _CLOSED = ("FIN-WAIT-1", "CLOSING", "LAST-ACK")  # by the application, with data or a FIN outstanding
 _USERSPACE_SECONDS = 30  # the timeout of a TCP entry that opens or has ended
@@ -109,6 +111,14 @@ class Traffic(NamedTuple):
 
     connections: Sequence[SeenConnection]
     unread: Sequence[UnreadError] = ()
+
+    def by_target(self) -> dict[tuple[str, str], list[SeenConnection]]:
+        """Return the connections to other hosts, by their protocol and target."""
+        groups: dict[tuple[str, str], list[SeenConnection]] = {}
+        for each in self.connections:
+            if not in_networks(host_of(each.target), _LOCAL):
+                groups.setdefault((each.protocol, each.target), []).append(each)
+        return groups
 
 
 def outgoing_traffic(model: Model, nic: Endpoint, target: str = "", *, is_again: bool = False) -> Traffic:

@@ -127,10 +127,14 @@ def _read_allowed_ports(cluster: Cluster) -> AllowedPorts:
     return by_port
 
 
+def known_ports(endpoint: Endpoint, allowed: AllowedPorts) -> Sequence[tuple[Protocol, int]]:
+    """Return the ports that a Service or pod serves, or else those that a policy allows to it."""
+    return [(port.protocol, port.number) for port in service_ports(endpoint)] or allowed.get(endpoint.lsp, ())
+
+
 def first_port(endpoint: Endpoint, allowed: AllowedPorts) -> tuple[Protocol, int] | None:
-    """Return the first port that a Service or pod serves, or else the first that a policy allows to it."""
-    served = [(port.protocol, port.number) for port in service_ports(endpoint)]
-    return next(iter(served or allowed.get(endpoint.lsp, ())), None)
+    """Return the first of :func:`known_ports`."""
+    return next(iter(known_ports(endpoint, allowed)), None)
 
 
 def check_port(printed: str) -> None:

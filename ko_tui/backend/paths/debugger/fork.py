@@ -70,6 +70,15 @@ def compare_connections(a: Connection, b: Connection, names: ObjectNames | None 
     return replace(comparison, loss=loss, reasons=reasons)
 
 
+def compare_verdicts(a: Connection, b: Connection) -> TraceComparison | None:
+    """Align two requests, with the table that loses one of them; None if both work, or the same flow loses both."""
+    losing = [_losing_flow(b), _losing_flow(a)]
+    if (a.works is False) == (b.works is False) and losing[0] == losing[1]:
+        return None
+    comparison = compare(a.explained, b.explained)
+    return replace(comparison, loss=next(filter(None, map(comparison.pair_of, losing)), None))
+
+
 def _with_reply_stages(connection: Connection) -> Connection:
     """Return a connection with the leg of its reply. For the endpoints of a Service, only a lost one is kept."""
     path = connection.path

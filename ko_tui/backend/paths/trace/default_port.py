@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.model.names.lookup import service_ports
+from ko_tui.backend.model.names.lookup import AllowedPorts, known_ports, service_ports
 from ko_tui.backend.paths.trace.request import TraceRequest, port_required, usual_protocol
 from ko_tui.errors import UsageError
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Protocol
@@ -43,6 +43,22 @@ def with_default_port(request: TraceRequest, destination: Endpoint) -> TraceRequ
         protocol, number = _first_port(request, destination)
     protocol = protocol if request.any_protocol else request.protocol
     return replace(request, protocol=protocol, dst_port=number, port_name="", any_protocol=False)
+
+
+def shown_transport(
+    destination: Endpoint, allowed: AllowedPorts, protocol: str, port: str
+) -> tuple[str, str]:
+    """Return the texts of a form's protocol and port, with a known port of the destination for an empty one.
+
+    Without any port, that is a ping.
+    """
+    if not port:
+        ports = sorted(known_ports(destination, allowed), key=lambda known: known[0] != protocol.lower())
+        usual, number = ports[0] if ports else (Protocol.ICMP, 0)
+        return protocol or str(usual), str(number or "")
+    number = int(port) if port.isdecimal() and len(port) < 6 else NAMED_PORTS.get(port.lower(), 0)
+    served = (each.protocol for each in service_ports(destination) if port in (each.name, str(each.number)))
+    return protocol or str(next(served, usual_protocol(number))), port
 
 
 def _named_port(name: str, destination: Endpoint) -> tuple[Protocol, int]:

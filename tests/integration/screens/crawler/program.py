@@ -8,6 +8,7 @@ import tempfile
 import time
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from typing import Any
 from unittest.mock import patch
 
 from ko_tui.app import KoTuiApp
@@ -68,7 +69,18 @@ class Program:
                 words.append(f":{command.colon[0]}")
         return list(dict.fromkeys([*keys, *words]))
 
+    @property
+    def screen(self) -> Any:
+        """The screen in front."""
+        return self._app.screen
+
     async def do(self, *steps: str) -> View:
+        """Take steps, and return what is shown then."""
+        await self.take(*steps)
+        self.view = read_view(self._app)
+        return self.view
+
+    async def take(self, *steps: str) -> None:
         """Take steps, each after the effects of the last: a key, ``:COMMAND``, ``+TEXT`` or ``FIELD=TEXT``.
 
         ``>TEXT`` runs an action of the open menu.
@@ -85,8 +97,6 @@ class Program:
             else:
                 await self._driven.press(step)
             await self.settle()
-        self.view = read_view(self._app)
-        return self.view
 
     async def _fill(self, name: str, text: str) -> None:
         next(field for field in self._app.screen.query(Field) if field.field_name == name).input.focus()
