@@ -5,7 +5,6 @@ from __future__ import annotations
 from textual.app import App
 from textual.events import Key, Paste
 
-from ko_tui.widgets.form import FieldInput
 from ko_tui.widgets.shortcuts import Shortcut
 
 MAX_PAUSE_SECONDS = 2.0  # between two keys of one address
@@ -30,8 +29,8 @@ class AddressDigits:
         digits = self._digits if event.time - self._time < MAX_PAUSE_SECONDS else ""
         self._digits = ""
         self._time = event.time
-        field = self._app.focused
-        is_in_form = self._app.current_mode == "trace" and isinstance(field, FieldInput) and field.idle
+        field = self._app.focused  # its class is not imported before the first paint
+        is_in_form = self._app.current_mode == "trace" and getattr(field, "idle", False)
         if character in _TAB_DIGITS and (digits or is_in_form):
             self._digits = digits + character
         elif character in _OTHER_CHARACTERS and digits:

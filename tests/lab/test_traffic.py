@@ -16,8 +16,11 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.guard.tables import LIST_SOCKETS
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.trace.query import TraceQuery
+from ko_tui.backend.commands.trace.tried_destinations import tried_destinations
+from ko_tui.backend.model.names.lookup import find_source
 from ko_tui.backend.paths.connection import traffic
 from tests.lab.command_line import CommandLine
+from tests.lab.sessions import opened_session
 from tests.support.faults.making import at
 from tests.support.generated_faults.databases import northbound
 from tests.support.generated_faults.large_services import PingedLab
@@ -98,6 +101,13 @@ def test_the_verdict_follows_the_attempts_through_a_fault_and_its_repair(
             client.wait_for(2, "failed")
             assert verdict(trace(lab, *words)) == ("fails", "traffic.unanswered")
             assert failing_destinations(lab) == [(ADDRESS, 7070, "traffic.unanswered")]
+            with opened_session(lab) as session:
+                first, *_ = tried_destinations(session, find_source(session, CLIENT, ""))
+            assert (first.request.destination, first.request.dst_port, first.has_failed) == (
+                ADDRESS,
+                7070,
+                True,
+            )
             line(lab, "snapshot", "save", saved, "--connection", f"{CLIENT} {ADDRESS} tcp 7070")
         client.wait_for(10, "ok")
         assert verdict(trace(lab, *words)) == ("delivered", "")

@@ -15,7 +15,7 @@ from textual.widgets import Input
 from ko_tui.backend.commands.workloads import with_whole_names
 from ko_tui.backend.model.names.lookup import AllowedPorts, allowed_ports
 from ko_tui.backend.paths.connection.tracing import trace_whole_path
-from ko_tui.backend.paths.debugger.fork import trace_beside
+from ko_tui.backend.paths.debugger.fork import trace_plan_beside
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import TraceRequest, parse_line
 from ko_tui.errors import KoError
@@ -87,7 +87,7 @@ class BuilderScreen(FormScreen):
         self.edited = edited
         self._has_form = not self.ko.skips_form
         self.form = PacketForm(self)
-        self.previewer = Previewer(self, self._take_plan)
+        self.previewer = Previewer(self, self._take_plan, self._trace)
         self._rows = FormChoices(self, self.form)
         self.add_commands(self.form)
         self._focus_before_trace: FieldInput | None = None
@@ -311,12 +311,12 @@ class BuilderScreen(FormScreen):
         choice = self.choices.current
         if choice is None or choice.kind in ("trace", "action"):
             return {}
-        name = self._last_field
         if choice.kind == "destination":
-            name = "destination"
-        elif name not in ENDPOINT_FIELDS or not (self.form.is_partial(name) or not self.field(name).value):
+            return values_of_endpoint("destination", choice.value)
+        name = self._last_field
+        if name not in ENDPOINT_FIELDS or not (self.form.is_partial(name) or not self.field(name).value):
             name = self.form.empty_endpoint() or "destination"
-        return values_of_endpoint(name, choice.value)
+        return {name: choice.value}
 
     def _whole_line(self) -> str:
         """Return the packet that replaces the fields: a selected trace, or a line that is typed into From."""
@@ -337,7 +337,7 @@ class BuilderScreen(FormScreen):
             self.choices.current or self.focused_field == "destination" or self.form.empty_endpoint()
         )
         self._set_layout("-complete", is_set=bool(self._failure) or not is_choosing)
-        if self.error_banner.current and not self.matcher.endpoints:  # the pane has that error
+        if self.error_banner.current and not any(self.form.values().values()):  # the pane has that error
             return
         try:
             request = self._request()
@@ -423,10 +423,8 @@ class BuilderScreen(FormScreen):
         self.notices.clear()
 
         def trace(session: Cluster, cancel: Cancel) -> Connection:
-            if self.edited:
-                return trace_beside(session, request, self.edited, cancel)
             plan = preview.plan if preview else prepare_trace(session, request, cancel=cancel)
-            return trace_whole_path(session, plan, cancel=cancel)
+            return self._trace(session, plan, cancel)
 
         def open_result(result: Connection) -> None:
             self.mark_loaded(self.count_text, self.taken_at or None)
@@ -446,6 +444,11 @@ class BuilderScreen(FormScreen):
         if isinstance(self.focused, FieldInput):  # keys from now on are meant for the result
             self._focus_before_trace = self.focused
             self.set_focus(None)
+
+    def _trace(self, session: Cluster, plan: TracePlan, cancel: Cancel) -> Connection:
+        if self.edited:
+            return trace_plan_beside(session, plan, self.edited, cancel)
+        return trace_whole_path(session, plan, cancel=cancel)
 
     def _fail(self, error: KoError) -> None:
         self._failure = error

@@ -150,7 +150,7 @@ class PacketForm:
         """Put the values of a choice into their fields. Its protocol and port are meant for its destination."""
         self._put(values)
         if "protocol" in values:
-            self._given_for = values["destination"]
+            self._given_for = self.fields["destination"].value
 
     def split_destination(self) -> None:
         """Take the port out of a text such as ``NAME:PORT`` in To, so that Port can be edited."""

@@ -13,7 +13,6 @@ from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.trace.command import with_round_trip
 from ko_tui.backend.network.services.endpoints import backend_pods
 from ko_tui.backend.paths.connection.preview import adapt_plan, can_adapt, trace_by_flows
-from ko_tui.backend.paths.connection.tracing import trace_whole_path
 from ko_tui.backend.paths.trace.plan import preview_plan
 from ko_tui.render.lines import BLANK, Line
 from ko_tui.render.trace.plan import plan_lines, problem_lines, waiting_lines
@@ -34,6 +33,7 @@ if TYPE_CHECKING:
 
 PAUSE_SECONDS = 0.25  # without typing, before endpoints are looked up in a live cluster
 TOPIC = "plan"
+type Tracer = Callable[[Cluster, TracePlan, Cancel], Connection]
 
 
 class Preview(Struct, frozen=True):
@@ -45,10 +45,16 @@ class Preview(Struct, frozen=True):
 
 
 class Previewer:
-    """Fills the preview pane of a screen. ``on_plan`` gets each request with its plan, before they are shown."""
+    """Fills the preview pane of a screen.
 
-    def __init__(self, screen: FormScreen, on_plan: Callable[[TraceRequest, TracePlan], None]) -> None:
+    ``on_plan`` gets each request with its plan, before they are shown. ``trace`` is what Enter does with a plan.
+    """
+
+    def __init__(
+        self, screen: FormScreen, on_plan: Callable[[TraceRequest, TracePlan], None], trace: Tracer
+    ) -> None:
         self._screen = screen
+        self._trace = trace
         self._on_plan = on_plan
         self.request: TraceRequest | None = None  # that the pane shows, or is about to
         self._timer: Timer | None = None
@@ -101,7 +107,8 @@ class Previewer:
         live = screen.session is not None and screen.session.live
         keys = {Shortcut.PROBE.id: tr("a probe")}  # its key works only on the result
         verdict = preview_lines(preview.result, screen.pane.size.width - 1, keys, flows_alone=live)
-        self._show([*verdict, BLANK, *plan_lines(preview.plan)])
+        shown = preview.result or preview  # a result may show another endpoint of a Service
+        self._show([*verdict, BLANK, *plan_lines(shown.plan)])
 
     def show_waiting(self, text: str) -> None:
         """Show a hint in place of a preview."""
@@ -120,7 +127,7 @@ class Previewer:
         self._screen.pane.show(lines, stay=True)
 
     def _resolve(self, request: TraceRequest, previous: Preview | None, label: str = "") -> None:
-        make_preview = partial(_make_preview, request, previous)
+        make_preview = partial(_make_preview, request, previous, self._trace)
         resolved = partial(self._resolved, request)
         self._screen.run_task(TOPIC, make_preview, resolved, label=label, on_error=self._failed)
 
@@ -137,7 +144,7 @@ class Previewer:
 
 @background_work()
 def _make_preview(
-    request: TraceRequest, previous: Preview | None, session: Cluster, cancel: Cancel
+    request: TraceRequest, previous: Preview | None, trace: Tracer, session: Cluster, cancel: Cancel
 ) -> Preview:
     if previous is None:
         plan = preview_plan(session, request)
@@ -145,12 +152,11 @@ def _make_preview(
     else:
         plan = adapt_plan(session, previous.plan, request)
         backends = previous.backends
-    return Preview(plan, backends, None if cancel.cancelled else _trace(session, plan, cancel))
+    return Preview(plan, backends, None if cancel.cancelled else _verdict(session, plan, trace, cancel))
 
 
-def _trace(session: Cluster, plan: TracePlan, cancel: Cancel) -> Connection | None:
+def _verdict(session: Cluster, plan: TracePlan, trace: Tracer, cancel: Cancel) -> Connection | None:
     """Return the full trace with its reply for a snapshot; for a live cluster, what the flows alone decide."""
     if session.live:
         return trace_by_flows(session, plan)
-    result = trace_whole_path(session, plan, cancel=cancel)
-    return with_round_trip(session, result, cancel, Frontend())
+    return with_round_trip(session, trace(session, plan, cancel), cancel, Frontend())

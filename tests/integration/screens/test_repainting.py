@@ -88,8 +88,8 @@ async def test_the_form_is_built_only_when_it_is_shown(running: Running, work: W
         await driven.traced("server prod/api tcp 80")
         await driven.sees("needs ip4.src in {default/client}")
         assert not [node for node in work.styled if isinstance(node, Field)]
-        await driven.press("3")
-        await driven.sees("Preview", "[prod/api", "Recent traces")
+        await driven.command("trace")
+        await driven.sees("Preview", "[prod/api", "Clear form")
         assert driven.app.focused is driven.app.screen.field("source").input
 
 

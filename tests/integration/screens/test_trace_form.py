@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.errors import ClusterError
+from ko_tui.screens.frame.endpoint_matcher import EndpointMatcher
 from ko_tui.screens.trace.result import TraceScreen
 from tests.integration.screens.conftest import Driven, Running, open_demo
 from tests.integration.screens.crawler.form_rules import WAYS, Entry, form_findings
@@ -165,11 +167,27 @@ async def test_the_error_of_a_trace_is_shown_once(running: Running, monkeypatch:
     def hang(*_: object, **__: object) -> None:
         raise ClusterError("The database did not respond.")
 
-    for module in ("builder", "preview"):
-        monkeypatch.setattr(f"ko_tui.screens.trace.{module}.trace_whole_path", hang)
+    monkeypatch.setattr("ko_tui.screens.trace.builder.trace_whole_path", hang)
     async with running(open_session=open_demo) as driven:
         await driven.command("trace edit client server")
         await driven.sees("did not respond")
         await driven.press("enter")
         await driven.settled()
         assert driven.text().count("did not respond") == 1
+
+
+@pytest.mark.parametrize(
+    ("text", "is_meant"), [("db-", True), ("prod/db", True), ("db-1", False), ("bd-10", False)]
+)
+def test_only_a_part_of_a_name_selects_it(text: str, is_meant: bool) -> None:
+    matcher = EndpointMatcher([Endpoint("pod", "db-10", "prod")])
+    assert matcher.is_meant(text, matcher.choices(text, sources=True)) is is_meant
+
+
+async def test_another_verdict_is_marked_at_the_stage_that_decides_it(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.traced("server 8.8.8.8 tcp 80")
+        await driven.press("e", *"prod/api", "enter", "enter")
+        lines = (await driven.sees("◆", "prod/api-6b9f7:80")).splitlines()
+        (row,) = (number for number, line in enumerate(lines) if "◆" in line)
+        assert "ls_out_acl_eval" in lines[row + 1]

@@ -180,4 +180,4 @@ async def test_a_big_cluster_is_traced_here(
         assert screen.result.leg.engine == "local" and screen.result.plan.request.engine == "auto"
         await driven.sees("Traced by ko-tui on")
         await driven.press("e")
-        assert driven.app.screen.field("engine").value == "auto"
+        assert driven.app.screen.field("engine").value == ""

@@ -10,6 +10,7 @@ from ko_tui.backend.access.snapshot.archive import Archive
 from ko_tui.backend.access.source import ExecResult
 from ko_tui.backend.commands.snapshot.redaction.copy import redact_snapshot
 from ko_tui.backend.commands.trace.query import TraceQuery
+from ko_tui.backend.commands.trace.tried_destinations import tried_destinations
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.traffic import State, outgoing_traffic
@@ -59,6 +60,15 @@ def test_the_entries_of_the_kernel(demo: ChangedCluster) -> None:
         ("53", State.COMPLETED, 1),
         ("514", State.OTHER, 1),
     ]
+
+
+def test_the_destinations_that_a_pod_tries(demo: ChangedCluster) -> None:
+    demo.edit_output(NODE, ZONE, lambda _: KERNEL)
+    tried = tried_destinations(demo.session, find_source(demo.session, "default/server", ""))
+    failed = [each.has_failed for each in tried]
+    assert failed == sorted(failed, reverse=True)
+    ports = {(each.request.protocol, each.request.dst_port, each.has_failed) for each in tried}
+    assert ports >= {("tcp", 7072, True), ("tcp", 7073, True), ("udp", 514, False)}
 
 
 def test_ages_follow_the_timeouts_of_the_node(demo: ChangedCluster) -> None:

@@ -20,6 +20,7 @@ from ko_tui.backend.paths.connection.service import show_endpoint
 from ko_tui.backend.paths.connection.tracing import trace_whole_path
 from ko_tui.backend.paths.debugger.rivals import Visit, find_visit
 from ko_tui.backend.paths.trace.local import run_local
+from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.ovn.effects import Effect
@@ -32,7 +33,11 @@ from ko_tui.texts.i18n import join, tr
 
 def trace_beside(cluster: Cluster, request: TraceRequest, first: Connection, cancel: Cancel) -> Connection:
     """Trace a request, to the same endpoint of a Service as ``first``. Raises UsageError and ClusterError."""
-    plan = prepare_trace(cluster, request, cancel)
+    return trace_plan_beside(cluster, prepare_trace(cluster, request, cancel), first, cancel)
+
+
+def trace_plan_beside(cluster: Cluster, plan: TracePlan, first: Connection, cancel: Cancel) -> Connection:
+    """Do the same as :func:`trace_beside` for a request that has its plan."""
     if plan.lb_dst and southbound_is_cached(cluster):  # ovn-trace would skip the load balancer
         plan = replace(plan, through_balancer=True)
     other = trace_whole_path(cluster, plan, cancel=cancel)

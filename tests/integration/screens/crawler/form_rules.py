@@ -82,7 +82,7 @@ async def _problem(program: Program) -> tuple[str, str] | None:
     request = traced.plan.request
     if preview is None:
         return "a trace without a preview", request.line()
-    if preview.plan.packet != traced.plan.packet:
+    if preview.result.plan.packet != traced.plan.packet:
         return "another packet", f"{preview.plan.request.line()}, then {request.line()}"
     if _verdict(preview.result) != _verdict(traced):
         return "another verdict", f"{preview.result.headline}, then {traced.headline}"
