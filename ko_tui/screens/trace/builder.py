@@ -67,18 +67,16 @@ class BuilderScreen(FormScreen):
             "builder.run",
             Shortcut.OPEN,
             N_("Trace the packet, or accept the selected match"),
-            N_("trace"),
             action="run_trace",
         ),
         Command(
             "builder.more",
             Shortcut.ALL_FIELDS,
             N_("Show or hide all packet fields"),
-            N_("all fields"),
             priority=True,
         ),
-        Command("builder.field", Shortcut.EDIT, N_("Edit fields"), N_("fields"), action="fields"),
-        Command("builder.swap", Shortcut.SWAP, N_("Swap the source and the destination"), N_("swap")),
+        Command("builder.field", Shortcut.EDIT, N_("Edit fields"), action="fields"),
+        Command("builder.swap", Shortcut.SWAP, N_("Swap the source and the destination")),
         Command("builder.clear", None, N_("Clear form"), colon=("clear",)),
     )
 
@@ -163,7 +161,7 @@ class BuilderScreen(FormScreen):
 
     def hints(self) -> Sequence[tuple[str, str]]:
         if not isinstance(self.focused, (FieldInput, ChoiceList)):
-            return ()
+            return (("enter", tr("trace")),) if self._has_form else ()
         return (("enter", tr(self._enter()[0])), ("↑ ↓", tr("move")), ("esc", tr("back")))
 
     def _enter(self) -> tuple[str, Callable[[], object]]:

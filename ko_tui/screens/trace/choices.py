@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from ko_tui.backend.paths.trace.targets import API_NAMES, usual_targets
 from ko_tui.screens.frame.form import FormScreen
-from ko_tui.screens.registry import commands_of, keys_of
+from ko_tui.screens.registry import commands_of
 from ko_tui.screens.trace.fields import ENDPOINT_FIELDS, TRANSPORT_FIELDS, values_of
 from ko_tui.screens.trace.packet_form import PacketForm
 from ko_tui.screens.trace.recent import recent_traces, recorded_traces
@@ -120,8 +120,9 @@ class FormChoices:
         has_end = any(self._form.fields[name].value for name in ENDPOINT_FIELDS)
         for command in commands_of(screen):
             if command.does in (_ACTIONS if has_end else _ACTIONS[:1]):
-                keys = keys_of(screen).get(command.shortcut.id, [""]) if command.shortcut else [""]
+                keys = screen.ko.keys.keys[command.shortcut] if command.shortcut else [""]
                 yield ChoiceItem(command.does, tr(command.summary), keys[-1], "accent", "action")
+        yield ChoiceItem("help", tr("More actions, and other screens"), "", "accent", "action")
 
 
 def _read_tried(source: Endpoint, session: Cluster, _cancel: Cancel) -> list[TriedDestination]:

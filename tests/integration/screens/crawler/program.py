@@ -8,7 +8,6 @@ import tempfile
 import time
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from typing import Any
 from unittest.mock import patch
 
 from ko_tui.app import KoTuiApp
@@ -68,11 +67,6 @@ class Program:
             elif command.colon and not command.usage and not is_shared:
                 words.append(f":{command.colon[0]}")
         return list(dict.fromkeys([*keys, *words]))
-
-    @property
-    def screen(self) -> Any:
-        """The screen in front."""
-        return self._app.screen
 
     async def do(self, *steps: str) -> View:
         """Take steps, and return what is shown then."""
