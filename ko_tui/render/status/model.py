@@ -127,8 +127,9 @@ class StatusModel:
     def change_blocks(self, width: int, height: int) -> Iterator[Block]:
         """Yield a heading, and the last change of as many objects as fit in ``height`` lines."""
         by_object: dict[Hashable, list[ObjectChange]] = {}
-        for change in self.changes.listed if self.changes else ():
-            by_object.setdefault(change.object.key, []).append(change)
+        if self.changes:
+            for change in self.changes.listed:
+                by_object.setdefault(change.object.key, []).append(change)
         groups = list(by_object.values())[: max(0, height)]
         rows = change_rows([changes[0] for changes in groups], self.assessment.overview.time)
         blocks: list[Block] = []

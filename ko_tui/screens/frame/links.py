@@ -1,4 +1,4 @@
-"""Finding the Kubernetes object or northbound row behind a line, and the rows that belong to it."""
+"""Finding the Kubernetes object or northbound row behind a line."""
 
 from __future__ import annotations
 
@@ -6,13 +6,10 @@ import re
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from ko_tui.screens.registry import make_screen
-
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.cluster.endpoints import Endpoint
     from ko_tui.ovn.object_ref import ObjectRef
-    from ko_tui.screens.frame.base import BaseScreen
 
     # An object, or a function that finds it. The function runs in a thread.
     ObjectLookup = ObjectRef | Callable[[Cluster], ObjectRef | None] | None
@@ -53,25 +50,3 @@ def object_at(kind: str, path: str) -> ObjectRef:
 
     namespace, _, name = path.rpartition("/")
     return ObjectRef(kind, name, namespace=namespace)
-
-
-def rows_of(kind: str, path: str) -> str:
-    """Return the filter of Pods that lists an object or its pods; "" for a kind that has no rows."""
-    from ko_tui.screens.pods.filter import PodFilter  # not before the first paint
-
-    namespace, _, name = path.rpartition("/")
-    filters = {
-        "Node": PodFilter(node=name),
-        "Subnet": PodFilter(subnet=name),
-        "Vpc": PodFilter(vpc=name),
-        "Namespace": PodFilter(namespace=name),
-        "Pod": PodFilter(namespace, name=name),
-        "Service": PodFilter(namespace, kind="svc", name=name),
-        "Backend": PodFilter(text=path.rpartition(":")[0].strip("[]") or path),
-    }
-    return str(filters.get(kind, ""))
-
-
-def open_policy(screen: BaseScreen, policy: ObjectRef) -> None:
-    """Open a network policy or a security group, with its rules and pods."""
-    screen.app.push_screen(make_screen("sg" if policy.kind == "SecurityGroup" else "netpol", policy))

@@ -8,7 +8,6 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from ko_tui.render.lines import Line, text_lines
-from ko_tui.screens.frame.links import open_policy, rows_of
 from ko_tui.screens.registry import make_screen
 from ko_tui.texts.i18n import tr
 from ko_tui.widgets.menu import Action, Menu
@@ -98,3 +97,25 @@ def logs_action(screen: BaseScreen, text: str, subject: str, port: str = "") -> 
     return Action(
         text, lambda: screen.app.push_screen(make_screen("logs", screen.mode, subject, port)), Shortcut.LOGS
     )
+
+
+def rows_of(kind: str, path: str) -> str:
+    """Return the filter of Pods that lists an object or its pods; "" for a kind that has no rows."""
+    from ko_tui.screens.pods.filter import PodFilter  # not before the first paint
+
+    namespace, _, name = path.rpartition("/")
+    filters = {
+        "Node": PodFilter(node=name),
+        "Subnet": PodFilter(subnet=name),
+        "Vpc": PodFilter(vpc=name),
+        "Namespace": PodFilter(namespace=name),
+        "Pod": PodFilter(namespace, name=name),
+        "Service": PodFilter(namespace, kind="svc", name=name),
+        "Backend": PodFilter(text=path.rpartition(":")[0].strip("[]") or path),
+    }
+    return str(filters.get(kind, ""))
+
+
+def open_policy(screen: BaseScreen, policy: ObjectRef) -> None:
+    """Open a network policy or a security group, with its rules and pods."""
+    screen.app.push_screen(make_screen("sg" if policy.kind == "SecurityGroup" else "netpol", policy))

@@ -14,8 +14,9 @@ from ko_tui.render.folding import FRAME
 from ko_tui.render.lines import Line
 from ko_tui.render.page import Page
 from ko_tui.render.why import render_why
-from ko_tui.screens.frame.links import object_at, open_policy, rows_of
+from ko_tui.screens.frame.links import object_at
 from ko_tui.screens.frame.named_objects import open_line_menu
+from ko_tui.screens.frame.object_menu import open_policy, rows_of
 from ko_tui.screens.frame.output import OutputScreen
 from ko_tui.screens.frame.text import FIND
 from ko_tui.texts.i18n import N_, tr

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 from textual.timer import Timer
 
@@ -13,6 +13,7 @@ from ko_tui.render.endpoint import endpoint_lines, labelled, related_lines, stat
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, text_lines
 from ko_tui.screens.frame.worker import WorkerScreen
+from ko_tui.screens.pods.section import Section
 from ko_tui.texts.i18n import N_, tr
 
 if TYPE_CHECKING:
@@ -35,13 +36,6 @@ _POD_SECTIONS = {"detail-services", "detail-policies"}
 _SECTIONS_BY_KIND = {"service": {"detail-backends"}, "address": set(), "node": set()}
 
 
-class Section(NamedTuple):
-    """What was read about an endpoint: objects that relate to it, or else ``lines``."""
-
-    lines: Sequence[Line] = ()
-    related: Sequence[RelatedObject] = ()
-
-
 class EndpointDetails:
     """Reads the sections of one endpoint on ``worker``, and calls ``on_change`` as each arrives."""
 
@@ -60,8 +54,9 @@ class EndpointDetails:
         self._endpoint = endpoint
         if self._rest_timer is not None:
             self._rest_timer.stop()
-        for section in sections_of(previous) if previous else ():
-            self._worker.cancel_task(section)
+        if previous:
+            for section in sections_of(previous):
+                self._worker.cancel_task(section)
         if not (endpoint and previous and endpoint.key == previous.key):
             self._sections.clear()
         if endpoint is not None:

@@ -10,8 +10,8 @@ from ko_tui.render.endpoint import endpoint_title
 from ko_tui.render.lines import Line
 from ko_tui.render.outcome import outcome_piece
 from ko_tui.screens.frame.jumps import open_trace
-from ko_tui.screens.frame.links import object_at, rows_of
-from ko_tui.screens.frame.object_menu import object_actions, object_row
+from ko_tui.screens.frame.links import object_at
+from ko_tui.screens.frame.object_menu import object_actions, object_row, rows_of
 from ko_tui.screens.pods.rows import group_lines
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.menu import Action, Menu, command_actions

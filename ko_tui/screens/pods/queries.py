@@ -27,7 +27,7 @@ from ko_tui.render.endpoint import interface_lines
 from ko_tui.render.lines import plain, text_lines
 from ko_tui.render.whois import whois_lines
 from ko_tui.screens.frame.tasks import TYPING_PAUSE
-from ko_tui.screens.pods.details import Section
+from ko_tui.screens.pods.section import Section
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 

@@ -133,13 +133,23 @@ def _part_actions(
             tr("List the pods with a problem"), partial(screen.navigator.begin_visit, "pods", "--problems")
         )
         yield Action(tr("List all pods"), command="go.pods")
-    for component in health.plane.components if part == "components" else ():
+    if part == "components":
+        yield from _component_rows(screen, health, has_ticks=has_ticks)
+    if part == "nodes":
+        yield from _node_rows(screen, health, has_ticks=has_ticks)
+
+
+def _component_rows(screen: BaseScreen, health: Health, *, has_ticks: bool) -> Iterator[Action]:
+    for component in health.plane.components:
         note = cluster_rows.component_note(component)
         ref = ObjectRef(component.kind, component.name, namespace=_namespace_of(component.name, health))
         yield Action(
             component.name, note=note[not has_ticks :], submenu=partial(_component_menu, screen, ref, note)
         )
-    for node, mark, facts in cluster_rows.node_notes(health) if part == "nodes" else ():
+
+
+def _node_rows(screen: BaseScreen, health: Health, *, has_ticks: bool) -> Iterator[Action]:
+    for node, mark, facts in cluster_rows.node_notes(health):
         submenu = partial(object_menu, screen, ObjectRef("Node", node), facts)
         yield Action(node, note=[mark, (facts, "dim")][not has_ticks :], submenu=submenu)
 

@@ -143,7 +143,8 @@ class TraceMenus:
     def _stage_actions(self, stage: ExplainedStage) -> Iterator[Action]:
         screen = self._screen
         rivals = self._trace_view.rivals
-        for flow in rivals.losers[:1] if rivals else ():
+        if rivals and rivals.losers:
+            flow = rivals.losers[0]
             note: Line = [(flow.stage.effect.text, "dim")]
             yield Action(
                 tr("Try the nearest rule that lost"),
