@@ -168,8 +168,11 @@ HTTP = {"port": 80}
             "Ingress rule 1 allows traffic only from 10.0.0.0/8 except 10.16.0.0/16; "
             "default/server has the address 10.16.0.11.",
         ),
-        # Named ports differ from pod to pod.
-        ([{"ports": [{"port": "http"}]}], ""),
+        (
+            [{"ports": [{"port": "http"}]}],
+            "Ingress rule 1 allows default/server to connect only on TCP http. "
+            "Each pod sets the number of a named port.",
+        ),
         (
             [{}],
             "Ingress rule 1 allows it, but the logical flows drop it. See ko-tui status.",

@@ -15,7 +15,7 @@ from ko_tui.backend.network.policies.peers import (
 from ko_tui.backend.network.policies.policy import SIDES, Action, Policy, Rule
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.texts.catalog import text_for
-from ko_tui.texts.i18n import N_, tr
+from ko_tui.texts.i18n import N_, join, tr
 
 _MISMATCHES = {
     ("ingress", "port"): N_("Ingress rule {number} allows {end} to connect only on {ports}."),
@@ -47,8 +47,7 @@ _NO_RULES = {
 def failed_rule(policy: Policy, peer: Peer, direction: str, *, mention_peer: bool = True) -> str:
     """Return what fails in the rule of a NetworkPolicy that comes closest to allowing a connection.
 
-    A rule whose peers match is closer than one whose ports do. Returns "" if a named port decides, since each pod may
-    give it another number. Without ``mention_peer``, the text does not name the peer.
+    A rule whose peers match is closer than one whose ports do. Without ``mention_peer``, the text omits the peer.
     """
     if not policy.rules(direction):
         return tr(_NO_RULES[direction])
@@ -62,8 +61,11 @@ def failed_rule(policy: Policy, peer: Peer, direction: str, *, mention_peer: boo
             misses.append((1 if port_matches else 2, text))
         elif port_matches is False:
             misses.append((0, rule.describe(_MISMATCHES[direction, "port"], end=end)))
+        elif port_matches is None:
+            ports = rule.describe(_MISMATCHES[direction, "port"], end=end)
+            return join(" ", (ports, tr("Each pod sets the number of a named port.")))
         else:
-            return _describe_not_applied(rule, direction) if port_matches else ""
+            return _describe_not_applied(rule, direction)
     return min(misses, key=itemgetter(0))[1]
 
 
