@@ -50,7 +50,7 @@ async def every_place(pictures: Pictures) -> None:
 
 
 async def deeper(pictures: Pictures) -> None:
-    """What is behind the places: a trace and why it was dropped, tables and flows, help, palette."""
+    """What is behind the places: a trace and why it was dropped, tables and flows, and help."""
     driven = pictures.driven
     for mode in ONCE:
         await visit(driven, BY_MODE[mode])
@@ -62,7 +62,7 @@ async def deeper(pictures: Pictures) -> None:
     await driven.until(lambda: "Blocked by" in driven.text(), "a drop")
     await pictures.take("trace-dropped", "Owner")
     await driven.press("w")
-    await pictures.take("why-not", "Lost", "esc path")
+    await pictures.take("why-not", "Lost", "try this rule")
     driven.app.screen.run_line("lflow ovn-default")
     await driven.until(lambda: type(driven.app.screen).__name__ == "FlowsScreen", "tables")
     await pictures.take("pipeline-tables", "prod/np1")
@@ -70,7 +70,7 @@ async def deeper(pictures: Pictures) -> None:
     await driven.until(lambda: type(driven.app.screen).__name__ == "FlowsScreen", "flows")
     await pictures.take("pipeline-flows", "ls_in_lb", "priority ")
     await driven.press("question_mark")
-    await pictures.take("help", "help", "Signs")
+    await pictures.take("help", "All actions")
 
 
 @pytest.mark.sample(cases=1)
@@ -106,7 +106,7 @@ async def test_looks_in_chinese(running: Running, snapshot: SnapshotAssertion) -
         await driven.until(lambda: type(driven.app.screen).__name__ == "TraceScreen", "a result")
         await pictures.take("trace-result", "允许：", "ls_in_lb")
         await driven.press("question_mark")
-        await pictures.take("help", "全部操作", "寄存器")
+        await pictures.take("help", "全部操作", "符号")
         assert not pictures.differ, f"look at them, then make record: {', '.join(pictures.differ)}"
 
 
