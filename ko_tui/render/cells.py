@@ -100,6 +100,8 @@ def _cuts(text: str, width: int) -> Iterator[str]:
     """Yield different abbreviations of a long text: the usual one first, and numbered ones last."""
     sign = glyphs().ellipsis
     room = width - cell_len(sign)
+    if text.startswith(sign) and "-" in text[-room - 1 : -1]:  # a host name without its common prefix
+        yield sign + text[-room - 1 :].partition("-")[2]
     yield cut(text, width, middle=True)
     yield cut(text, width)
     for start in range(len(text) - room, 0, -1):

@@ -14,7 +14,7 @@ from textual.strip import Strip
 from ko_tui.render.folding import folded
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.lines import BLANK, Line, cut, cut_line, padded, plain, sized_line
-from ko_tui.texts.i18n import plural, tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import one_line
 from ko_tui.widgets.line_view import LineView, paint_line
 from ko_tui.widgets.panel import border_label
@@ -75,18 +75,17 @@ class MenuView(LineView, can_focus=False):
         If facts are left out, the first action calls ``show_facts``.
         """
         facts = folded(menu.facts(room.width - BORDER_CELLS), room.width - BORDER_CELLS)
-        wanted = len(facts) + bool(facts) + max(1, len(menu.actions)) + BORDER_ROWS
-        if room.bottom - top < min(wanted, MIN_ROWS_BELOW):
+        above = len(facts) + bool(facts) + BORDER_ROWS
+        wanted = above + max(1, len(menu.actions))
+        if room.bottom - top < min(wanted, max(MIN_ROWS_BELOW, above + MIN_ACTIONS)):
             top = max(room.y, room.bottom - wanted)
         height = min(wanted, room.bottom - top)
         inside = height - BORDER_ROWS
         rows = max(0, inside - 1 - min(len(menu.actions), MIN_ACTIONS, inside * 2 // 3))
         self.actions = menu.actions
-        self.facts = [*facts, BLANK] if facts else ()
-        if len(facts) > rows:
-            more = plural(
-                len(facts) - rows, "Show all details: 1 more line", "Show all details: {count:,} more lines"
-            )
+        self.facts = [*facts, BLANK][: rows + 1] if facts else ()
+        if len(facts) > rows + 1:
+            more = tr("Show all details: {count:,} more lines", count=len(facts) - rows)
             self.actions = [Action(f"{glyphs().ellipsis} {more}", show_facts), *menu.actions]
             self.facts = facts[:rows]
         self.header_rows = len(self.facts)

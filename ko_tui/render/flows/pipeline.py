@@ -96,7 +96,7 @@ class LogicalRules(Struct):
 
     def heading(self, twins: Twins) -> str:
         flows = self._taken_first(twins)
-        parts = [priority_label(flows[0].priority), flows[0].uuid]
+        parts = [priority_label(flows[0].priority), f"uuid {flows[0].uuid}"]
         if flows[0].uuid in self.pipelines.taken:
             return dotted(*parts, tr("matched by the traced packet"))
         if len(flows) > 1:

@@ -35,7 +35,7 @@ def nodes_read_text(counts: FlowCounts | None) -> str:
     if not counts.nodes:
         return tr("packets not read")
     if len(counts.nodes) == 1:
-        return tr("packets on {node}", node=next(iter(counts.nodes)))
+        return tr("counted on {node}", node=next(iter(counts.nodes)))
     if len(counts.nodes) == counts.total_nodes:
-        return tr("packets on all nodes")
-    return tr("packets on {count:,} of {total:,} nodes", count=len(counts.nodes), total=counts.total_nodes)
+        return tr("counted on all nodes")
+    return tr("counted on {count:,} of {total:,} nodes", count=len(counts.nodes), total=counts.total_nodes)

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
 from ko_tui.backend.model.facts.members import RaftMember, describe_unreached, missing_servers
+from ko_tui.render.cells import short_hosts
 from ko_tui.render.lines import Line, cut, table_lines, text_lines
 from ko_tui.texts.i18n import tr
 
@@ -18,7 +19,11 @@ def member_lines(database: DatabaseName, members: Sequence[RaftMember], width: i
     """Return a table of the members for ``width`` columns, followed by their problems."""
     unreached = describe_unreached(members)
     title: Line = [(SCHEMA[database], "strong"), (f"  {unreached}" if unreached else "", "warn")]
-    rows = [_cells(member, width) for member in members]
+    room = width if width >= FULL_NAMES_WIDTH else max(10, width - OTHER_CELLS)
+    nodes = short_hosts([member.node for member in members], room)
+    rows = [
+        (cut(nodes.get(member.node, ""), room, middle=True), *_cells(member, width)) for member in members
+    ]
     table = table_lines([tr(heading) for heading in _HEADINGS], rows, gap=1)
     return [title, *table, *text_lines(*_problems(members), tone="warn", indent="  ")]
 
@@ -41,7 +46,6 @@ def _cells(member: RaftMember, width: int) -> tuple[str, ...]:
     full_names = width >= FULL_NAMES_WIDTH
     status = member.status
     return (
-        member.node if full_names else cut(member.node, max(10, width - OTHER_CELLS), middle=True),
         member.pod if full_names else f"…{member.pod[-5:]}",
         status.nick,
         _role(member),

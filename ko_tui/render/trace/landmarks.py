@@ -38,8 +38,11 @@ def landmark_facts(path: WholePath, row: RailRow, width: int) -> Sequence[Line]:
     if row.kind in ("sender", "receiver"):
         end = end_at(path, row)
         if backend_at(path, row):
-            return text_lines(tr("An endpoint of Service {name}", name=end.title))
-        return endpoint_lines(end, width)
+            return [
+                *text_lines(tr("An endpoint of Service {name}", name=end.title)),
+                *_headers(path, row, width),
+            ]
+        return [*endpoint_lines(end, width), *_headers(path, row, width)]
     if row.kind == "point":
         return point_lines(path.result.counts)
     if row.kind != "pipeline":
@@ -50,3 +53,10 @@ def landmark_facts(path: WholePath, row: RailRow, width: int) -> Sequence[Line]:
         CardEntry(tr("Headers"), layer_lines(stage)),
     ]
     return joined_rows(entries, width)
+
+
+def _headers(path: WholePath, row: RailRow, width: int) -> Sequence[Line]:
+    """Return the headers with which the packet leaves OVN for its receiver; none for a sender, or if it is lost."""
+    if row.kind == "sender" or not path.stages or path.locate(row.stage)[0].effect is not Effect.PASSES:
+        return []
+    return joined_rows([CardEntry(tr("Receives"), layer_lines(path.stages[row.stage]))], width)

@@ -53,7 +53,7 @@ def _tier_note(rail: Rail, index: int) -> str:
     idle = takewhile(lambda earlier: stages[earlier].is_idle_tier, earlier_stages(stages, index))
     count = sum(stages[earlier].effect.key == "next_tier" for earlier in idle)
     is_default = not (stages[index].is_idle_tier or rail.is_decided_by_rule(index))
-    return tr(" ({count} tiers)", count=count + 1) if count and is_default else ""
+    return tr(" ({count} ACL tiers)", count=count + 1) if count and is_default else ""
 
 
 def is_effect_cut(stage: ExplainedStage, row: Line) -> bool:

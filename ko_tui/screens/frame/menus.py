@@ -87,10 +87,13 @@ class Menus:
     def open_row(self, source: Callable[[], Menu | None] | None = None) -> None:
         """Open the menu of the selected row, or that of ``source``; without one, that of the screen."""
 
+        is_dashboard = self._screen.ko.dashboard
+
         def with_more() -> Menu | None:
             menu = (source or self._screen.row_menu)()
-            more = Action(tr("More actions, and other screens"), command="app.help")
-            return menu and menu._replace(actions=[*menu.actions, more])
+            more = Action(tr("More actions"), command="app.help")
+            screens = Action(tr("Go to another screen, or look up a name"), submenu=self.screens)
+            return menu and menu._replace(actions=[*menu.actions, more, *([] if is_dashboard else [screens])])
 
         view = self._screen.list_view()
         self._levels = []
@@ -103,6 +106,15 @@ class Menus:
         """Open a menu that belongs to no row."""
         self._levels = []
         self._open(source, 0)
+
+    def screens(self) -> Menu:
+        """Return the menu of the other screens and commands."""
+        from ko_tui.screens.frame.screen_menu import places_menu  # not before the first paint
+
+        return places_menu(self._screen)
+
+    def action_screens(self) -> None:
+        self.open(self.screens)
 
     def action_help(self) -> None:
         from ko_tui.screens.frame.screen_menu import screen_menu  # not before the first paint

@@ -8,7 +8,7 @@ from functools import partial
 from ko_tui.backend.commands.whois.owners import read_index
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.screens.frame.base import BaseScreen
-from ko_tui.screens.frame.object_menu import object_actions, object_row, object_title
+from ko_tui.screens.frame.object_menu import object_row
 from ko_tui.screens.frame.prompt.advice import advised_command
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.texts.i18n import tr
@@ -21,7 +21,9 @@ def open_line_menu(screen: BaseScreen, known: Sequence[ObjectRef] = ()) -> None:
 
     def show(objects: Sequence[ObjectRef]) -> None:
         if screen.copy_text() == text:
-            screen.menus.open_row(partial(_with_objects, screen, objects))
+            screen.menus.open_row(
+                partial(_with_objects, screen, [object_row(screen, ref) for ref in objects])
+            )
 
     if known or screen.ko.dashboard or advised_command(text) or not text.strip():
         show(known)
@@ -36,16 +38,20 @@ def open_line_menu(screen: BaseScreen, known: Sequence[ObjectRef] = ()) -> None:
     )
 
 
-def _with_objects(screen: BaseScreen, objects: Sequence[ObjectRef]) -> Menu | None:
+def _with_objects(screen: BaseScreen, objects: Sequence[Action]) -> Menu | None:
     """Return the menu of the line. It begins with the command that the line advises, or with its objects."""
     menu = screen.row_menu()
     if menu is None:
         return None
-    first = [object_row(screen, ref) for ref in objects]
     if advised := advised_command(screen.copy_text()):
         prompt = partial(open_command_prompt, screen, advised)
-        first = [Action(tr("Type :{command}", command=advised), prompt)]
-    elif len(objects) == 1:
-        menu = menu._replace(title=object_title(objects[0]))
-        first = list(object_actions(screen, objects[0]))
-    return menu._replace(actions=[*first, *menu.actions])
+        objects = [Action(tr("Type :{command}", command=advised), prompt)]
+    elif len(objects) == 1 and objects[0].submenu:
+        only = objects[0].submenu()
+        return Menu(
+            only.title,
+            [*only.actions, *menu.actions],
+            lambda width: [*menu.facts(width), *only.facts(width)],
+            menu.subject,
+        )
+    return menu._replace(actions=[*objects, *menu.actions])

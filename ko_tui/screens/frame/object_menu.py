@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
+from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, text_lines
 from ko_tui.screens.registry import make_screen
 from ko_tui.texts.i18n import tr
@@ -15,29 +16,67 @@ from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.errors import KoError
     from ko_tui.ovn.object_ref import ObjectRef
     from ko_tui.screens.frame.base import BaseScreen
 
 _ENDPOINT_PREFIXES = {"Pod": "", "Node": "node/", "Service": "svc/"}
 
 
-def object_title(ref: ObjectRef) -> str:
-    """Return a text such as ``NetworkPolicy prod/np1``; for a northbound row, that of its owner."""
+def _kubernetes_object(ref: ObjectRef) -> ObjectRef:
+    """Return the owner of a northbound row if it has one; otherwise ``ref``."""
     from ko_tui.backend.model.names.kinds import kubernetes_owner  # not before the first paint
 
-    ref = kubernetes_owner(ref) or ref
+    return kubernetes_owner(ref) or ref
+
+
+def _endpoint_key(ref: ObjectRef) -> str:
+    return _ENDPOINT_PREFIXES[ref.kind] + ref.path if ref.kind in _ENDPOINT_PREFIXES else ""
+
+
+def object_title(ref: ObjectRef) -> str:
+    """Return a text such as ``NetworkPolicy prod/np1``; for a northbound row, that of its owner."""
+    ref = _kubernetes_object(ref)
     return f"{ref.kind} {ref.path or ref.uuid[:8]}".strip()
 
 
-def object_menu(screen: BaseScreen, ref: ObjectRef, note: str = "") -> Menu:
-    """Return the menu of an object. ``note`` is how it relates to the selected row."""
-    return Menu(object_title(ref), list(object_actions(screen, ref)), lambda _: text_lines(note))
+class ObjectMenu:
+    """Returns the menu of an object. ``note`` is how it relates to the selected row. Its facts are read once shown."""
+
+    def __init__(self, screen: BaseScreen, ref: ObjectRef, note: str = "") -> None:
+        self._screen = screen
+        self._ref = ref
+        self._note = note
+        self._lines: Callable[[int], Sequence[Line]] | None = None
+
+    def __call__(self) -> Menu:
+        return Menu(object_title(self._ref), list(object_actions(self._screen, self._ref)), self._facts)
+
+    def _facts(self, width: int) -> list[Line]:
+        if self._lines is None:
+            self._lines = lambda _: text_lines(tr("loading") + glyphs().ellipsis, tone="dim")
+            self._screen.run_task("object-facts", self._read, self._show, on_error=self._show_error)
+        return [*text_lines(self._note), *self._lines(width)]
+
+    def _read(self, session: Cluster, cancel: Cancel) -> Callable[[int], Sequence[Line]]:
+        from ko_tui.screens.frame.object_facts import read_facts  # loads the backend
+
+        ref = _kubernetes_object(self._ref)
+        return read_facts(ref, _endpoint_key(ref), session, cancel) if ref.name else lambda _: ()
+
+    def _show(self, lines: Callable[[int], Sequence[Line]]) -> None:
+        self._lines = lines
+        self._screen.menus.update()
+
+    def _show_error(self, error: KoError) -> None:
+        self._show(lambda _: text_lines(tr("Its details were not read: {why}", why=error.what), tone="warn"))
 
 
 def object_row(screen: BaseScreen, ref: ObjectRef, note: str = "") -> Action:
-    """Return an action that leads to :func:`object_menu`."""
+    """Return an action that leads to an :class:`ObjectMenu`."""
     beside: Line = [(note, "dim")] if note else ()
-    return Action(object_title(ref), note=beside, submenu=partial(object_menu, screen, ref, note))
+    return Action(object_title(ref), note=beside, submenu=ObjectMenu(screen, ref, note))
 
 
 def open_object_menu(screen: BaseScreen, find: Callable[[Cluster], ObjectRef | None]) -> None:
@@ -47,7 +86,7 @@ def open_object_menu(screen: BaseScreen, find: Callable[[Cluster], ObjectRef | N
         if ref is None:
             screen.notices.warn(tr("Its object was not found."))
         else:
-            screen.menus.open_row(partial(object_menu, screen, ref))
+            screen.menus.open_row(ObjectMenu(screen, ref))
 
     screen.run_task(
         "object", lambda session, _: find(session), show, label=tr("finding the object"), opens_screen=True
@@ -57,11 +96,9 @@ def open_object_menu(screen: BaseScreen, find: Callable[[Cluster], ObjectRef | N
 def object_actions(screen: BaseScreen, ref: ObjectRef, endpoint: str = "") -> Iterator[Action]:
     """Yield the actions for a Kubernetes object or a northbound row. ``endpoint`` names one NIC of a pod."""
     from ko_tui.backend.access.kinds.registry import KINDS  # not before the first paint
-    from ko_tui.backend.model.names.kinds import kubernetes_owner
 
-    ref = kubernetes_owner(ref) or ref
-    if ref.kind in _ENDPOINT_PREFIXES:
-        endpoint = endpoint or _ENDPOINT_PREFIXES[ref.kind] + ref.path
+    ref = _kubernetes_object(ref)
+    endpoint = endpoint or _endpoint_key(ref)
     if ref.kind.endswith(("NetworkPolicy", "SecurityGroup")):
         yield Action(tr("Show its rules and pods"), partial(open_policy, screen, ref))
     if ref.kind in KINDS and ref.kind != "Namespace":
@@ -73,6 +110,15 @@ def object_actions(screen: BaseScreen, ref: ObjectRef, endpoint: str = "") -> It
     if ref.kind in KINDS or ref.uuid or "_" in ref.kind:
         text = tr("Show its YAML") if ref.kind in KINDS else tr("Show its database row")
         yield Action(text, partial(screen.inspector.open_object, ref), Shortcut.OBJECT)
+    if ref.kind in KINDS and ref.kind != "Namespace":
+        yield changes_action(screen, tr("Show the changes that affect it"), ref)
+
+
+def changes_action(screen: BaseScreen, text: str, ref: ObjectRef) -> Action:
+    """Return an action that lists the changes of a Kubernetes object."""
+    return Action(
+        text, partial(screen.navigator.begin_visit, "changes", shlex.quote(f"{ref.kind}/{ref.path}"))
+    )
 
 
 def _jumps(screen: BaseScreen, ref: ObjectRef, endpoint: str) -> Iterator[Action]:

@@ -13,7 +13,7 @@ from ko_tui.screens.frame.prompt.advice import needs_shell
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.screens.registry import commands_here
 from ko_tui.texts.i18n import N_, tr
-from ko_tui.widgets.commands import EVERYWHERE
+from ko_tui.widgets.commands import EVERYWHERE, SCREEN_MODES
 from ko_tui.widgets.line_view import MOVES
 from ko_tui.widgets.menu import Action, Menu, command_actions
 from ko_tui.widgets.shortcuts import Shortcut
@@ -26,6 +26,8 @@ _MOVES = {
     N_("last"): (Shortcut.BOTTOM,),
     N_("next, previous match"): (Shortcut.NEXT_MATCH, Shortcut.PREVIOUS_MATCH),
 }
+_LOOKUPS = (":whois", ":why")
+_LAST = ("app.theme", "app.mouse", "app.redraw", "app.suspend", "app.quit")
 _NOT_LISTED = ("app.help", "app.back")
 
 
@@ -39,8 +41,28 @@ def screen_menu(screen: ContentScreen) -> Menu:
         for _, command in commands_here(screen)
         if not (command.of_row or command in MOVES or command.id in listed)
     ]
-    actions = [*of_row, *command_actions(*others), *_query_actions(screen)]
+    actions = [
+        *of_row,
+        *command_actions(*(name for name in others if name not in _LAST)),
+        *_query_actions(screen),
+        *command_actions(*(name for name in _LAST if name in others)),
+    ]
     return Menu(tr("All actions"), actions, partial(_help_lines, screen))
+
+
+def places_menu(screen: ContentScreen) -> Menu:
+    """Return the four tabs, the commands that look up a name, and then the other screens and commands."""
+    tabs = [f"go.{place.mode}" for place in SCREEN_MODES if place.key]
+    others = [f"go.{place.mode}" for place in SCREEN_MODES if not place.key]
+    queries = list(_query_actions(screen))
+    lookups = [action for action in queries if action.key in _LOOKUPS]
+    actions = [
+        *command_actions(*tabs),
+        *lookups,
+        *command_actions("app.explain", *others),
+        *(action for action in queries if action.key not in _LOOKUPS),
+    ]
+    return Menu(tr("Screens and commands"), actions)
 
 
 def _query_actions(screen: ContentScreen) -> Iterator[Action]:
@@ -60,7 +82,7 @@ def _query_actions(screen: ContentScreen) -> Iterator[Action]:
 def _help_lines(screen: ContentScreen, width: int) -> list[Line]:
     signs = [_pair(sign, meaning) for sign, meaning in screen.legend.items()]
     shown = screen.ko.keys.all_shown
-    moves = [_pair(" ".join(map(shown, shortcuts)), meaning) for meaning, shortcuts in _MOVES.items()]
+    moves = [_pair(f"[{' '.join(map(shown, shortcuts))}]", meaning) for meaning, shortcuts in _MOVES.items()]
     return [*_section(tr("Signs"), signs, width), *_section(tr("Move"), moves, width)]
 
 

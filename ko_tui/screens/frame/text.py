@@ -60,8 +60,9 @@ class TextScreen(BaseScreen):
             Action(tr("Copy this line"), command="app.copy"),
             Action(tr("Save the whole text to a file"), command="app.save"),
         ]
-        title = tr("Line {number:,}", number=self.view.cursor + 1)
-        return Menu(title, actions, lambda _: text_lines(line.strip()[:MAX_FACT_CHARACTERS]), (line,))
+        return Menu(
+            tr("This line"), actions, lambda _: text_lines(line.strip()[:MAX_FACT_CHARACTERS]), (line,)
+        )
 
     def body(self) -> Iterable[Widget]:
         view = TextView(id="text")

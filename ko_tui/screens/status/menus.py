@@ -7,6 +7,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from ko_tui.backend.access.cluster.components import ALL_COMPONENTS
+from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.render.changes import change_rows
 from ko_tui.render.finding import detail_lines
@@ -18,9 +19,10 @@ from ko_tui.render.status.problems import ListedProblem
 from ko_tui.render.status.signs import is_problem
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.object_menu import (
+    ObjectMenu,
+    changes_action,
     logs_action,
     object_actions,
-    object_menu,
     object_row,
     object_title,
 )
@@ -96,7 +98,12 @@ def _problem_menu(screen: BaseScreen, problem: ListedProblem) -> Menu:
         actions.append(
             Action(tr("Type :{command}", command=advised), partial(open_command_prompt, screen, advised))
         )
-    actions += [object_row(screen, finding.cause)] if finding.cause else []
+    if cause := finding.cause:
+        actions.append(object_row(screen, cause))
+        if cause.kind in KINDS:
+            actions.append(
+                changes_action(screen, tr("Show when {name} changed", name=object_title(cause)), cause)
+            )
     actions += [
         *command_actions("status.logs", *(["status.object"] if finding.object else [])),
         Action(tr("Copy this problem, with its command"), command="app.copy"),
@@ -150,7 +157,7 @@ def _component_rows(screen: BaseScreen, health: Health, *, has_ticks: bool) -> I
 
 def _node_rows(screen: BaseScreen, health: Health, *, has_ticks: bool) -> Iterator[Action]:
     for node, mark, facts in cluster_rows.node_notes(health):
-        submenu = partial(object_menu, screen, ObjectRef("Node", node), facts)
+        submenu = ObjectMenu(screen, ObjectRef("Node", node), facts)
         yield Action(node, note=[mark, (facts, "dim")][not has_ticks :], submenu=submenu)
 
 

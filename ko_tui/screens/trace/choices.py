@@ -49,7 +49,11 @@ class FormChoices:
         recent = recent_traces(self._screen)
         empty = form.empty_endpoint()
         if not empty:
-            return tr("Actions and other destinations"), [*self._actions(), *self._offers(), *recent], None
+            return (
+                tr("Actions and other destinations"),
+                [*self._namesakes(), *self._actions(), *self._offers(), *recent],
+                None,
+            )
         name = field if field in ENDPOINT_FIELDS and not form.fields[field].value else empty
         endpoints = self._screen.matcher.choices("", sources=name == "source")
         if name == "destination":
@@ -71,6 +75,13 @@ class FormChoices:
         is_service = self._form.find(f"svc/{text}")  # as in a command, an object comes before a target
         rows = [*matches, *targets] if is_service else [*targets, *(matches if is_meant else ())]
         return matches_title(rows), rows, 0
+
+    def _namesakes(self) -> list[ChoiceItem]:
+        """Return the Service that has the name of the pod in To, if there is one."""
+        service = self._form.find(f"svc/{self._form.fields['destination'].value}")
+        if service is None:
+            return []
+        return [ChoiceItem(service.key, service.key, tr("the Service of the same name"), kind="destination")]
 
     def _source(self) -> Endpoint | None:
         text = self._form.fields["source"].value
@@ -122,7 +133,8 @@ class FormChoices:
             if command.does in (_ACTIONS if has_end else _ACTIONS[:1]):
                 keys = screen.ko.keys.keys[command.shortcut] if command.shortcut else [""]
                 yield ChoiceItem(command.does, tr(command.summary), keys[-1], "accent", "action")
-        yield ChoiceItem("help", tr("More actions, and other screens"), "", "accent", "action")
+        yield ChoiceItem("help", tr("More actions"), "", "accent", "action")
+        yield ChoiceItem("screens", tr("Go to another screen, or look up a name"), "", "accent", "action")
 
 
 def _read_tried(source: Endpoint, session: Cluster, _cancel: Cancel) -> list[TriedDestination]:

@@ -29,7 +29,7 @@ async def test_acls_that_deny_are_drops_and_their_hints_are_not(running: Running
 async def test_the_drop_that_is_hit_leads_to_its_table_on_the_busiest_node(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         await driven.command("flows ovn-default")
-        await driven.sees("packets on all nodes")
+        await driven.sees("counted on all nodes")
         await driven.press("exclamation_mark")
         await driven.until(lambda: driven.app.screen.browser.table.packets == 337)
         await driven.settled()

@@ -29,7 +29,7 @@ async def counted(driven: Driven) -> FlowsScreen:
 async def test_enter_leads_from_the_list_to_the_rule_that_blocks(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         await driven.command("flows")
-        await driven.sees("packets on all nodes")
+        await driven.sees("counted on all nodes")
         assert driven.app.screen.table.current.name == "ovn-default"
         await driven.press("enter")
         screen = await counted(driven)
@@ -79,7 +79,7 @@ async def test_rules_that_fit_or_match_a_filter_are_not_folded(
 
 
 @pytest.mark.sample(cases=1)
-@pytest.mark.parametrize(("nodes", "footer"), [(0, "packets not read"), (2, "packets on 2 of 3 nodes")])
+@pytest.mark.parametrize(("nodes", "footer"), [(0, "packets not read"), (2, "counted on 2 of 3 nodes")])
 async def test_no_rule_is_folded_if_a_node_was_not_read(
     running: Running, monkeypatch: pytest.MonkeyPatch, nodes: int, footer: str
 ) -> None:
@@ -109,7 +109,7 @@ async def test_a_late_count_leaves_the_cursor_where_the_user_put_it(
         rules.move_to(0)
         chosen = rules.current
         may_count.set()
-        await driven.sees("packets on all nodes")
+        await driven.sees("counted on all nodes")
         assert rules.contents.folded
         assert rules.current == chosen
 

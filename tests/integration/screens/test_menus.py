@@ -103,3 +103,39 @@ def test_a_key_has_one_name() -> None:
         Shortcut.PANE: {"next section"},
         Shortcut.FORK: {"one trace"},
     }
+
+
+async def test_a_node_has_its_interface_wherever_it_is_opened(running: Running) -> None:
+    async with running(open_session=open_demo, settings=Settings(start="status")) as driven:
+        await driven.sees("3/3")
+        while "Nodes" not in driven.app.screen.copy_text():
+            await driven.press("down")
+        await driven.run("kube-ovn-worker2")
+        await driven.sees("tunnel IP", "ovn0", "MTU 1400")
+
+
+async def test_a_subnet_has_its_free_addresses_and_its_changes(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.run("Subnet ovn-default")
+        await driven.sees("10.16.0.0/16", "free")
+        await driven.run("Show the changes that affect it")
+        await driven.sees("Changes, newest first", "Subnet/ovn-default")
+
+
+async def test_the_receiver_has_the_headers_that_reach_it(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.traced("client dhcp-pod tcp 80")
+        await driven.press("end", "enter")
+        await driven.sees("Receives", "ttl 63")
+        await driven.press("escape")
+        await driven.traced(BLOCKED)
+        await driven.press("end", "enter")
+        await driven.sees("Trace from it")
+        assert "Receives" not in driven.text()
+
+
+async def test_the_last_action_leads_to_the_other_screens(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.press("enter", "up", "enter")
+        await driven.run("Go to Flows")
+        await driven.until(lambda: driven.app.screen.mode == "flows")

@@ -24,7 +24,7 @@ async def test_enter_on_a_rival_traces_its_packet_and_marks_the_fork(
         await driven.sees(
             "blocked by prod/np1  priority 3000",
             "needs ip4.src in {default/client}",
-            "packets on kube-ovn-worker2",
+            "counted on kube-ovn-worker2",
         )
         await driven.press("w", "enter")
         await driven.sees(

@@ -55,11 +55,13 @@ def purpose_finding(model: Model, item: TypedObject, view: ObjectView, *found: s
     purpose = tr(PURPOSES[item.kind], outer=", ".join(outer), inner=", ".join(inner))
     in_effect = sum(setting.effect is FieldEffect.IN_EFFECT for setting in view.settings)
     sentences = [*found, *read_or([], list, _results(model, item, view))]
-    if in_effect:
-        total = len(view.settings)
+    others = [setting.field for setting in view.settings if setting.effect is not FieldEffect.IN_EFFECT]
+    if in_effect and others:
         sentences.append(
-            tr("Settings verified as applied: {count} of {total}.", count=in_effect, total=total)
+            tr("Not verified: {fields}. Its other settings are applied.", fields=abbreviate(others, 2))
         )
+    elif in_effect:
+        sentences.append(tr("All its settings are applied."))
     severity = Severity.OK if 0 < in_effect == len(view.settings) else Severity.INFO
     verdict = N_("No problem found in {kind} {name}.")
     if not sentences:

@@ -36,7 +36,7 @@ def cluster_ip_leaves(trace: TracedPacket, model: Model) -> Finding | None:
     switch = trace.source.switch
     title = tr(
         "Subnet {switch} does not translate {address} of {end}, and sends it to the physical gateway. It is lost "
-        "unless that routes cluster IPs to a node.",
+        "unless that gateway routes cluster IPs to a node.",
         switch=switch,
         address=trace.packet.ip_dst,
         end=trace.destination.key,
