@@ -77,12 +77,12 @@ def cell_lines(row: PodCells, *, only_exceptions: bool) -> list[Line]:
     ]
 
 
-def brief_state(row: PodCells, width: int) -> Piece:
+def brief_state(row: PodCells, width: int, *, is_pod: bool) -> Piece:
     """Return the state of an endpoint in ``width`` cells: its title if that fits, or else what it amounts to."""
     state = row.state
     _, tone = state_piece(state)
     if row.is_marked:  # the margin has the sign
-        return state.title if cell_len(state.title) <= width else _effect(row), tone
+        return state.title if cell_len(state.title) <= width else _effect(row, is_pod=is_pod), tone
     has_remark = state.severity not in PASSED or state.key == RowState.OLD.key
     if has_remark and cell_len(state.title) <= width:
         return state.title, tone
@@ -102,12 +102,12 @@ def _without_problem(row: PodCells, width: int) -> Piece:
     return tr("no problem found"), "good" if row.state.key == RowState.WELL.key else "dim"
 
 
-def _effect(row: PodCells) -> str:
+def _effect(row: PodCells, *, is_pod: bool) -> str:
     failed = [name for name, cell in row.cells.items() if cell.outcome is Outcome.FAILS]
     if row.state.key == RowState.NOT_READY.key:
         return tr("not ready")
     if not row.cells or failed[:2] == ["port", "gateway"]:
-        return tr("no network") if row.state.severity is Severity.CRITICAL else tr("has a problem")
+        return tr("no network") if is_pod and row.state.severity is Severity.CRITICAL else tr("has a problem")
     return tr("{target} fails", target=tr(_TITLES[failed[0]])) if failed else tr("has a problem")
 
 

@@ -51,7 +51,18 @@ def part_row(part: ClusterPart, figure: Figure, health: Health, *, has_ticks: bo
     ]
 
 
-def pod_figure(health: Health, *, is_checking: bool) -> Figure:
+def pod_figure(health: Health, waiting: int, *, is_checking: bool) -> Figure:
+    """Return how many pods are ``waiting`` for an address, and what the running ones reach."""
+    figure = _running_pods(health, is_checking=is_checking)
+    if not waiting:
+        return figure
+    text = plural(waiting, "1 has no address", "{count:,} have no address")
+    if is_problem(figure.state):
+        return figure._replace(value=join(", ", (figure.value, text)))
+    return Figure("", text, "info")
+
+
+def _running_pods(health: Health, *, is_checking: bool) -> Figure:
     """Return how many pods fail to reach their gateway, DNS or the API server, or else that OVN allows it."""
     checks = health.connections.checks if health.connections else ()
     if not checks:
@@ -98,6 +109,10 @@ def _remark(part: ClusterPart, health: Health) -> str:
 def part_facts(part: ClusterPart, health: Health, width: int) -> list[Line]:
     """Return the members of a database, the instances of ovn-northd, or the connections of the pods."""
     if part == "nb" or part == "sb":
+        if not health.plane.members.get(part):
+            return text_lines(
+                tr("Its members were not read."), *dict.fromkeys(health.unread.values()), tone="warn"
+            )
         return member_lines(health, part, width)
     if part == "northd":
         rows = ((each.pod, each.state or each.problem, each.node) for each in health.plane.northd)

@@ -109,7 +109,7 @@ class StatusModel:
     def _cluster_blocks(self, width: int) -> Iterator[Block]:
         overview = self.assessment.overview
         yield StatusItem("cluster"), [_heading(tr("Cluster"), "", width)]
-        pods = pod_figure(overview.health, is_checking=overview.is_checking)
+        pods = pod_figure(overview.health, overview.waiting_pods, is_checking=overview.is_checking)
         for part, figure in zip(PART_TITLES, [*self.figures(), pods], strict=True):
             has_ticks = self.has_ticks() and not (part == "pods" and self.assessment.dns_age)
             row = part_row(part, figure, overview.health, has_ticks=has_ticks)

@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.connection.rows import WholePath
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.render.lines import Line, text_lines
+from ko_tui.render.outcome import outcome_piece
 from ko_tui.render.trace.rail import UNCUT, is_effect_cut
 from ko_tui.render.trace.verdict import outcome_line, verdict_line
 from ko_tui.render.trace.whole_path import path_line
@@ -27,10 +29,7 @@ def preview_lines(
     if result is None:
         return text_lines(tr("No preview: the flows are not loaded. Press Enter to trace."), tone="dim")
     path = WholePath(result)
-    # The flows alone do not show whether a drop is intended.
-    lines = [
-        verdict_line(result.explained) if flows_alone and result.works is False else outcome_line(result)
-    ]
+    lines = [_loss_line(result) if flows_alone and result.works is False else outcome_line(result)]
     lines += text_lines(*result.explained.cause.splitlines())
     if flows_alone:
         lines += text_lines(
@@ -42,3 +41,12 @@ def preview_lines(
         # The pane folds a long line.
         lines.append(path_line(path, row, UNCUT, keys, registers=False) if is_cut else line)
     return lines
+
+
+def _loss_line(result: Connection) -> Line:
+    """Return a loss in the word of its stage. The flows alone do not show whether its policy still exists."""
+    stage = next((stage for stage in result.explained.stages if stage.effect.loses), None)
+    if stage is None or stage.effect.kind != "block":
+        return verdict_line(result.explained)
+    text = stage.effect.text
+    return [outcome_piece(Outcome.BLOCKED, f"{text[:1].upper()}{text[1:]}")]

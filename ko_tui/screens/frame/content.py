@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.source import Cancel
     from ko_tui.screens.frame.links import ObjectLookup
     from ko_tui.widgets.commands import Command
-    from ko_tui.widgets.menu import Menu
+    from ko_tui.widgets.menu import Action, Menu
 
 
 class ContentScreen(WorkerScreen):
@@ -133,6 +133,10 @@ class ContentScreen(WorkerScreen):
     def row_menu(self) -> Menu | None:
         """Return the menu of the selected row; None without a row. This runs for each step of the cursor."""
         return None
+
+    def general_actions(self) -> Sequence[Action]:
+        """Return the commands that belong to no row, if this screen has its own names for them."""
+        return ()
 
     def menu_opened(self) -> None:
         """Start to read the facts that only the menu of a row needs."""

@@ -44,6 +44,7 @@ class _Level:
     top: int  # the line of the screen where it begins
     selected: str = ""  # the text of the action that the cursor was moved to
     filter: str | None = None
+    is_gone: bool = False  # its row; the next key only closes it
 
 
 class Menus:
@@ -142,14 +143,21 @@ class Menus:
             self._show_keys()
 
     def update(self) -> None:
-        """Show the open menu as it is now. If its row is gone, close it: its actions would apply to another."""
+        """Show the open menu as it is now. If its row is gone, show that: its actions would apply to another."""
         if not self._levels:
             return
-        menu = self._levels[-1].source()
-        if menu is not None and (menu.subject or menu.title) == self._levels[-1].subject:
+        if menu := self._current():
             self._show(menu)
         else:
-            self.close()
+            self._levels[-1].filter = None
+            self._show(Menu("", [Action(tr("This row is no longer listed. Press any key."))]))
+
+    def _current(self) -> Menu | None:
+        """Return the open menu as it is now; None once its row has gone."""
+        level = self._levels[-1]
+        menu = None if level.is_gone else level.source()
+        level.is_gone = menu is None or (menu.subject or menu.title) != level.subject
+        return None if level.is_gone else menu
 
     def _show(self, menu: Menu) -> None:
         level = self._levels[-1]
@@ -196,10 +204,13 @@ class Menus:
         """Handle a key if a menu is open, or if it is the shortcut of an action of the row. Return whether it was."""
         if not self._levels:
             return isinstance(event, Key) and await self._run_row_shortcut(event.key)
-        if self._edit_filter(event):
-            return True
         if isinstance(event, Key) and event.key in _TERMINAL_KEYS:
             return False
+        if self._current() is None:
+            self.close()
+            return True
+        if self._edit_filter(event):
+            return True
         shortcut = self._screen.ko.keys.shortcut(event.key) if isinstance(event, Key) else None
         if shortcut is None and isinstance(event, Key):
             self._screen.notices.explain_key(tr("Press / to search this list, or Esc to close it."))
@@ -283,11 +294,10 @@ class Menus:
             self._levels[-1].selected = action.text
             self._open(action.submenu, self._levels[-1].top)
             return
-        was_open = self.is_open
-        self.update()  # its row may just have gone
-        if was_open and not self.is_open:
-            return
+        is_gone = self.is_open and self._current() is None
         self.close()
+        if is_gone:
+            return
         if action.run and iscoroutine(result := action.run()):
             await result
         for node, command in commands_here(screen):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.commands.whois.query import whois
+from ko_tui.backend.commands.whois.query import Whois
 from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.render.endpoint import endpoint_lines, labelled, related_lines
 from ko_tui.render.lines import Line
@@ -28,7 +28,7 @@ def read_facts(
     Raises KoError.
     """
     if not endpoint:
-        result = whois(session, f"{ref.kind}/{ref.path}", cancel=cancel)
+        result = Whois(f"{ref.kind}/{ref.path}").run(session, cancel)
         has_facts = any(owner.addresses or owner.selects for owner in result.owners)
         return lambda _width: whois_lines(result) if has_facts else ()
     end = find_endpoint(session, endpoint, "")

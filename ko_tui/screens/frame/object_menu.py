@@ -131,11 +131,23 @@ def _jumps(screen: BaseScreen, ref: ObjectRef, endpoint: str) -> Iterator[Action
         text = tr("Show it in Pods") if ref.kind in ("Pod", "Service") else tr("List its pods")
         yield Action(text, partial(screen.navigator.open_above, "pods", rows))
     if endpoint or ref.kind in ("Subnet", "Vpc"):
-        flows = f"/{endpoint}" if endpoint else ref.name
-        yield Action(tr("Show its logical flows"), partial(jump, "flows", flows), Shortcut.LOGICAL_FLOWS)
+        flows = partial(_open_flows, screen, endpoint) if endpoint else partial(jump, "flows", ref.name)
+        yield Action(tr("Show its logical flows"), flows, Shortcut.LOGICAL_FLOWS)
     if ref.kind == "Node":
         yield Action(tr("Show its OpenFlow flows"), partial(jump, "openflow", ref.name), Shortcut.OPENFLOW)
         yield logs_action(screen, tr("Follow its logs"), ref.name)
+
+
+def _open_flows(screen: BaseScreen, key: str) -> None:
+    """Open the flows of an endpoint in its own switch: a pod in another VPC may have the same address."""
+
+    def find(session: Cluster, _cancel: Cancel) -> str:
+        from ko_tui.backend.model.names.lookup import find_endpoint  # loads the backend
+
+        return f"{find_endpoint(session, key, '').switch} /{key}".strip()
+
+    jump = partial(screen.call_next, screen.navigator.jump, "flows")
+    screen.run_task("jump", find, jump, label=tr("looking for its datapath"), opens_screen=True)
 
 
 def logs_action(screen: BaseScreen, text: str, subject: str, port: str = "") -> Action:
@@ -147,7 +159,8 @@ def logs_action(screen: BaseScreen, text: str, subject: str, port: str = "") -> 
 
 def rows_of(kind: str, path: str) -> str:
     """Return the filter of Pods that lists an object or its pods; "" for a kind that has no rows."""
-    from ko_tui.screens.pods.filter import PodFilter  # not before the first paint
+    from ko_tui.ovn.packet import split_port  # not before the first paint
+    from ko_tui.screens.pods.filter import PodFilter
 
     namespace, _, name = path.rpartition("/")
     filters = {
@@ -157,7 +170,7 @@ def rows_of(kind: str, path: str) -> str:
         "Namespace": PodFilter(namespace=name),
         "Pod": PodFilter(namespace, name=name),
         "Service": PodFilter(namespace, kind="svc", name=name),
-        "Backend": PodFilter(text=path.rpartition(":")[0].strip("[]") or path),
+        "Backend": PodFilter(text=split_port(path)[0]),
     }
     return str(filters.get(kind, ""))
 

@@ -63,7 +63,8 @@ class EndpointCommands:
         if endpoint is None:
             return
         if endpoint.node:
-            await self._navigator.jump("openflow", f"{endpoint.node} {endpoint.key}")
+            pod = endpoint.key.partition("@")[0]  # the flows of a NIC have the name of its pod
+            await self._navigator.jump("openflow", f"{endpoint.node} {pod}")
         else:
             self._notices.warn(
                 tr("{name} is not on a node. Press P for its logical flows.", name=endpoint.key)

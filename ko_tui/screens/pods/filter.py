@@ -96,6 +96,8 @@ def row_pattern(text: str) -> str:
     if parsed.literal and "/" not in text:
         return text
     pattern = re.escape(parsed.words) if parsed.literal else parsed.words
+    if pattern.startswith("svc/") and pattern.count("/") == 1:  # as in the list, without the namespace
+        pattern = pattern.replace("/", r"/(?:\S+ +)?")
     if pattern.startswith("^"):
         pattern = rf"^(?:\w+\s+)?{pattern[1:]}"
     if pattern.endswith("$") and not pattern.endswith("\\$"):

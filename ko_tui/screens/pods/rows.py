@@ -81,7 +81,7 @@ def _state_in_words(end: Endpoint, state: PodCells | None, width: int) -> Piece:
     if state and (state.cells or state.state.severity not in ("ok", "skipped")):
         from ko_tui.render.pod_cells import brief_state  # not before the first paint
 
-        return brief_state(state, width)
+        return brief_state(state, width, is_pod=end.kind not in ("service", "node"))
     if end.kind == "service":
         return " ".join(port.partition(" ")[0] for port in end.ports), "dim"
     if phase_of(end) not in ("Running", "Ready", ""):

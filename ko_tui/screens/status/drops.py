@@ -203,6 +203,10 @@ class DropsScreen(DetailsScreen[RuleDrops]):
     def menu_of(self, row: RuleDrops) -> Menu:
         return drop_menu(self, row, self.table.rows)
 
+    def offers(self, command: Command) -> bool:
+        is_snapshot = self.session is not None and not self.session.live
+        return not (command.id == "drops.pause" and is_snapshot) and super().offers(command)
+
     async def action_back(self) -> None:
         await (self.navigator.back() if self._selected else super().action_back())
 
@@ -232,7 +236,7 @@ def drop_menu(screen: BaseScreen, drop: RuleDrops, rows: Sequence[RuleDrops] = (
     """Return the menu of a rule that drops packets on a node. ``rows`` are those of all nodes."""
     actions = [
         Action(
-            tr("Trace a packet that the rule drops"),
+            tr("Start a trace from what the rule matches"),
             partial(_trace_dropped_packet, screen, drop),
             Shortcut.TRACE,
         )

@@ -65,8 +65,7 @@ def item_menu(screen: BaseScreen, model: StatusModel, item: StatusItem) -> Menu:
         *([_list_action(screen, item.section)] if item.section in _LISTS else ()),
         _tables_action(screen),
         *command_actions("app.refresh", "status.pause", "status.section", "text.filter"),
-        Action(tr("Save the status to a file"), command="app.save"),
-        *command_actions("app.exact", "app.raw"),
+        *command_actions("app.save", "app.exact", "app.raw"),
     ]
     return Menu(
         tr("Status"), actions, lambda _: text_lines(overview.health.coverage, tone="dim"), item.section
@@ -129,12 +128,12 @@ def _part_menu(screen: BaseScreen, part: ClusterPart, health: Health, *, has_tic
 def _part_actions(
     screen: BaseScreen, part: ClusterPart, health: Health, *, has_ticks: bool
 ) -> Iterator[Action]:
-    if pod := cluster_rows.leading_pod(part, health):
-        yield logs_action(screen, tr("Follow the log of {pod}", pod=pod), f"{pod} ovn-central")
     if part in ("nb", "sb"):
         yield _line_action(screen, tr("Show the Raft status"), f"{part} status")
-        yield _line_action(screen, tr("Show the status of its storage"), f"{part} dbstatus")
+        yield _line_action(screen, tr("Show the storage of both databases"), f"{part} dbstatus")
         yield _line_action(screen, tr("Show an overview of its contents"), f"{part}ctl show")
+    if pod := cluster_rows.leading_pod(part, health):
+        yield logs_action(screen, tr("Follow the log of {pod}", pod=pod), f"{pod} ovn-central")
     if part == "pods":
         yield Action(
             tr("List the pods with a problem"), partial(screen.navigator.begin_visit, "pods", "--problems")

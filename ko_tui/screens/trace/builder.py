@@ -120,6 +120,9 @@ class BuilderScreen(FormScreen):
             await self._mount_form()
             self.set_focus(self.focused or self._focus_before_trace)
             self._focus_before_trace = None
+            destination = self.field("destination").value
+            if self._failure and destination and repr(destination) in self._failure.what:
+                self.form.focus("destination")
 
     async def _mount_form(self) -> None:
         if not self._has_form:
@@ -148,7 +151,7 @@ class BuilderScreen(FormScreen):
 
     def _fill_as_traced(self, result: Connection) -> None:
         request = replace(with_whole_names(result.plan), any_protocol=False)
-        self.form.fill(request)
+        self.form.fill(request, has_default_port=result.plan.request.any_protocol)
         self._take_plan(request, result.plan)
 
     def on_screen_resume(self) -> None:

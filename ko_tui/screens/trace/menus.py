@@ -124,7 +124,7 @@ class TraceMenus:
         elif row.kind in ("sender", "receiver"):
             yield from self._end_actions(end_at(view.rail, row), backend_at(view.rail, row))
         elif row.kind == "pipeline" and view.current:
-            yield from self._datapath_actions(view.current.datapath)
+            yield from self._datapath_actions(view.current.datapath, view.current.stage.name)
         elif row.table:
             yield Action(tr("Show this flow in Flows"), command="trace.logical")
             yield Action(tr("Hide the OpenFlow tables"), command="trace.openflow")
@@ -196,9 +196,9 @@ class TraceMenus:
             yield logs_action(self._screen, tr("Follow the logs of {node}", node=end.node), end.node, end.lsp)
             yield object_row(self._screen, object_at("Node", end.node))
 
-    def _datapath_actions(self, name: str) -> Iterator[Action]:
+    def _datapath_actions(self, name: str, stage: str) -> Iterator[Action]:
         screen = self._screen
-        flows = partial(screen.navigator.jump, "flows", name)
+        flows = partial(screen.navigator.jump, "flows", f"{name} {stage}")
         yield Action(tr("Show its tables in Flows"), flows, Shortcut.LOGICAL_FLOWS)
         lookup = partial(datapath_object, name=name)
         yield Action(tr("Open its Subnet or Vpc"), partial(open_object_menu, screen, lookup))

@@ -119,11 +119,16 @@ class PacketForm:
             )
         return self.find(name) or self.resolved.get(("destination", name))
 
-    def fill(self, request: TraceRequest) -> None:
-        """Put a request into the fields, and show the hidden ones if it sets any of them."""
+    def fill(self, request: TraceRequest, *, has_default_port: bool = False) -> None:
+        """Put a request into the fields, and show the hidden ones if it sets any of them.
+
+        With ``has_default_port``, another destination replaces its protocol and port.
+        """
         values = values_of(request)
         self._filled = {name: values[name] for name in ENDPOINT_FIELDS}
         self._put(values)
+        if has_default_port:
+            self._given_for = values["destination"]
         if any(values[spec.name] for spec in FIELDS if not spec.main):
             self.more.display = True
 

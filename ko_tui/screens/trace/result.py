@@ -6,6 +6,7 @@ import shlex
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, ClassVar
 
+from msgspec.structs import replace
 from textual.widget import Widget
 from textual.widgets import Static
 
@@ -20,6 +21,7 @@ from ko_tui.backend.paths.trace.recorded import connection_key, has_whole_path, 
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.trace.comparison import compare
 from ko_tui.ovn.explain.trace.symbolic_packet import RunningPacket
+from ko_tui.ovn.packet import Protocol
 from ko_tui.render.lines import plain
 from ko_tui.render.trace import export
 from ko_tui.render.trace.watches import Watch, watchable_names
@@ -37,7 +39,7 @@ from ko_tui.screens.trace.saving import ConnectionExporter
 from ko_tui.screens.trace.verdict import VerdictScreen
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.commands import Command, logs_command, object_command
-from ko_tui.widgets.menu import Menu, command_actions
+from ko_tui.widgets.menu import Action, Menu, command_actions
 from ko_tui.widgets.rail_view import RailView
 from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.trace_view import TraceView
@@ -158,6 +160,9 @@ class TraceScreen(VerdictScreen):
             return Menu("", command_actions("trace.object", "trace.logical", "trace.openflow"))
         return self._menus.of_row()
 
+    def general_actions(self) -> Sequence[Action]:
+        return [action for action in self._menus.of_verdict().actions if action.command]
+
     def offers(self, command: Command) -> bool:
         session = self.session
         plan = self.result.plan
@@ -183,7 +188,13 @@ class TraceScreen(VerdictScreen):
         stages = self.result.explained.stages
         if self.is_reply and stages:
             return (tr("reply from {sender}", sender=RunningPacket(stages[0].packet_before).endpoint("src")),)
-        return (with_whole_names(self.result.plan).line(),)
+        request = with_whole_names(self.result.plan)
+        return (replace(request, any_protocol=request.any_protocol and not self._is_default_ping).line(),)
+
+    @property
+    def _is_default_ping(self) -> bool:
+        plan = self.result.plan
+        return plan.request.any_protocol and plan.packet.protocol is Protocol.ICMP
 
     def set_up(self) -> None:
         self.stages.keys = self.first_keys()
@@ -191,6 +202,8 @@ class TraceScreen(VerdictScreen):
         self.rivals.counter.start()
         self.show_verdict()
         self.show_hint("allowed" if self.previous_result else "trace")
+        if self._is_default_ping and not self.is_reply and self.result.works is not True:
+            self.notices.show(tr("No port was given, so this is a ping. Edit the packet to test a port."))
 
     def load(self, *, fresh: bool = False) -> None:
         if fresh:

@@ -7,6 +7,7 @@ from collections import defaultdict
 import pytest
 
 from ko_tui.config import Settings
+from ko_tui.screens.frame.object_menu import rows_of
 from ko_tui.screens.registry import every_command
 from ko_tui.screens.trace.builder import BuilderScreen
 from ko_tui.widgets.shortcuts import Shortcut
@@ -53,13 +54,18 @@ async def test_a_key_runs_the_action_that_shows_it(running: Running) -> None:
         await driven.until(lambda: driven.app.screen.field("destination").value == "node/kube-ovn-worker")
 
 
-async def test_the_menu_closes_when_its_row_is_deleted(running: Running) -> None:
+@pytest.mark.parametrize(("key", "waits"), [("enter", False), ("t", True)])
+async def test_no_key_of_a_deleted_row_acts_on_the_next(running: Running, key: str, waits: bool) -> None:
     async with running(open_session=open_model) as driven:
         screen = driven.app.screen
         await driven.press("enter")
         screen.table.apply({screen.table.group(screen.table.current): ()})
-        await driven.press("enter")  # typed before the screen has reacted
+        if waits:
+            screen.row_changed()
+            await driven.sees("This row is no longer listed")
+        await driven.press(key)
         assert driven.app.screen is screen and driven.app.current_mode == "pods"
+        assert not driven.actions()
 
 
 @pytest.mark.parametrize("size", [(60, 15), (80, 24)])
@@ -136,6 +142,25 @@ async def test_the_receiver_has_the_headers_that_reach_it(running: Running) -> N
 
 async def test_the_last_action_leads_to_the_other_screens(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
-        await driven.press("enter", "up", "enter")
-        await driven.run("Go to Flows")
+        await driven.run("Go to another screen", "Go to Flows")
         await driven.until(lambda: driven.app.screen.mode == "flows")
+
+
+async def test_the_search_finds_the_actions_of_the_verdict(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.traced(BLOCKED)
+        await driven.press("ctrl+p", *"ovn-trace")
+        assert "Show the ovn-trace command and its output" in driven.actions()
+
+
+async def test_the_flows_of_a_pod_are_those_of_its_own_vpc(running: Running) -> None:
+    async with running(open_session=open_demo, settings=Settings(start="status")) as driven:
+        await driven.sees("tenant-b has no network")
+        await driven.run("Pod vpc2/tenant-b", "Show its logical flows")
+        await driven.until(lambda: type(driven.app.screen).__name__ == "FlowsScreen")
+        assert driven.app.screen.datapath.name == "vpc2-net"
+
+
+@pytest.mark.parametrize("backend", ["fd00:10:16::5", "[fd00:10:16::5]:53"])
+def test_a_backend_is_listed_by_its_whole_address(backend: str) -> None:
+    assert rows_of("Backend", backend) == "fd00:10:16::5"

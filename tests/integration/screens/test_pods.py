@@ -175,6 +175,8 @@ async def test_ids_are_found_whole_and_not_by_a_part(running: Running) -> None:
         for key in ("prod/db-0", "svc/default/web", "node/kube-ovn-worker2"):
             screen.filter_changed(key)
             assert [end.key for end in screen.table.shown()] == [key]
+        screen.filter_changed("svc/web")
+        assert "svc/default/web" in [end.key for end in screen.table.shown()]
         screen.filter_changed("/db")
         assert [end.key for end in screen.table.shown()] == ["prod/db-0"]
         uid = screen.table.shown()[0].uid

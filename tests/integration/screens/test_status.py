@@ -11,6 +11,8 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.access import priority
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import ApiUnavailableError, UnauthorizedError
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.model import ChassisHealth, Health
@@ -38,6 +40,7 @@ from ko_tui.widgets.prompt import PromptLine
 from tests.integration.screens.conftest import Driven, Running, open_demo
 from tests.integration.screens.driving import drives
 from tests.integration.screens.recorded import open_recorded
+from tests.support.folders import ROOT
 from tests.support.saved import open_model
 
 PODS = ("ovn-central-5f7b8d9c6d-2kx7p", "ovn-central-5f7b8d9c6d-8hq4z", "ovn-central-5f7b8d9c6d-vt5wn")
@@ -426,3 +429,11 @@ async def test_a_rejected_login_goes_before_the_first_result(
             await driven.until(lambda: UnauthorizedError.title not in driven.text())
         finally:
             finished.set()
+
+
+async def test_pods_without_an_address_are_counted_before_they_are_a_problem(running: Running) -> None:
+    options = SessionOptions(snapshot=str(ROOT / "tests/fixtures/real/causes.kosnap"))
+    async with running(
+        (80, 40), open_session=lambda: open_session(options), settings=Settings(start="status")
+    ) as driven:
+        assert "no connection fails" not in await driven.sees("have no address")

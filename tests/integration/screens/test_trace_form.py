@@ -5,11 +5,13 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.snapshot.source import demo_path
 from ko_tui.errors import ClusterError
 from ko_tui.screens.frame.endpoint_matcher import EndpointMatcher
 from ko_tui.screens.trace.result import TraceScreen
 from tests.integration.screens.conftest import Driven, Running, open_demo
 from tests.integration.screens.crawler.form_rules import WAYS, Entry, form_findings
+from tests.support.changed_rows import ChangedCluster
 
 
 async def test_a_new_source_clears_the_settings_of_the_last_packet(running: Running) -> None:
@@ -191,3 +193,28 @@ async def test_another_verdict_is_marked_at_the_stage_that_decides_it(running: R
         lines = (await driven.sees("◆", "prod/api-6b9f7:80")).splitlines()
         (row,) = (number for number, line in enumerate(lines) if "◆" in line)
         assert "ls_out_acl_eval" in lines[row + 1]
+
+
+async def test_a_default_ping_is_named_and_does_not_pass_to_a_service(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.traced("client prod/api")
+        await driven.sees("prod/api-6b9f7 icmp", "this is a ping")
+        await driven.press("e", *"svc/kube-system/kube-dns")
+        form = driven.app.screen
+        await driven.until(lambda: (form.field("protocol").value, form.field("port").value) == ("udp", "53"))
+
+
+async def test_the_field_with_an_unknown_name_has_the_cursor(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.command("trace client nosuch")
+        await driven.sees("'nosuch' not found")
+        await driven.until(lambda: driven.app.screen.focused_field == "destination")
+
+
+async def test_a_service_with_the_name_of_the_pod_is_offered(running: Running) -> None:
+    cluster = ChangedCluster(str(demo_path()))
+    spec = {"clusterIP": "10.96.0.200", "clusterIPs": ["10.96.0.200"], "ports": [{"port": 80}]}
+    cluster.add_object("Service", {"metadata": {"name": "server", "namespace": "default"}, "spec": spec})
+    async with running(open_session=lambda: cluster.session) as driven:
+        await driven.command("trace edit client server")
+        await driven.sees("svc/default/server", "the Service of the same name")

@@ -106,7 +106,7 @@ CASES = {
     "service_ping": (
         service_rules.ping,
         delivered(SERVICE, "node-node1", protocol=Protocol.ICMP),
-        Effect.LEAVES,
+        Effect.MAY_STOP,
     ),
 }
 

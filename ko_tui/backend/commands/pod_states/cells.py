@@ -169,7 +169,9 @@ class _CellMaker:
         coverage = checks.failure or checks.unread_nodes.get(end.node) or port_coverage(end, checks)
         if coverage.severity is Severity.UNKNOWN:
             return _not_checked(coverage)
-        if coverage.key == RowState.NODE_UNQUERIED.key and not self._was_followed(end):
+        if coverage.key in (RowState.NODE_UNQUERIED.key, RowState.UNRECORDED.key) and not self._was_followed(
+            end
+        ):
             return _not_checked(coverage)
         return PORT_UP
 

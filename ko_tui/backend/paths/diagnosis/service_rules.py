@@ -278,7 +278,7 @@ def ping(trace: TracedPacket, model: Model) -> Finding | None:
     verdict = _left_if_handed_over(trace)
     return verdict_finding(
         "service_ping",
-        verdict,
+        Effect.MAY_STOP if verdict is Effect.LEAVES else verdict,  # only a node with IPVS replies
         tr(
             "Services do not reply to ping: no load balancer handles ICMP packets to {end}. Trace one of its "
             "ports: {port}.",

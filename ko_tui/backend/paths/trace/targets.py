@@ -13,6 +13,7 @@ from ko_tui.backend.access.kinds.pods import CLUSTER_DNS, GUEST_DNS
 from ko_tui.backend.access.kinds.services import RULE_PREFIXES
 from ko_tui.backend.access.source import SERVICES, UnknownNameError
 from ko_tui.backend.model.names.lookup import find_destination, find_source, first_port, named_sender
+from ko_tui.backend.model.names.syntax import namespace_of
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest
 from ko_tui.errors import UsageError
@@ -72,6 +73,11 @@ def with_named_target(cluster: Cluster, request: TraceRequest) -> TraceRequest:
     with suppress(UnknownNameError):
         find_destination(cluster, request.destination, request.namespace)
         return request
+    with suppress(UnknownNameError):  # in the namespace of the sender
+        own = find_destination(
+            cluster, request.destination, namespace_of(request.source) or request.namespace
+        )
+        return replace(request, destination=own.key)
     if name in API_NAMES:
         return replace(request, destination=API_SERVICE)
     source = (
