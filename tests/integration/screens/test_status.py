@@ -37,7 +37,7 @@ from ko_tui.screens.status.screen import StatusScreen
 from ko_tui.terminal.shown_cells import ShownCells
 from ko_tui.util.clock import now
 from ko_tui.widgets.prompt import PromptLine
-from tests.integration.screens.conftest import Driven, Running, open_demo
+from tests.integration.screens.conftest import ALL_POD_STATES, Driven, Running, open_demo
 from tests.integration.screens.driving import drives
 from tests.integration.screens.recorded import open_recorded
 from tests.support.folders import ROOT
@@ -434,6 +434,9 @@ async def test_a_rejected_login_goes_before_the_first_result(
 async def test_pods_without_an_address_are_counted_before_they_are_a_problem(running: Running) -> None:
     options = SessionOptions(snapshot=str(ROOT / "tests/fixtures/real/causes.kosnap"))
     async with running(
-        (80, 40), open_session=lambda: open_session(options), settings=Settings(start="status")
+        (80, 40),
+        open_session=lambda: open_session(options),
+        settings=Settings(start="status"),
+        timing=ALL_POD_STATES,
     ) as driven:
         assert "no connection fails" not in await driven.sees("have no address")

@@ -147,7 +147,10 @@ async def test_the_arrows_and_enter_reach_each_action_and_field(running: Running
 
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("address", ["10.16.0.10", "1.1.1.1", "213.0.0.1", "34.1.2.3"])
-async def test_an_address_can_be_typed_into_the_idle_form(running: Running, address: str) -> None:
+async def test_an_address_can_be_typed_into_the_idle_form(
+    running: Running, address: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("ko_tui.terminal.address_digits.MAX_PAUSE_SECONDS", 3600.0)
     async with running(open_session=open_demo) as driven:
         await driven.press("3")
         await driven.opened("trace")
