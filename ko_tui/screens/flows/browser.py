@@ -85,6 +85,9 @@ class BrowserScreen[R](BaseScreen):
     def list_view(self) -> LineView:
         return self.browser.rules if self.in_rules else self.browser.tables
 
+    def hints(self) -> Sequence[tuple[str, str]]:
+        return *super().hints(), *([("←", tr("tables"))] if self.in_rules else ())
+
     def row_menu(self) -> Menu | None:
         """Return the menu of the selected rule, or else that of the selected table."""
         table = self.browser.table

@@ -6,13 +6,17 @@ from collections.abc import Sequence
 from functools import partial
 
 from ko_tui.backend.commands.whois.owners import read_index
+from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.object_menu import object_row
 from ko_tui.screens.frame.prompt.advice import advised_command
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.texts.i18n import tr
+from ko_tui.util.regex import regex
 from ko_tui.widgets.menu import Action, Menu
+
+_STAGE = regex(r"\bl[sr]_(?:in|out)_\w+")
 
 
 def open_line_menu(screen: BaseScreen, known: Sequence[ObjectRef] = ()) -> None:
@@ -43,6 +47,7 @@ def _with_objects(screen: BaseScreen, objects: Sequence[Action]) -> Menu | None:
     menu = screen.row_menu()
     if menu is None:
         return None
+    menu = menu._replace(actions=[*_table_actions(screen), *menu.actions])
     if advised := advised_command(screen.copy_text()):
         prompt = partial(open_command_prompt, screen, advised)
         objects = [Action(tr("Type :{command}", command=advised), prompt)]
@@ -55,3 +60,13 @@ def _with_objects(screen: BaseScreen, objects: Sequence[Action]) -> Menu | None:
             menu.subject,
         )
     return menu._replace(actions=[*objects, *menu.actions])
+
+
+def _table_actions(screen: BaseScreen) -> list[Action]:
+    """Return an action for each of OVN's tables that the line names."""
+    stages = dict.fromkeys(_STAGE.findall(screen.copy_text()))
+    return [
+        Action(tr("Explain the table {name}", name=stage), partial(screen.inspector.take_explain, stage))
+        for stage in stages
+        if meaning_of("stages", stage)
+    ]

@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator
 from functools import partial
 from typing import TYPE_CHECKING
 
+from ko_tui.backend.access.cluster.endpoints import has_own_port
+from ko_tui.backend.model.names.lookup import first_port
 from ko_tui.render.endpoint import endpoint_title
 from ko_tui.render.lines import Line
 from ko_tui.render.outcome import outcome_piece
 from ko_tui.screens.frame.jumps import open_trace
 from ko_tui.screens.frame.links import object_at
 from ko_tui.screens.frame.object_menu import object_actions, object_row, rows_of
+from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.screens.pods.rows import group_lines
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.menu import Action, Menu, command_actions
@@ -37,6 +41,7 @@ def endpoint_menu(
     can_send = end.kind != "service" and (not end.why_untraceable or any(nic.lsp for nic in end.attached))
     actions = [
         *command_actions(*(["pods.trace-from"] if can_send else []), "pods.trace-to", "pods.why-not"),
+        *_source_actions(screen, end),
         *(_target_actions(screen, end, state) if state and state.cells else ()),
         *_related_actions(screen, end, state, details),
         *command_actions(*_inspecting_commands(end)),
@@ -44,6 +49,23 @@ def endpoint_menu(
     return Menu(
         endpoint_title(end), actions, partial(details.lines, end, state, is_menu=True), (end.kind, end.key)
     )
+
+
+def _source_actions(screen: BaseScreen, end: Endpoint) -> Iterator[Action]:
+    """Yield the check of all sources for a pod. For a Service, that is a part of ``why``."""
+    if end.kind in ("pod", "vm") and has_own_port(end):
+        port = first_port(end, {})
+        if port is None:
+            yield Action(
+                tr("Check who can connect to a port"), partial(open_command_prompt, screen, f"why {end.key}:")
+            )
+        else:
+            line = shlex.join(["why", f"{end.key}:{port[1]}", str(port[0])])
+            yield Action(
+                tr("Check who can connect to it"),
+                partial(screen.run_line, line),
+                note=[(f"{port[0]} {port[1]}", "dim")],
+            )
 
 
 def _target_actions(screen: BaseScreen, end: Endpoint, state: PodCells) -> Iterator[Action]:

@@ -35,7 +35,7 @@ class FieldSpec(Struct, frozen=True):
 
 
 FIELDS: tuple[FieldSpec, ...] = (
-    FieldSpec("source", N_("From"), N_("a pod, VM or node"), main=True),
+    FieldSpec("source", N_("From"), N_("a pod, VM, node or address"), main=True),
     FieldSpec("destination", N_("To"), N_("a pod, Service, node or address"), main=True),
     FieldSpec("protocol", N_("Protocol"), N_("e.g. tcp"), PROTOCOLS, main=True),
     FieldSpec("port", N_("Port"), N_("e.g. 80, http"), main=True),

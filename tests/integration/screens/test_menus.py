@@ -164,3 +164,20 @@ async def test_the_flows_of_a_pod_are_those_of_its_own_vpc(running: Running) -> 
 @pytest.mark.parametrize("backend", ["fd00:10:16::5", "[fd00:10:16::5]:53"])
 def test_a_backend_is_listed_by_its_whole_address(backend: str) -> None:
     assert rows_of("Backend", backend) == "fd00:10:16::5"
+
+
+async def test_a_pod_lists_the_sources_that_can_connect(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        driven.app.screen.table.select("prod/api-6b9f7")
+        await driven.run("Check who can connect to it")
+        await driven.sees("prod/api-6b9f7:80", "default/client")
+
+
+async def test_a_table_that_a_line_names_can_be_explained(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.command("explain reg9[2]")
+        await driven.sees("lr_in_learn_neighbor")
+        while "lr_in_learn_neighbor" not in driven.app.screen.copy_text():
+            await driven.press("down")
+        await driven.run("Explain the table lr_in_learn_neighbor")
+        await driven.until(lambda: "lr_in_learn_neighbor" in driven.text().splitlines()[1])

@@ -145,6 +145,10 @@ def _dropped_headline(outcome: Outcome, decided: Stage | None, port: str, reason
         return tr("Dropped in {stage}: {reason}.", stage=stage, reason=reason)
     if outcome.reason == "reject":
         return tr("Rejected by an ACL on {datapath} in {stage}.", datapath=datapath, stage=stage)
+    if outcome.reason == "only_ping":
+        return tr(
+            "Rejected on {datapath} in {stage}: {reason}.", datapath=datapath, stage=stage, reason=reason
+        )
     if outcome.reason in _DROPPED_BY and reason == section_text("outcomes", outcome.reason):
         return tr(_DROPPED_BY[outcome.reason], datapath=datapath, stage=stage)
     return tr("Dropped on {datapath} in {stage}: {reason}.", datapath=datapath, stage=stage, reason=reason)
