@@ -141,8 +141,8 @@ def test_a_removed_address_stops_both_directions_of_its_family(
         received = line(running_lab, "trace", "default/client", POD)
         sent = line(running_lab, "trace", POD, "default/client")
         assert line(running_lab, "trace", "default/client", POD, "family=6").status == 0
-    assert received.status == 1 and f"▶ ✖ {POD}\n" in received.out
-    assert sent.status == 1 and f"\n ✖ {POD}\n" in sent.out
+    assert received.status == 1 and f"\n✖ {POD} " in received.out
+    assert sent.status == 1 and "\n✖    kernel route " in sent.out
 
 
 @contextmanager

@@ -204,7 +204,8 @@ async def test_the_status_screen(left: RunningLab) -> None:
             driven = Driven(app, pilot, messages)
             await driven.press("1")
             await driven.sees("OVN_Northbound and OVN_Southbound have lost quorum")
-            await driven.sees("NB 1/3, no leader", "SB 1/3, no leader", "northd 0 active", "nodes 0/3")
+            await driven.sees("Northbound DB  1/3, no leader", "Southbound DB  1/3, no leader")
+            await driven.sees("ovn-northd     0 active", "Nodes          0/3")
             shown = driven.text()
             assert "No ovn-northd is active" not in shown
             (consequence,) = (line for line in shown.splitlines() if "is not connected" in line)

@@ -14,7 +14,7 @@ def compose(terminal: Terminal) -> str:
     terminal.type("client")
     terminal.wait("› /client", "1 of ")
     terminal.keys("Enter")
-    terminal.wait("t trace from")
+    terminal.wait("t trace")
     terminal.keys("t")
     terminal.wait("From", "default/client")
     terminal.type("kube-dns")

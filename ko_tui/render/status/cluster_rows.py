@@ -79,7 +79,8 @@ def _running_pods(health: Health, *, is_checking: bool) -> Figure:
         plural(blocked, "1 blocked by a policy", "{count:,} blocked by policies") if blocked else "",
     ]
     if failures or any(exceptions) or len(checks) < len(_FAILURES):
-        text = join(", ", failures or filter(None, [tr("no connection fails"), *exceptions]))
+        none = tr("no failure found") if any(check.reached for check in checks) else ""
+        text = join(", ", failures or filter(None, [none, *exceptions]))
     else:
         text = tr("allowed to reach their gateway, DNS and the API server")
     return Figure("", text, worst(map(check_state, checks)))

@@ -56,11 +56,11 @@ class Step(NamedTuple):
 SCREENS = (
     Step("status", (), "cannot reach DNS"),
     Step("pods", ("2",), "no problem found"),
-    Step("", ("3",), "From"),
+    Step("menu", ("Enter",), "ofport"),
+    Step("", ("Escape", "3"), "From"),
     Step("builder", ("default/client", "Enter", "kube-dns", "Enter"), "coredns-7d9c4"),
     Step("trace", ("Enter",), "Allowed"),
     Step("dropped", (":trace default/server prod/api tcp 80", "Enter"), "Blocked"),
-    Step("menu", ("Enter",), "Follow reg8[17]"),
     Step("why-not", ("w",), "try this rule"),
     Step("fork", ("Enter",), "Allowed"),
     Step("flows", (":flows ovn-default ls_out_acl_eval", "Enter"), "Match"),

@@ -21,17 +21,17 @@ JOURNEYS = (
     (("2", "NAMESPACE"), ("/web-1\r", "1 of 49"), ("t", "default/web-1")),
     (
         ("\x1b:trace default/client svc/kube-system/kube-dns udp 53\r", "Allowed"),
-        ("j", "Picks next hop"),
+        ("jj", "Picks next hop"),
     ),
     ((":raw\r", "ingress(dp="), ("\x1b", "Allowed"), ("\x1b", "/web-1")),
     (
         ("\x1b", "49 items"),
         ("w", "Related objects"),
         ("z", "Logical switch port"),
-        ("\x1b", " cell "),
+        ("\x1b", "49 items"),
     ),
     (
-        ("?", "help"),
+        ("?", "All actions"),
         ("\x1b", "49 items"),
         ("o", "apiVersion"),
         ("\x1b", "49 items"),
@@ -40,7 +40,8 @@ JOURNEYS = (
     (("\r", "phy_to_log"), ("\x1b", "kube-ovn-worker2"), ("q", "Quit ko-tui?"), ("\x1b", "kube-ovn-worker2")),
     ((":pods /coredns\r", "of 49"), ("w", "why"), ("\x1b", "of 49"), (":netpol\r", "np1")),
     (
-        ("\x10", "Search for commands"),
+        ("\x10", "All actions  /"),
+        ("\x1b", "/filter"),
         ("\x1b", "np1"),
         (":vpcs\r", "ovn-cluster"),
         ("\x1b1:drops\r", " counters, "),

@@ -439,4 +439,4 @@ async def test_pods_without_an_address_are_counted_before_they_are_a_problem(run
         settings=Settings(start="status"),
         timing=ALL_POD_STATES,
     ) as driven:
-        assert "no connection fails" not in await driven.sees("have no address")
+        assert "no failure found" not in await driven.sees("have no address")

@@ -14,6 +14,7 @@ from ko_tui.config import Settings
 from ko_tui.render.flows.pipeline import flows_of
 from ko_tui.render.lines import plain
 from ko_tui.render.trace.export import FORMATS, export
+from ko_tui.render.trace.whole_path import row_card
 from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.flows.openflow import NodeFlowsScreen
 from ko_tui.screens.frame.tasks import TaskError, TaskResult
@@ -68,7 +69,10 @@ async def test_the_openflow_of_a_trace_as_a_tree(running: Running, running_lab: 
         await driven.paste("sent out of web-0")
         await driven.press("enter")
         assert screen.current_node() == "kube-ovn-worker2" and screen.current_lookup is None
-        assert re.search(r"(\d+) of \1 stages compared", plain(screen.trace_view.step_card()[1][0]))
+        assert re.search(
+            r"(\d+) of \1 stages compared",
+            plain(row_card(screen.stages.rail, screen.stages.current_row, {})[1][0]),
+        )
         await driven.sees("Datapath actions", "sent out of web-0.default")
         await driven.press("F")
         assert not any(row.table for row in screen.stages.rows)

@@ -39,11 +39,11 @@ from tests.support.moved_clock import MovedClock
 pytestmark = pytest.mark.lab
 MEMBERS = range(3)
 PARTS: dict[str, tuple[str, Callable[[Lab], list[int]]]] = {
-    "nb": ("NB", lambda lab: [lab.member_pid(index, "nb") for index in MEMBERS]),
-    "sb": ("SB", lambda lab: [lab.member_pid(index, "sb") for index in MEMBERS]),
-    "northd": ("northd", lambda lab: [lab.northd_pid(index) for index in MEMBERS]),
-    "ovn-controller": ("nodes", lambda lab: [lab.node_place(WORKER).daemon("ovn-controller")]),
-    "ovs-vswitchd": ("nodes", lambda lab: [lab.node_place(WORKER).daemon("ovs-vswitchd")]),
+    "nb": ("Northbound DB", lambda lab: [lab.member_pid(index, "nb") for index in MEMBERS]),
+    "sb": ("Southbound DB", lambda lab: [lab.member_pid(index, "sb") for index in MEMBERS]),
+    "northd": ("ovn-northd", lambda lab: [lab.northd_pid(index) for index in MEMBERS]),
+    "ovn-controller": ("Nodes", lambda lab: [lab.node_place(WORKER).daemon("ovn-controller")]),
+    "ovs-vswitchd": ("Nodes", lambda lab: [lab.node_place(WORKER).daemon("ovs-vswitchd")]),
 }
 """The figure of each part, and its processes."""
 FAILING_READS: dict[str, dict[str, Any]] = {
@@ -89,7 +89,7 @@ async def test_no_tick_outlives_a_failed_read(
         await driven.sees(f"✔ {label}")
         for pid in find_processes(own_lab.cluster):
             send_signal(pid, sign)
-        daemon = part if label != "nodes" else "node"
+        daemon = part if label != "Nodes" else "node"
 
         def has_failed() -> bool:
             return any(read.daemon == daemon for read in screen.session.runner.responsiveness.failed_since(0))
