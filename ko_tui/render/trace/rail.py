@@ -143,7 +143,7 @@ def _sets_column(stage: ExplainedStage, room: int, effect_cells: int) -> str:
     more = len(f" +{len(values) - 1}") if values[1:] else 0
     first = values[0]
     if cell_len(first) > max(cells - more, MIN_REGISTER_CELLS):  # its card has the value
-        first = first.partition("=")[0]
+        first = tr("sets {register}", register=first.partition("=")[0])
     return f"  {first_items([first, *values[1:]], cells)}"
 
 

@@ -317,9 +317,9 @@ def test_each_row_that_sets_registers_shows_one(width: int) -> None:
         rail = recorded(name)
         for row in (row for row in rail.rows(Weight.IDLE) if row.kind == "stage"):
             line = plain(row_line(rail, row, width))
-            names = [f"{register.name}=" for register in registers_set(rail.stages[row.stage])]
+            names = [register.name for register in registers_set(rail.stages[row.stage])]
             assert cell_len(line) <= width
-            assert not names or any(name in line for name in names), line
+            assert not names or any(f"{name}=" in line or f"sets {name}" in line for name in names), line
 
 
 def test_spare_rows_go_only_to_stages_that_do_something() -> None:

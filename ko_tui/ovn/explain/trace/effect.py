@@ -169,8 +169,12 @@ def acl_effect(verdict: str, priority: int, owner: str) -> StageEffect:
 def mark_loss(stage: ExplainedStage, policy: ObjectRef | None) -> None:
     """Set the effect of a stage that loses the packet: it is blocked by a ``policy``, or else dropped by an ACL."""
     verdict = "rejected" if stage.effect.key in ("reject", "rejected") else "denied"
-    effect = acl_effect(verdict, stage.stage.priority or 0, f"{policy.kind} {policy.path}" if policy else "")
+    effect = acl_effect(verdict, stage.stage.priority or 0, _policy_name(policy) if policy else "")
     stage.effect = replace(effect, key=stage.effect.key)
+
+
+def _policy_name(policy: ObjectRef) -> str:
+    return policy.path if policy.kind == "NetworkPolicy" else f"{policy.kind} {policy.path}"
 
 
 def _no_acl_matches(visit: _Visit) -> StageEffect:
@@ -198,7 +202,7 @@ def acl_owner(stage: ExplainedStage) -> str:
     if owner is not None and owner.kind == "SecurityGroup" and acl_use(stage.stage) == "acl_sg_deny_all":
         return tr("the default of security groups")
     if owner is not None:
-        return owner.path if owner.kind == "NetworkPolicy" else f"{owner.kind} {owner.path}"
+        return _policy_name(owner)
     if tier := admin_tier(stage.stage.match):
         return text_for(f"effect.owner.tier{tier}")
     use = acl_use(stage.stage)
