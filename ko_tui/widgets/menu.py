@@ -45,7 +45,7 @@ class Action(NamedTuple):
 class Menu(NamedTuple):
     """``facts`` returns the lines above the actions, for a width in cells.
 
-    ``subject`` identifies the row if its ``title`` can change. An open menu closes when another row takes its place.
+    ``subject`` identifies the row if its ``title`` can change. An open menu never follows another row in its place.
     """
 
     title: str

@@ -70,9 +70,7 @@ class FlowsScreen(BrowserScreen[Twins]):
         self._traced = traced or TracedFlows()
         self._counter = FlowCounter(self, self._show_counts)
         self._guess = ""  # the table that was selected before the packets were counted
-        self._cookies: dict[
-            tuple[str, int] | None, set[str]
-        ] = {}  # of the last reading of each counted table
+        self._cookies: dict[tuple[str, int] | None, set[str]] = {}  # last read, by counted table
         self._subjects_by_text: dict[str, Subjects] = {}
 
     @property

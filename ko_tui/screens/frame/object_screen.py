@@ -68,12 +68,8 @@ class ObjectScreen(OutputScreen):
     def activate_line(self) -> None:
         words = self.copy_text().split()
         neighbours = self.report.view.neighbours if self.report else ()
-        open_line_menu(
-            self,
-            [object_at(each.kind, each.name) for each in neighbours if f"{each.kind}/{each.name}" in words][
-                :1
-            ],
-        )
+        named = [each for each in neighbours if f"{each.kind}/{each.name}" in words]
+        open_line_menu(self, [object_at(each.kind, each.name) for each in named[:1]])
 
     def offers(self, command: Command) -> bool:
         shown = self.report.view.object if self.report else None

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING
 
 from textual.widget import Widget
 
@@ -15,9 +14,6 @@ from ko_tui.widgets.menu import Menu, command_actions
 from ko_tui.widgets.panel import Group, ListPanel
 from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
-
-if TYPE_CHECKING:
-    pass
 
 BORDER_LINES = 2  # of a panel
 

@@ -52,7 +52,8 @@ def item_menu(screen: BaseScreen, model: StatusModel, item: StatusItem) -> Menu:
     if item.problem:
         return _problem_menu(screen, item.problem)
     if item.part:
-        return _part_menu(screen, item.part, overview.health, has_ticks=model.has_ticks())
+        has_ticks = model.has_ticks() and not model.unresponsive
+        return _part_menu(screen, item.part, overview.health, has_ticks=has_ticks)
     if item.changes:
         return _change_menu(screen, item.changes, overview.time)
     if item.drops:
