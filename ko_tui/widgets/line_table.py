@@ -235,7 +235,7 @@ class LineTable[T](WrappingView):
         return self._cells.lines(self.rows[self.matching[index]])[0]
 
     def wrapped_lines(self, available: int) -> list[tuple[int, Line]]:
-        if len(self.matching) >= available or not any(column.is_answer for column in self.columns):
+        if len(self.matching) >= available:
             return []
         self.widths()
         rows = self.shown()

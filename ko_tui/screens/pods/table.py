@@ -186,6 +186,9 @@ class PodTable(LiveTable["Endpoint"]):
         titles = {column.title: arrows.get(n, "") + tr(column.title) for n, column in enumerate(self.columns)}
         return self._writer.header(titles)
 
+    def wrapped_lines(self, available: int) -> list[tuple[int, Line]]:
+        return []  # the card below the list has what is cut
+
     def line_count(self) -> int:
         return len(self.entries) or super().line_count()
 

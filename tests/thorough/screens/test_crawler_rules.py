@@ -122,6 +122,9 @@ def test_a_key_keeps_the_filter() -> None:
     before = View("Pods", filter="web")
     assert problems(key_rules.keeps_filter(before, "S", View("Pods")))
     assert not problems(key_rules.keeps_filter(before, "w", View("Why")))
+    toggled = View("Pods", filter="web --problems")
+    assert not problems(key_rules.keeps_filter(toggled, "exclamation_mark", before))
+    assert problems(key_rules.keeps_filter(toggled, "exclamation_mark", View("Pods")))
 
 
 def test_a_key_keeps_the_namespace() -> None:
@@ -134,6 +137,14 @@ def test_filled_fields_stay() -> None:
     before = View(fields={"to": "dns", "port": "53"})
     assert problems(key_rules.keeps_fields(before, "to", View(fields={"to": "8.8.8.8", "port": ""})))
     assert not problems(key_rules.keeps_fields(before, "to", View(fields={"to": "8.8.8.8", "port": "53"})))
+
+
+def test_only_a_default_goes_with_its_destination() -> None:
+    fields = {"destination": "dns", "port": "53"}
+    after = View(fields={"destination": "8.8.8.8", "port": ""})
+    assert problems(key_rules.keeps_fields(View(fields=fields), "destination", after))
+    before = View(fields=fields, defaults=frozenset({"port"}))
+    assert not problems(key_rules.keeps_fields(before, "destination", after))
 
 
 def test_one_defect_is_one_line_with_its_shortest_route() -> None:

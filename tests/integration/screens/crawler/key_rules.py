@@ -63,9 +63,10 @@ def undone(before: View, key: str, after_escape: View) -> Iterator[Finding]:
 
 
 def keeps_filter(before: View, key: str, after: View) -> Iterator[Finding]:
-    """Yield a finding if a key has changed the filter of its screen."""
+    """Yield a finding if a key has changed the filter of its screen, other than the part that it toggles."""
     stayed = (before.screen, before.place[:1]) == (after.screen, after.place[:1])
-    if stayed and key not in ("escape", "enter") and before.filter not in after.filter:
+    kept = before.filter.replace("--problems", "").strip() if key == "exclamation_mark" else before.filter
+    if stayed and key not in ("escape", "enter") and kept not in after.filter:
         yield Finding("keys", f"{key} drops the filter", before.screen, before.filter)
 
 
@@ -79,8 +80,12 @@ def keeps_namespace(namespace: str, before: View, key: str, after: View) -> Iter
 
 
 def keeps_fields(before: View, edited: str, after: View) -> Iterator[Finding]:
-    """Yield the filled fields, other than ``edited``, whose value is no longer in the form."""
+    """Yield the filled fields, other than ``edited``, whose value is no longer in the form.
+
+    The defaults of a destination may go with it.
+    """
+    changed = {edited, *(before.defaults if edited == "destination" else ())}
     for name, value in before.fields.items():
         is_kept = any(value in other for other in after.fields.values())  # it may be completed, or swapped
-        if name != edited and name in after.fields and not is_kept:
+        if name not in changed and name in after.fields and not is_kept:
             yield Finding("keys", "a filled field is cleared", f"{before.screen} {name}", value)

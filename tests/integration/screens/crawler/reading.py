@@ -14,6 +14,8 @@ from textual.widgets import Input, OptionList, Static
 
 from ko_tui.app import KoTuiApp
 from ko_tui.screens.frame.content import ContentScreen
+from ko_tui.screens.trace.builder import BuilderScreen
+from ko_tui.screens.trace.packet_form import PacketForm
 from ko_tui.widgets.bars import CrumbBar, KeyBar, ModeBar
 from ko_tui.widgets.form import Field
 from ko_tui.widgets.line_view import LineView
@@ -50,8 +52,13 @@ def read_view(app: KoTuiApp) -> View:
         cursor=focused.cursor if isinstance(focused, LineView) else 0,
         filter=screen.filter_text() if isinstance(screen, ContentScreen) else "",
         fields={field.field_name: field.value for field in screen.query(Field) if field.region.area},
+        defaults=_defaults(screen.form) if isinstance(screen, BuilderScreen) else frozenset(),
         colours=tuple(run for strip in strips for run in _coloured(strip)),
     )
+
+
+def _defaults(form: PacketForm) -> frozenset[str]:
+    return frozenset(name for name, given in form._given.items() if form._given_for or not given)
 
 
 def _pane_widgets(parent: Widget) -> Iterator[Widget]:

@@ -45,6 +45,7 @@ class View:
     cursor: int = 0
     filter: str = ""
     fields: dict[str, str] = field(default_factory=dict)
+    defaults: frozenset[str] = frozenset()  # the fields whose values come from the destination
     colours: tuple[tuple[str, str], ...] = ()
 
     @property
