@@ -72,6 +72,7 @@ def cell_lines(row: PodCells, *, only_exceptions: bool) -> list[Line]:
     return [
         line
         for name, cell in row.cells.items()
+        if cell.outcome or cell.text != row.state.title  # that is shown above them
         if not only_exceptions or (cell.outcome and not cell.outcome.works and cell.text != row.state.title)
         for line in labelled(tr(_TITLES[name]), [cell_sentence(cell)])
     ]

@@ -32,7 +32,6 @@ NAME_CELLS = 19  # for OVN's name of it; a longer one moves the rest of its row
 NAMES_FROM = 70  # cells of a row that has room for OVN's names
 UNCUT = 1000  # cells of a row that is searched, copied or folded
 CARD_INDENT = 7
-MIN_REGISTER_CELLS = 18  # that the first register of a row takes from a long effect
 MIN_NOTE_CELLS = 20  # of a note that is cut
 _EFFECT_TONES: dict[str, Tone] = {"rewrite": "strong", "doubt": "warn", "drop": "drop", "block": "drop"}
 
@@ -109,7 +108,8 @@ def _stage_line(rail: Rail, index: int, width: int, margin: int = 0, *, register
     room = width - margin - cell_len(plain(lead))
     effect = _effect_text(stage)
     note = _tier_note(rail, index)
-    sets = _sets_column(stage, room, cell_len(effect + note)) if registers else ""
+    spare = room - cell_len(effect + note) - 2
+    sets = _sets_column(stage, spare, may_cut=not margin) if registers else ""
     room = max(0, room - cell_len(sets))
     effect += note if cell_len(effect + note) <= room else ""
     text = padded(cut(effect, room), room if sets else 0)
@@ -134,17 +134,21 @@ def _stage_sign(rail: Rail, index: int) -> Piece:
     return by_kind.get(stage.effect.kind, (signs.dashed if stage.assumed else signs.down, "dim"))
 
 
-def _sets_column(stage: ExplainedStage, room: int, effect_cells: int) -> str:
-    """Return the values that a stage set, in what the effect leaves of ``room``; always the first."""
+def _sets_column(stage: ExplainedStage, cells: int, *, may_cut: bool) -> str:
+    """Return what a stage set in ``cells``: its values, or else the name of the first. Its card has all of them.
+
+    With ``may_cut``, that name is returned even if it does not fit.
+    """
     values = assigned_values(stage)
     if not values:
         return ""
-    cells = room - effect_cells - 2
-    more = len(f" +{len(values) - 1}") if values[1:] else 0
-    first = values[0]
-    if cell_len(first) > max(cells - more, MIN_REGISTER_CELLS):  # its card has the value
-        first = tr("sets {register}", register=first.partition("=")[0])
-    return f"  {first_items([first, *values[1:]], cells)}"
+    name = values[0].partition("=")[0]
+    texts = (
+        first_items([first, *values[1:]], cells)
+        for first in (values[0], tr("sets {register}", register=name), name)
+    )
+    text = next((text for text in texts if cell_len(text) <= cells), name if may_cut else "")
+    return text and f"  {text}"
 
 
 def assigned_values(stage: ExplainedStage) -> list[str]:

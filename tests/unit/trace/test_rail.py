@@ -27,7 +27,7 @@ from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import plain
 from ko_tui.render.trace.head import head_lines
 from ko_tui.render.trace.packet import state_lines
-from ko_tui.render.trace.rail import row_line
+from ko_tui.render.trace.rail import row_line, text_column
 from ko_tui.render.trace.stage_card import applicable_notes, brief_card, stage_entries
 from ko_tui.render.trace.verdict import note_lines
 from tests.unit.explain_fixtures import VERSIONS, traces
@@ -319,7 +319,22 @@ def test_each_row_that_sets_registers_shows_one(width: int) -> None:
             line = plain(row_line(rail, row, width))
             names = [register.name for register in registers_set(rail.stages[row.stage])]
             assert cell_len(line) <= width
-            assert not names or any(f"{name}=" in line or f"sets {name}" in line for name in names), line
+            assert not names or any(f" {name}" in line[text_column(width) :] for name in names), line
+
+
+def test_a_value_gives_way_to_the_effect_of_its_stage() -> None:
+    rail = recorded("svc-dns-udp")
+    [row] = (
+        row
+        for row in rail.rows(Weight.IDLE)
+        if row.kind == "stage"
+        and rail.stages[row.stage].stage.name == "ls_in_lb"
+        and rail.stages[row.stage].effect.kind == "rewrite"
+    )
+    effect = rail.stages[row.stage].effect.text
+    room = text_column(WIDTH) + cell_len(effect)
+    endings = [plain(row_line(rail, row, room + spare)).partition(effect)[2].strip() for spare in (9, 14, 20)]
+    assert endings == ["reg4 +1", "sets reg4 +1", "reg4=10.96.0.10 +1"]
 
 
 def test_spare_rows_go_only_to_stages_that_do_something() -> None:

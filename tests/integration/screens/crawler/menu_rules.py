@@ -74,9 +74,7 @@ class MenuCrawler:
         self._runs = runs
         self._commands: dict[str, set[Command]] = {}  # that were offered, by screen
         self._listed: dict[str, list[Action]] = {}
-        self._kinds: dict[
-            tuple[str, ...], tuple[str, ...]
-        ] = {}  # of actions, each with the steps that run it
+        self._kinds: dict[tuple[str, ...], tuple[str, ...]] = {}  # of actions, with their steps
 
     async def crawl(self, names: Sequence[str]) -> None:
         """Check the screens with these names. Those of one class must list its commands between them."""
@@ -94,15 +92,18 @@ class MenuCrawler:
         route = (*start, "home")
         await program.do(*route)
         for _ in range(MAX_ROWS):
-            await self._open_row(program, route)
+            route = await self._open_row(program, route)
             before = program.view
             route = (*route, "down")
             after = await program.do("down")
             if (after.cursor, after.text) == (before.cursor, before.text):
                 return
 
-    async def _open_row(self, program: Program, route: tuple[str, ...]) -> None:
-        """Press Enter, and undo it. If the row only contains others, Right opens its menu."""
+    async def _open_row(self, program: Program, route: tuple[str, ...]) -> tuple[str, ...]:
+        """Press Enter, and undo it. If the row only contains others, Right opens its menu.
+
+        Return the steps that lead to the state after that.
+        """
         before = program.view
         screen = program.screen
         offered = (each for each in program.commands() if each not in EVERYWHERE and screen.offers(each))
@@ -110,14 +111,18 @@ class MenuCrawler:
         key = "enter"
         self._note((*route, key), refusal(before, await program.do(key)))
         if program.screen is not screen or not screen.menus.is_open:
-            await program.do("enter" if program.screen is screen else "escape")
+            undo = ("enter", "escape") if program.screen is screen else ("escape",)
+            await program.do(undo[0])
+            undo = undo[: 1 + screen.menus.is_open]
+            await program.do(*undo[1:], "right")
+            route = (*route, key, *undo)
             key = "right"
-            await program.do(key)
         if screen.menus.is_open:
             self._report.states[1] += 1
             self._note((*route, key), check_view(program.view))
             self._collect(screen, screen.menus.view.actions, (*route, key), (before.screen,))
             await program.do("escape")
+        return route
 
     def _collect(
         self, screen: BaseScreen, actions: Sequence[Action], route: tuple[str, ...], kind: tuple[str, ...]
