@@ -147,8 +147,12 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
 
     def rule_actions(self, rule: Rate | None) -> list[Action]:
         has_logical = rule is not None and rule.flow.cookie in self.dump.by_cookie
+        has_owner = rule is not None and bool(self.browser.rules.renderer.row(rule).owners)
         return command_actions(
-            *(("openflow.logical", "flows.object") if has_logical else ()), "openflow.node", "openflow.logs"
+            *["openflow.logical"] * has_logical,
+            *["flows.object"] * has_owner,
+            "openflow.node",
+            "openflow.logs",
         )
 
     def action_node(self) -> None:
@@ -194,7 +198,10 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
 
     def current_object(self) -> ObjectLookup:
         rate = self.browser.rules.current
-        return partial(flow_object, uuid=rate.flow.cookie) if rate else None
+        if rate is None:
+            return None
+        owner = next(iter(self.browser.rules.renderer.row(rate).owners), None)
+        return lambda session: flow_object(session, rate.flow.cookie) or owner
 
     def current_node(self) -> str:
         return self.node

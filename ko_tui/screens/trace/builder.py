@@ -457,7 +457,7 @@ class BuilderScreen(FormScreen):
 
     async def action_back(self) -> None:
         """Return to where the form was opened from; if there is nowhere to return to, stop editing."""
-        if isinstance(self.focused, FieldInput) and not self.came_from and self.edited is None:
+        if isinstance(self.focused, FieldInput) and not self.came_from and self is self.app.screen_stack[0]:
             self.focused.idle = True
         else:
             await super().action_back()

@@ -21,7 +21,8 @@ LINES = (
     "changes",
     "drops",
 )
-_ROOM = re.compile(r".*( {30}[▐│]|[^│]\n)")  # at the end of the row before, which therefore was not wrapped
+# At the end of the row before, in its first pane or in a menu. That row therefore was not wrapped.
+_ROOM = re.compile(r"[ │]*[^│\n]*( {30}[▐│]|\n)")
 
 
 @pytest.fixture(scope="module")

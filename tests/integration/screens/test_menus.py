@@ -181,3 +181,15 @@ async def test_a_table_that_a_line_names_can_be_explained(running: Running) -> N
             await driven.press("down")
         await driven.run("Explain the table lr_in_learn_neighbor")
         await driven.until(lambda: "lr_in_learn_neighbor" in driven.text().splitlines()[1])
+
+
+async def test_esc_returns_from_a_new_form_to_the_trace_that_opened_it(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.command("trace server prod/api tcp 80")
+        await driven.sees("Blocked by NetworkPolicy prod/np1")
+        trace = driven.app.screen
+        await driven.press("home", "down")
+        await driven.run("Trace from it")
+        await driven.sees("Destinations", "[default/server")
+        await driven.press("escape")
+        await driven.until(lambda: driven.app.screen is trace)

@@ -43,6 +43,7 @@ REFUSAL = re.compile(
 )
 MAX_ROWS = 60
 _NAME = re.compile(r"\S*[\d/.-]\S*")
+_CLOSING = ("go.", "fork.path")  # a tab shows its own screen, without the texts above it
 _BACK = ("app.back", "app.help")  # Esc, and the last row of each menu
 
 
@@ -75,6 +76,7 @@ class MenuCrawler:
         self._commands: dict[str, set[Command]] = {}  # that were offered, by screen
         self._listed: dict[str, list[Action]] = {}
         self._kinds: dict[tuple[str, ...], tuple[str, ...]] = {}  # of actions, with their steps
+        self._closing: set[tuple[str, ...]] = set()  # the steps of those that may close their screen
 
     async def crawl(self, names: Sequence[str]) -> None:
         """Check the screens with these names. Those of one class must list its commands between them."""
@@ -135,6 +137,8 @@ class MenuCrawler:
                 self._collect(screen, list(screen.menus.offered(action.submenu().actions)), steps, own)
             else:
                 self._kinds.setdefault(own, steps)
+                if action.command.startswith(_CLOSING):
+                    self._closing.add(steps)
 
     async def _run(self, program: Program, route: tuple[str, ...], where: str) -> None:
         """Check that an action does not refuse its row, and that Esc leads back from what it opens."""
@@ -144,6 +148,8 @@ class MenuCrawler:
         self._report.states[2] += 1
         if REFUSAL.search(message := after.text.splitlines()[-2]) or "Internal error" in after.text:
             self._note(route, [Finding("menus", "a listed action is refused", where, message)])
+        if route in self._closing:
+            return
         for _ in range(2):  # the first may leave a field
             if program.screen is not screen:
                 await program.do("escape")
