@@ -147,7 +147,7 @@ async def test_keys_typed_before_the_pods_are_there_wait_for_them(running: Runni
     async with running((80, 24), open_session=slow, settle=False, timing=timing) as driven:
         burst(driven, "2/web-0\rtweb-1")
         typed.set()
-        await driven.sees("default/web-0", "Allowed")
+        await driven.sees("default/web-0", "[web-1 ", "Allowed")
         assert driven.app.screen.field("source").value == "default/web-0"
         assert driven.app.screen.field("destination").value == "web-1"
 

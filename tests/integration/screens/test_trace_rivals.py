@@ -27,9 +27,7 @@ async def test_enter_on_a_rival_traces_its_packet_and_marks_the_fork(
             "counted on kube-ovn-worker2",
         )
         await driven.press("w", "enter")
-        await driven.sees(
-            "default/client -> prod/api", "▷ Allowed", "◆ last trace: blocked by NetworkPolicy prod/np1"
-        )
+        await driven.sees("default/client -> prod/api", "▷ Allowed", "◆ last trace: blocked by prod/np1")
         assert driven.app.screen.stages.current.stage.priority == 3001
         await driven.press("escape")
         assert driven.app.screen is screen and screen.rivals.current

@@ -144,7 +144,11 @@ def flow_objects(
 
     owners = {}
     columns = ("_uuid", "external_ids", "logical_datapath", "match", "priority")
-    for flow in flow_rows(cluster, cookies, columns, cancel=cancel):
+    flows = flow_rows(cluster, cookies, columns, cancel=cancel)
+    if required and cookies and not flows and cluster.live:  # ovn-trace may have seen newer flows
+        cluster.replica("sb", cancel=cancel, max_age=THIS_QUESTION)
+        flows = flow_rows(cluster, cookies, columns, cancel=cancel)
+    for flow in flows:
         key = stage_hint(flow), str(flow["match"]), int(flow["priority"])
         owner = owner_of(*key)
         if owner is None and cluster.live and holds_acls(stage_name(flow)):
