@@ -11,6 +11,7 @@ from ko_tui.backend.access.kube import api_client
 from ko_tui.backend.access.kube.stall import StallDetector
 from ko_tui.config import Settings
 from ko_tui.screens.frame import error_banner, title_line
+from ko_tui.screens.frame.app.timing import Timing
 from tests.integration.screens.conftest import Driven, own_files
 from tests.integration.source_lab import opened
 from tests.lab.command_line import CommandLine
@@ -42,6 +43,7 @@ async def test_the_screen_says_so_until_it_answers(
         app = KoTuiApp(
             lambda: Cluster(source, SessionOptions(kube_ovn_namespace="kube-system")),
             settings=Settings(start="pods"),
+            timing=Timing(reaction=0.0),  # the banner comes so soon that a key would wait for the pods
         )
         async with app.run_test(size=(80, 24)) as pilot:
             driven = Driven(app, pilot, [])
