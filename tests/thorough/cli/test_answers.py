@@ -30,7 +30,7 @@ _LOG = "E1201 10:00:00.000000 1 pod.go:50]"
         ("whois netpol -n prod", "allows: TCP 80", "rules:"),
         ("pods kube-ovn-worker2", "node/kube-ovn-worker2", "node//"),
         (f"explain '{_LOG} failed to allocate address: NoAvailableAddress'", "✖ 1x", "▲ 1x"),
-        ("why web-0", "sends it to the physical network", "proxy"),
+        ("why web-0", "diverts in-cluster traffic to the physical", "proxy"),
         ("trace client web:8080", "targetPort", "node//"),
         ("trace 10.16.0.10 10.16.0.11 tcp 80", "vpc2/tenant-a", "tenant-b"),
         (
