@@ -67,10 +67,10 @@ def untrue_layers() -> Iterator[str]:
 
 
 def eager_packages(package: Path) -> Iterator[str]:
-    """Yield a message for each ``__init__`` that imports a module of ko-tui. Two threads could deadlock on it."""
+    """Yield a message for each ``__init__`` that imports a module of ko-tui. It would delay every start."""
     for path in sorted(package.rglob("__init__.py")):
         if re.search(r"^(from|import) (ko_tui|\.)", path.read_text(), re.MULTILINE):
-            yield f"{path} imports a module of ko-tui. Import it where it is used: see util/imports.py."
+            yield f"{path} imports a module of ko-tui. Import it where it is used."
 
 
 def import_cycles() -> Iterator[str]:

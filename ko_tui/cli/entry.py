@@ -22,7 +22,6 @@ from ko_tui.command_line.queries import QUERIES
 from ko_tui.command_line.removed import refuse_removed
 from ko_tui.errors import KoError, UsageError
 from ko_tui.texts.i18n import pick_language, set_language, tr
-from ko_tui.util.imports import load_packages_before_modules
 
 _DISK_FULL = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
 
@@ -63,7 +62,6 @@ def _dispatch(args: list[str]) -> int:
             sep="\n",
         )
         return 0
-    load_packages_before_modules()
     args = expand_alias(args)
     position = find_command(args)
     if position is None:
