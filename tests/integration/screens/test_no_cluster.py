@@ -24,6 +24,7 @@ async def test_the_whole_reason_is_on_the_screen(
     size: tuple[int, int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("KUBECONFIG", "/nonexistent/" + "config" * 12)
+    monkeypatch.setattr("ko_tui.backend.access.kube.kubeconfig.INSTALLER_FILES", {})
     app = KoTuiApp(nothing, settings=Settings(start="pods"), timing=TIMING)
     async with app.run_test(size=size) as pilot:
         driven = Driven(app, pilot, [])

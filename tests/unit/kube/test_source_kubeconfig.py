@@ -10,7 +10,7 @@ import pytest
 import yaml
 
 from ko_tui.backend.access.kube.client import open_live
-from ko_tui.backend.access.kube.kubeconfig import Impersonation, in_cluster, load_kubeconfig
+from ko_tui.backend.access.kube.kubeconfig import INSTALLER_FILES, Impersonation, in_cluster, load_kubeconfig
 from ko_tui.backend.access.kube.kubeconfig_fields import KubeconfigError
 from ko_tui.backend.access.source import LoginError
 
@@ -93,6 +93,24 @@ def test_yaml_errors_do_not_quote_secrets(tmp_path: Path) -> None:
     with pytest.raises(KubeconfigError) as caught:
         load_kubeconfig(str(path), {})
     assert "hunter2" not in str(caught.value) and "line" in str(caught.value)
+
+
+def test_the_files_of_installers_are_named_but_not_used(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for installer in INSTALLER_FILES:
+        monkeypatch.setitem(INSTALLER_FILES, installer, str(tmp_path / installer))
+
+    def named(**environment: str) -> list[str]:
+        with pytest.raises(KubeconfigError) as caught:
+            load_kubeconfig(None, {"HOME": str(tmp_path), **environment})
+        return [installer for installer, path in INSTALLER_FILES.items() if path in caught.value.next_step]
+
+    assert named() == []
+    write(tmp_path / "k3s", config("a"))
+    empty = write(tmp_path / "RKE2", "")
+    assert named() == ["k3s", "RKE2"]
+    assert named(KUBECONFIG=str(empty)) == ["k3s"]
 
 
 def test_missing_things_are_named(tmp_path: Path) -> None:
