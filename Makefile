@@ -27,7 +27,7 @@ tests = $(if $(filter tests/%,$(ARGS)),,$(1)) $(ARGS)
 export KO_TUI_TEST_SEED := $(SEED)
 
 .PHONY: demo test test-ci test-long mutations test-cluster record record-cases lint format translations bench lab differential faults generated-faults \
-	binary plugin docs pictures screenshots snapshot-demo packages clean
+	binary dist docs pictures screenshots snapshot-demo packages clean
 
 # Exit status 1 and 3 are answers ("no" and "unknown"), as is 2 of status ("critical"), and the demo has faults on purpose.
 ## make demo: open ko-tui on the bundled snapshot (no cluster, no root, no OVN); ARGS=status: run a command on it
@@ -122,9 +122,14 @@ generated-faults: $(STAMP)
 	@./tests/install-packages
 	@$(BIN)/python -m tests.support.generated_faults $(N) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-## make binary: build dist/ko-tui, a single executable that needs no Python; make plugin: also package it for krew
-binary plugin: $(STAMP)
-	@$(BIN)/python packaging/build.py $@
+## make binary: build dist/ko-tui, a single executable that needs no Python; needs micromamba
+binary: $(STAMP)
+	@$(BIN)/python packaging/executable.py
+
+## make dist: build all files of a release in dist, for amd64 and arm64; needs micromamba
+## (REPOSITORY=https://HOST/OWNER/NAME: where it will be published; TAG=v0.6.0: fail unless that is the version)
+dist: $(STAMP)
+	@$(BIN)/python packaging/release.py $(if $(REPOSITORY),--repository "$$REPOSITORY") $(if $(TAG),--tag "$$TAG")
 
 ## make docs: regenerate the reference pages, and build the site in build/site
 docs: $(DOCS)
@@ -142,8 +147,8 @@ packages: | $(DEMO)
 	@./tests/install-packages
 
 $(DEMO): pyproject.toml constraints.txt
-	@echo "Installing what ko-tui needs into $(VENV), once."
 	@./tests/make-venv $(PYTHON) $(VENV)
+	@echo "Installing what ko-tui needs into $(VENV), once."
 	@$(BIN)/python -c 'import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["project"]["dependencies"], sep="\n")' \
 	  > $(VENV)/demo.txt
 	@$(PIP) -r $(VENV)/demo.txt babel

@@ -3,6 +3,7 @@
 set -eu
 sum=@SUM@
 files=@FILES@
+machine=@MACHINE@
 
 fail() {
   printf 'ko-tui: %s\n' "$1" >&2
@@ -56,7 +57,9 @@ is_intact() {
 }
 
 unpack() {
-  need tail sha256sum tar gzip mktemp
+  need uname tail sha256sum tar gzip mktemp
+  here="$(uname -s) $(uname -m)"
+  [ "$here" = "Linux $machine" ] || fail "this file is for Linux $machine, but this host is $here. Use the file for this host, or the wheel."
   find "$cache" -maxdepth 1 -name 'unpack.*' -mmin +60 -exec rm -rf {} + 2> /dev/null || true  # of killed starts
   new=$(mktemp -d "$cache/unpack.XXXXXX" 2> /dev/null) || bad_cache "cannot write to $cache."
   trap 'rm -rf "$new"' EXIT

@@ -7,6 +7,7 @@ on:
   schedule:
     - cron: "17 2 * * *"
   workflow_dispatch:
+  workflow_call:
 
 permissions:
   contents: read
@@ -22,11 +23,11 @@ jobs:
     steps:
       - run: apt-get update && apt-get install -y bzip2 ca-certificates git make python3-venv xz-utils
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Install micromamba, for the single executable and a real kube-apiserver
-        uses: mamba-org/setup-micromamba@v2
+        uses: mamba-org/setup-micromamba@v3
       - run: .ci/run
 
   nightly:
@@ -39,9 +40,9 @@ jobs:
     steps:
       - run: apt-get update && apt-get install -y bzip2 ca-certificates git make python3-venv xz-utils
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Install micromamba, for the single executable and a real kube-apiserver
-        uses: mamba-org/setup-micromamba@v2
+        uses: mamba-org/setup-micromamba@v3
       - run: make test-long

@@ -3,17 +3,14 @@
 from __future__ import annotations
 
 import os
-import runpy
 import shutil
 import subprocess
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
+from executable import own_architecture, pack
 
-from tests.support.folders import ROOT
-
-BUILD = ROOT / "packaging" / "build.py"
 OTHER_USER = 4321
 as_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to give files to another user")
 
@@ -29,7 +26,7 @@ def program(tmp_path: Path) -> Path:
     (folder / "lib/empty").touch()
     (folder / "bin/python").write_text('#!/bin/sh\ncat "${0%/*}/../lib/module"\n')
     (folder / "bin/python").chmod(0o755)
-    runpy.run_path(str(BUILD))["pack"](folder, tmp_path / "ko-tui")
+    pack(folder, tmp_path / "ko-tui", own_architecture())
     return tmp_path / "ko-tui"
 
 
