@@ -5,7 +5,6 @@ BIN    := $(VENV)/bin
 DEMO   := $(VENV)/.demo
 STAMP  := $(VENV)/.ready
 DOCS   := $(VENV)/.docs
-MUTMUT := $(VENV)/.mutmut
 MO     := $(patsubst %.po,%.mo,$(wildcard ko_tui/locale/*/LC_MESSAGES/*.po))
 ARGS   ?=
 PIP    := ./tests/pip-install $(VENV)
@@ -26,8 +25,8 @@ tests = $(if $(filter tests/%,$(ARGS)),,$(1)) $(ARGS)
 # Chooses the cases of large tables; by default, the commit does.
 export KO_TUI_TEST_SEED := $(SEED)
 
-.PHONY: demo test test-ci test-long mutations test-cluster record record-cases lint format translations bench lab differential faults generated-faults \
-	binary dist docs pictures screenshots snapshot-demo packages clean
+.PHONY: demo test test-ci test-long test-cluster record record-cases lint format translations bench lab differential faults generated-faults \
+	binary dist docs pictures snapshot-demo packages clean
 
 # Exit status 1 and 3 are answers ("no" and "unknown"), as is 2 of status ("critical"), and the demo has faults on purpose.
 ## make demo: open ko-tui on the bundled snapshot (no cluster, no root, no OVN); ARGS=status: run a command on it
@@ -47,12 +46,6 @@ test-ci: $(STAMP)
 test-long: $(STAMP)
 	@./tests/install-packages
 	@./tests/run-stages long build/test-long $(PYTEST)
-
-## make mutations N=100 SEED=1: change random lines, and list the changes that make test does not catch
-## (ARGS='--ci --only 7 12': try those on mypy and the other tests of CI)
-mutations: $(MUTMUT)
-	@$(if $(filter --ci,$(ARGS)),./tests/install-packages)
-	@$(BIN)/python -m tests.mutations $(or $(N),100) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
 ## make test-cluster CONTEXT=NAME: compare verdicts with real connections on a cluster with Kube-OVN, in a temporary namespace
 test-cluster: $(STAMP)
@@ -93,7 +86,7 @@ format: $(STAMP)
 translations: $(STAMP)
 	@$(BIN)/python -m lint.translations --update
 
-## make bench: run the benchmarks; each line has a name, a value, a goal, and ok or short
+## make bench ARGS=NAME: run a benchmark of bench/, or all; each line has a name, a value, a goal, and ok or short
 bench: $(STAMP)
 	@./tests/install-packages
 	@$(BIN)/python -m bench $(ARGS)
@@ -137,10 +130,11 @@ docs: $(DOCS)
 	@$(BIN)/python docs/reference.py
 	@$(BIN)/python -m mkdocs build
 
-## make pictures: record the README's animation and the tutorial's pictures from the demo
+## make pictures: record the pictures of the README and the guides, from the demo in a real terminal
 pictures: $(DOCS)
 	@./tests/install-packages
 	@$(BIN)/python -m tests.integration.e2e.demo_pictures docs/pictures
+	@$(BIN)/python -m tests.integration.e2e.screenshots docs/screens
 
 # After the virtual environment exists, because kubectl is unpacked into it.
 packages: | $(DEMO)
@@ -167,17 +161,8 @@ $(DOCS): $(STAMP)
 	@$(PIP) -e '.[docs]'
 	@touch $(DOCS)
 
-$(MUTMUT): $(STAMP)
-	@$(PIP) -e '.[mutations]'
-	@touch $(MUTMUT)
-
 clean:
 	rm -rf $(VENV) $(MO) .mypy_cache .ruff_cache .pytest_cache .hypothesis dist build
-
-## make screenshots: record the pictures in docs/screens from the demo in a real terminal
-screenshots: $(STAMP)
-	@./tests/install-packages
-	@$(BIN)/python -m tests.integration.e2e.screenshots docs/screens
 
 ## make snapshot-demo: record the demo again; needs KUBE_OVN_CONTROLLER, and OVN_PREFIX with Kube-OVN's patched OVN
 snapshot-demo: $(STAMP)

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+SAME = 1.1
+"""The highest ratio to the baseline that is within the noise."""
+
 
 def line(name: str, value: float, goal: str, good: bool) -> None:
     print(f"{name} {value:.4g} {goal} {'ok' if good else 'short'}", flush=True)

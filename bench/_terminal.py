@@ -18,8 +18,6 @@ import pyte
 TICK = os.sysconf("SC_CLK_TCK")
 QUIET = 0.25  # seconds without output that end a measurement
 
-AT_PODS = ("--config", str(Path(__file__).with_name("start_at_pods.toml")))
-
 
 class Pty:
     """``with Pty(argv) as p``: :meth:`press` keys, :meth:`settle`, and read what it cost."""

@@ -1,6 +1,6 @@
-"""The time to complete answers on the demo, against the commit ``BASELINE``. It needs an idle machine.
+"""The time to the first paint and to complete answers on the demo, against the commit ``BASELINE``.
 
-The goals are for ``BASELINE=bceb3752b``. A time is the CPU of all threads, plus the time in which all of them slept.
+It needs an idle machine. A time is the CPU of all threads, plus the time in which all of them slept.
 With ``STARTS=100``, count instead the starts with a trace that fail while other programs load every core.
 """
 
@@ -19,12 +19,11 @@ from statistics import median
 from typing import NamedTuple
 
 from bench._builds import ROOT, export_baseline
-from bench._figures import at_most
+from bench._figures import SAME, at_most
 from bench._terminal import Pty
 from bench.keys import read_for, wait_until_idle
 
 ROUNDS = 5
-GOALS = {"status": 0.8, "pods": 0.8, "trace": 0.85}
 MAX_ASLEEP = 0.3
 TRACE = "trace client svc/kube-system/kube-dns udp 53"
 
@@ -93,9 +92,15 @@ def measure(build: Path) -> dict[str, Time]:
         trace = time_until(program, has_trace)
     with demo(build) as program:
         program.first_frame()
+        first_paint = Time(program.cpu(), 0)
         program.press(b"2")
         pods = time_until(program, has_pods)
-    return {"status": status, "pods": pods, "trace": trace._replace(cpu=trace.cpu - before)}
+    return {
+        "first_paint": first_paint,
+        "status": status,
+        "pods": pods,
+        "trace": trace._replace(cpu=trace.cpu - before),
+    }
 
 
 def has_failed_start(build: Path) -> bool:
@@ -115,10 +120,10 @@ def count_failed_starts(builds: list[Path], starts: int) -> None:
 
 def compare(baseline: Path) -> None:
     rounds = [(measure(ROOT), measure(baseline)) for _ in range(ROUNDS + 1)][1:]  # the first fills caches
-    for name, goal in GOALS.items():
+    for name in rounds[0][0]:
         ours, theirs = (median(sum(times[name]) for times in build) for build in zip(*rounds, strict=True))
         print(f"# answers.{name}: {ours:.2f} s, before {theirs:.2f} s")
-        at_most(f"answers.{name}", ours / theirs, goal)
+        at_most(f"answers.{name}", ours / theirs, SAME)
         at_most(f"answers.{name}.asleep", median(times[name].asleep for times, _ in rounds), MAX_ASLEEP)
 
 

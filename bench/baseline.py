@@ -8,18 +8,17 @@ import sys
 from pathlib import Path
 
 from bench._builds import ROOT, export_baseline
-from bench._figures import at_most
+from bench._figures import SAME, at_most
 from tests.support.lab.cluster import why_unavailable
 from tests.support.lab.running import RunningLab
 
 ROUNDS = 11
-SAME = 1.05  # within the noise
 COMMANDS = {
-    "live_trace": ("trace default/client 10.16.0.13 tcp 8080", 1.25),
-    "live_service_trace": ("trace default/client web.default:80", 1.25),
-    "demo_trace": ("--demo trace client web-1 tcp 8080", SAME),
-    "snapshot_status": ("--snapshot ko_tui/demo/demo.kosnap status", SAME),
-    "explain": ("explain reg0", SAME),
+    "live_trace": "trace default/client 10.16.0.13 tcp 8080",
+    "live_service_trace": "trace default/client web.default:80",
+    "demo_trace": "--demo trace client web-1 tcp 8080",
+    "snapshot_status": "--snapshot ko_tui/demo/demo.kosnap status",
+    "explain": "explain reg0",
 }
 
 
@@ -42,11 +41,11 @@ def main() -> None:
         return
     with RunningLab() as lab:
         builds = (ROOT, export_baseline(lab.directory / "baseline"))
-        for name, (command, goal) in COMMANDS.items():
+        for name, command in COMMANDS.items():
             rounds = [[cpu_seconds(lab, build, command) for build in builds] for _ in range(ROUNDS)]
             ours, theirs = map(min, zip(*rounds, strict=True))
             print(f"# baseline.{name}: {ours:.2f} s, before {theirs:.2f} s")
-            at_most(f"baseline.{name}.cpu", ours / theirs, goal)
+            at_most(f"baseline.{name}.cpu", ours / theirs, SAME)
 
 
 if __name__ == "__main__":

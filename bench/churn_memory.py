@@ -1,6 +1,6 @@
 """Memory and CPU of a dashboard while 30 pods and a NetworkPolicy are replaced every 10 s, for ``MINUTES`` (20).
 
-The cluster has ``PODS`` other pods (default 100). The commit ``BASELINE`` runs beside it; the goals are for bceb3752b.
+The cluster has ``PODS`` other pods (default 100). The commit ``BASELINE`` runs beside it.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from pathlib import Path
 from statistics import median
 
 from bench._builds import ROOT, export_baseline
-from bench._figures import at_most
+from bench._figures import SAME, at_most
 from bench._meter import Meter, Program
 from bench._terminal import Pty
 from tests.support.lab.big.churn import PODS_AT_ONCE, passing_deployment
@@ -24,7 +24,6 @@ from tests.support.lab.cluster import why_unavailable
 MINUTES = int(os.environ.get("MINUTES", "20"))
 PODS = int(os.environ.get("PODS", "100"))
 SECONDS = 10
-SAME = 1.05  # within the noise
 
 
 def churn(lab: BigLab, terminals: Mapping[str, Pty]) -> list[dict[str, float]]:

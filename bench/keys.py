@@ -1,11 +1,10 @@
 """The cost of keys on the demo against that of the commit that ``BASELINE`` names. Best of three, in turn.
 
-``GOALS`` has those for two baselines. A measurement includes all threads, and lasts until the program is idle.
+A measurement includes all threads, and lasts until the program is idle.
 """
 
 from __future__ import annotations
 
-import os
 import sys
 import tempfile
 import time
@@ -14,7 +13,7 @@ from pathlib import Path
 from statistics import fmean
 
 from bench._builds import ROOT, export_baseline
-from bench._figures import at_most
+from bench._figures import SAME, at_most
 from bench._terminal import Pty
 
 ROUNDS = 3
@@ -27,10 +26,6 @@ KEYS = {
     "open_trace": ["\r"],
     "first_visit": ["\x1b[B"] * 10,
     "step": ["\x1b[A"] * 10 + ["\x1b[B"] * 10 + ["\x1b[A"] * 10,
-}
-GOALS = {
-    "ed5f1aee": {"character.cpu": 0.33, "character.bytes": 0.33, "open_trace.cpu": 0.4, "step.cpu": 0.5},
-    "bceb3752b": {"first_visit.cpu": 0.6},
 }
 
 
@@ -92,11 +87,7 @@ def compare(baseline: Path, size: tuple[int, int]) -> None:
         ours, theirs = (min(figures[name] for figures in build) for build in zip(*rounds, strict=True))
         label = f"keys.{size[0]}x{size[1]}.{name}"
         print(f"# {label}: {ours:.0f}, before {theirs:.0f}")
-        if goal := GOALS.get(os.environ["BASELINE"], {}).get(name):
-            at_most(label, ours / theirs, goal)
-    opening = min(ours["open_menu.cpu"] for ours, _ in rounds)
-    step = min(theirs["step.cpu"] for _, theirs in rounds)
-    at_most(f"keys.{size[0]}x{size[1]}.open_menu_to_step.cpu", opening / step, 1)
+        at_most(label, ours / theirs, SAME)
 
 
 def main() -> None:

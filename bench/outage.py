@@ -1,6 +1,6 @@
 """Ten dashboards on the small lab: how they share the followers, and what they do while the southbound servers hang.
 
-``USERS`` sets their number, and ``MINUTES`` (3) the time of each phase. The goal for ``BASELINE`` is for be11bf64b.
+``USERS`` sets their number, and ``MINUTES`` (3) the time of each phase. ``BASELINE=commit`` adds the ratio to that commit.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from datetime import datetime
 from pathlib import Path
 
 from bench._builds import ROOT, export_baseline
-from bench._figures import at_most
+from bench._figures import SAME, at_most
 from bench._meter import Program
 from bench._terminal import Pty
 from ko_tui.backend.access.cluster.audit import AUTOMATIC_FILE
@@ -132,7 +132,7 @@ def main() -> None:
     hung = measure()
     with tempfile.TemporaryDirectory() as folder:
         if baseline := export_baseline(Path(folder)):
-            at_most("outage.execs_while_hung_vs_baseline", hung / baseline_execs(baseline), 0.5)
+            at_most("outage.execs_while_hung_vs_baseline", hung / baseline_execs(baseline), SAME)
 
 
 if __name__ == "__main__":

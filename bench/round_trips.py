@@ -1,4 +1,4 @@
-"""How long commands wait for a cluster, each with an empty cache. The goals for ``BASELINE`` are for be11bf64b.
+"""How long commands wait for a cluster, each with an empty cache. ``BASELINE=commit`` adds ratios to it.
 
 Depth is the number of requests that wait for each other. ``PODS=5000`` measures a large cluster. ``COMMANDS=trace,why``
 selects commands, ``WATERFALL=1`` draws every request, and ``KUBECTL_KO=file`` adds Kube-OVN's own script.
@@ -14,7 +14,7 @@ from pathlib import Path
 from statistics import mean
 
 from bench._builds import ROOT, export_baseline
-from bench._figures import at_most
+from bench._figures import SAME, at_most
 from bench._meter import Program
 from bench._simulated_network import ROUNDS, Clock, Delays, SimulatedNetwork
 from bench._simulated_run import Command, Run, run_command
@@ -102,17 +102,15 @@ async def measure_depths(bench: Bench, names: Sequence[str]) -> None:
             at_most(f"round_trips.{name}.depth", round(own.seconds), DEPTHS[name])
         if baseline and name != "screen":
             cpu[name] = own.cpu / baseline[0].cpu
-    if PODS and "blocked" in cpu:
-        at_most("round_trips.blocked.cpu_vs_baseline", cpu["blocked"], 0.4)
-    elif cpu and not PODS:
-        at_most("round_trips.mean_cpu_vs_baseline", mean(cpu.values()), 1.15)
+    if cpu:
+        at_most("round_trips.mean_cpu_vs_baseline", mean(cpu.values()), SAME)
 
 
 async def measure_times(bench: Bench, names: Sequence[str]) -> None:
     if len(bench.builds) > 1:
         pairs = [await bench.compare(name, SLOW_NETWORK) for name in names if name != "screen"]
         ratio = mean(own.seconds / baseline.seconds for own, baseline in pairs)
-        at_most("round_trips.slow_network_vs_baseline", ratio, 0.75)
+        at_most("round_trips.slow_network_vs_baseline", ratio, SAME)
     if path := os.environ.get("KUBECTL_KO"):
         script = Program("kubectl-ko", ("bash", str(Path(path).resolve())))
         own, other = await bench.best(

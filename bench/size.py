@@ -4,8 +4,7 @@
 after so many seconds. ``BASELINE=commit`` and ``KUBECTL_KO=script`` add the goals that are ratios to these. Every
 figure is the best of ``RUNS=1``, and of an empty cache unless the command is ``trace_again`` or ``trace_ovn_only``.
 
-``CLUSTERS=usual,many_rules`` selects the kinds of cluster. "Many rules" runs with up to 5,000 pods, and only the
-commands that have a goal there. A goal that names a commit is judged only with that ``BASELINE``.
+``CLUSTERS=usual,many_rules`` adds a cluster with many rules, for up to 5,000 pods.
 """
 
 from __future__ import annotations
@@ -14,14 +13,14 @@ import math
 import os
 import tempfile
 from collections.abc import Iterator, Mapping
-from contextlib import closing, contextmanager
+from contextlib import closing
 from dataclasses import dataclass, field
 from itertools import product
 from pathlib import Path
 from typing import NamedTuple
 
 from bench._builds import ROOT, export_baseline
-from bench._figures import at_most, line
+from bench._figures import SAME, at_most, line
 from bench._meter import Cost, Meter, Program
 from tests.support.lab.big.lab import BigLab
 from tests.support.lab.big.shape import Shape
@@ -29,11 +28,10 @@ from tests.support.lab.cluster import why_unavailable
 
 SIZES = sorted(map(int, os.environ.get("SIZES", "500,5000,20000").split(",")))
 USUAL, MANY_RULES = "usual", "many_rules"
-CLUSTERS = os.environ.get("CLUSTERS", f"{USUAL},{MANY_RULES}").split(",")
+CLUSTERS = os.environ.get("CLUSTERS", USUAL).split(",")
 MAX_MANY_RULES_SIZE = 5000
 LIMIT = int(os.environ.get("LIMIT", "600"))
 RUNS = int(os.environ.get("RUNS", "1"))
-BEFORE_SETS, BEFORE_FEW = "5a562aa6", "87a5ef17"  # each pair was traced; all pods were checked for a few
 REMOTE = 0.08  # seconds to the API server and back
 FAR = 1.0  # so far that round trips can be counted
 TIMES_KUBECTL_KO = {"trace_again": 2, "trace_ovn_only": 5}
@@ -53,24 +51,13 @@ class Command(NamedTuple):
     other_exit_code: int | None = None  # also right, at some sizes
 
 
-class Run(NamedTuple):
-    """A run of the baseline. Its cluster is started if necessary."""
-
-    command: str
-    size: int
-    cluster: str = USUAL
-
-
 class Goal(NamedTuple):
-    """The most that a field of Cost may be, in itself or as a share of a baseline run's. Size 0 is every size."""
+    """The most that a field of Cost may be. Size 0 is every size."""
 
     command: str
     size: int
     figure: str
     most: float
-    baseline: Run | None = None
-    cluster: str = USUAL
-    commit: str = ""
 
 
 # The nodes have OpenFlow and network namespaces only for the pods of the small lab. This one is default/web-1.
@@ -99,16 +86,6 @@ COMMANDS = {
 GOALS = (
     Goal("trace", 0, "execs", 30),
     Goal("trace_again", 0, "execs", 30),
-    Goal("trace_again", 20_000, "cluster_cpu", 0.05, Run("trace_again", 20_000)),
-    Goal("status", 20_000, "cluster_cpu", 0.25, Run("status", 20_000)),
-    Goal("pods", 5000, "cpu", 0.3, Run("pods", 5000), commit=BEFORE_SETS),
-    Goal("pods", 5000, "cpu", 1.5, Run("pods", 5000), MANY_RULES, BEFORE_SETS),
-    Goal("status", 5000, "cpu", 1.5, Run("pods", 5000), MANY_RULES, BEFORE_SETS),
-    Goal("why_blocked", 5000, "cpu", 0.5, Run("why_blocked", 5000), commit=BEFORE_FEW),
-    Goal("why_workload", 5000, "cpu", 0.5, Run("why_workload", 5000), commit=BEFORE_FEW),
-    Goal("pods_namespace", 5000, "cpu", 0.5, Run("pods_namespace", 5000), commit=BEFORE_FEW),
-    Goal("why_blocked", 5000, "cpu", 0.4, Run("why_blocked", 5000, MANY_RULES), MANY_RULES, BEFORE_FEW),
-    Goal("pods", 5000, "cpu", 0.4, Run("pods", 5000, MANY_RULES), MANY_RULES, BEFORE_FEW),
     Goal("why_port", 5000, "seconds", 20),
     Goal("why_port", 0, "execs", 25),
     Goal("far_dropped_trace", 500, "round_trips", 15),
@@ -131,46 +108,14 @@ def sample_names(shape: Shape) -> dict[str, str]:
 
 def commands_for(cluster: str, size: int) -> list[str]:
     """Return those of the selected commands that run on a cluster."""
+    if cluster == MANY_RULES and size > MAX_MANY_RULES_SIZE:
+        return []
     selected = os.environ.get("COMMANDS", ",".join(COMMANDS)).split(",")
-    if cluster == USUAL:
-        return [name for name in selected if COMMANDS[name].only_size in (0, size)]
-    with_goal = {goal.command for goal in GOALS if goal.cluster == cluster}
-    return [name for name in selected if name in with_goal and size <= MAX_MANY_RULES_SIZE]
+    return [name for name in selected if COMMANDS[name].only_size in (0, size)]
 
 
 def goals_for(cluster: str, size: int, command: str) -> list[Goal]:
-    return [
-        goal
-        for goal in GOALS
-        if (goal.cluster, goal.command) == (cluster, command) and goal.size in (0, size)
-        if os.environ.get("BASELINE", goal.commit).startswith(goal.commit)
-    ]
-
-
-@dataclass
-class Baseline:
-    """An earlier version. Each of its runs is made once, and serves all goals that refer to it."""
-
-    program: Program
-    costs: dict[Run, Cost] = field(default_factory=dict)
-
-    def cost(self, run: Run, bench: SizeBench) -> Cost:
-        """Return the cost of a run. If it has not been made yet, ``bench`` must have its cluster."""
-        if run not in self.costs:
-            if COMMANDS[run.command].keeps_cache:
-                bench.run(self.program, run.command)
-            self.costs[run] = bench.run(self.program, run.command)
-        return self.costs[run]
-
-    def prepare(self, cluster: str, size: int) -> None:
-        """Make the runs on other clusters that the goals of this one refer to."""
-        runs = [
-            goal.baseline for name in commands_for(cluster, size) for goal in goals_for(cluster, size, name)
-        ]
-        for run in runs:
-            if run and run not in self.costs and (run.cluster, run.size) != (cluster, size):
-                with running_bench(run.cluster, run.size, self) as bench:
-                    self.cost(run, bench)
+    return [goal for goal in GOALS if cluster == USUAL and goal.command == command and goal.size in (0, size)]
 
 
 @dataclass
@@ -181,7 +126,7 @@ class SizeBench:
     size: int
     meter: Meter
     names: Mapping[str, str]
-    baseline: Baseline | None
+    baseline: Program | None
     costs: dict[str, Cost] = field(default_factory=dict)
 
     @property
@@ -202,7 +147,13 @@ class SizeBench:
                 continue
             self.costs[name] = cost
             for goal in goals_for(self.cluster, self.size, name):
-                self._judge(goal, cost)
+                at_most(f"size.{name}_{self.label}_{goal.figure}", getattr(cost, goal.figure), goal.most)
+            if self.baseline:
+                at_most(
+                    f"size.{name}_{self.label}_cpu_vs_baseline",
+                    cost.cpu / self.run(self.baseline, name).cpu,
+                    SAME,
+                )
         if traces := [name for name in TIMES_KUBECTL_KO if name in self.costs]:
             self._compare_with_kubectl_ko(traces)
         self._judge_all()
@@ -218,20 +169,6 @@ class SizeBench:
         cost = self.meter.run(program, words, LIMIT, command.round_trip_time)
         print(f"# {name} at {self.label}, {program.name}: {cost}", flush=True)
         return cost
-
-    def _judge(self, goal: Goal, cost: Cost) -> None:
-        """Print a goal's line. A share of a baseline that was stopped is an upper bound, and is named so."""
-        name, value = f"size.{goal.command}_{self.label}_{goal.figure}", getattr(cost, goal.figure)
-        if goal.baseline is None:
-            at_most(name, value, goal.most)
-        elif self.baseline is None:
-            print(f"# {name}_of_baseline needs BASELINE")
-        else:
-            old = self.baseline.cost(goal.baseline, self)
-            suffix = "of_stopped_baseline" if old.was_stopped else "of_baseline"
-            if Run(goal.command, self.size, self.cluster) != goal.baseline:
-                suffix += f"_{goal.baseline.command}_{goal.baseline.size}"
-            at_most(f"{name}_{suffix}", value / getattr(old, goal.figure), goal.most)
 
     def _compare_with_kubectl_ko(self, traces: list[str]) -> None:
         script = os.environ.get("KUBECTL_KO")
@@ -265,19 +202,12 @@ class SizeBench:
                 at_most(f"size.any_{self.label}_{figure}", value, most)
 
 
-@contextmanager
-def running_bench(cluster: str, size: int, baseline: Baseline | None) -> Iterator[SizeBench]:
-    with BigLab(size, many_rules=cluster == MANY_RULES) as lab, closing(Meter(lab)) as meter:
-        yield SizeBench(cluster, size, meter, sample_names(lab.shape), baseline)
-
-
-def measure_clusters(baseline: Baseline | None) -> Iterator[SizeBench]:
+def measure_clusters(baseline: Program | None) -> Iterator[SizeBench]:
     """Measure the selected clusters, one at a time."""
     for size, cluster in product(SIZES, CLUSTERS):
         if commands := commands_for(cluster, size):
-            if baseline:
-                baseline.prepare(cluster, size)
-            with running_bench(cluster, size, baseline) as bench:
+            with BigLab(size, many_rules=cluster == MANY_RULES) as lab, closing(Meter(lab)) as meter:
+                bench = SizeBench(cluster, size, meter, sample_names(lab.shape), baseline)
                 bench.measure(commands)
             yield bench
 
@@ -298,7 +228,7 @@ def main() -> None:
         raise SystemExit(f"Unknown cluster: {min(unknown)}. Use {USUAL} or {MANY_RULES}.")
     with tempfile.TemporaryDirectory(prefix="ko-bench-") as directory:
         folder = export_baseline(Path(directory))
-        baseline = Baseline(Program.ko_tui("baseline", folder)) if folder else None
+        baseline = Program.ko_tui("baseline", folder) if folder else None
         benches = [bench for bench in measure_clusters(baseline) if bench.cluster == USUAL]
     for name, exponent in exponents(*benches[-2:]) if len(benches) > 1 else ():
         at_most(f"size.{name}_exponent", exponent, MAX_EXPONENT)

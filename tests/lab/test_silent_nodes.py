@@ -1,7 +1,6 @@
 """Many nodes of which five never answer: they are named, and nobody waits for them longer than their limit.
 
-The made nodes borrow the worker's place, so that every command is a real one; with a thousand of them the same is
-measured by bench/nodes.py.
+The made nodes borrow the worker's place, so that every command is a real one.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Record the screens of the demo in tmux, at 80x24 and 160x48 (``make screenshots``)."""
+"""Record the screens of the demo in tmux, at 80x24 and 160x48 (``make pictures``)."""
 
 from __future__ import annotations
 
