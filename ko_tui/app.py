@@ -40,7 +40,7 @@ from ko_tui.terminal.driver import KeyboardDriver
 from ko_tui.terminal.key_order import KeyOrder
 from ko_tui.texts.i18n import pick_language, set_command_style, set_language, tr
 from ko_tui.util.clock import now
-from ko_tui.util.files import has_journal
+from ko_tui.util.files import has_journal, home_path
 from ko_tui.util.login import LoginTerminal, may_have_plugin, using_terminal
 from ko_tui.widgets.input_history import InputHistory
 from ko_tui.widgets.keymap import ShortcutKeys, keymap_problems, textual_keymap
@@ -102,7 +102,7 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
         self.demo_step = 0  # the number of the last hint of its guide
         self.command_history = InputHistory("commands", most=self.settings.history_lines)
         self.trace_history = InputHistory("traces", most=self.settings.history_lines)
-        self.save_folder = Path.home()  # where the last file was saved
+        self.save_folder = home_path()  # where the last file was saved
         self.animation_level = "none"
         self.glyphs = use_glyphs(self.settings.glyphs)
         for theme in THEMES:

@@ -18,6 +18,14 @@ from ko_tui.texts.i18n import N_, tr
 LOCK_SECONDS = 2.0
 
 
+def home_path() -> Path:
+    """Return the home directory. A user who has none, as in a container, gets the root directory."""
+    try:
+        return Path.home()
+    except RuntimeError:
+        return Path("/")
+
+
 def state_path() -> Path:
     """Return the folder of ko-tui's state: ``$KO_TUI_STATE``, else the XDG one. It may not exist yet."""
     configured = os.environ.get("KO_TUI_STATE")
@@ -27,7 +35,7 @@ def state_path() -> Path:
 def xdg_path(variable: str, default: str) -> Path:
     """Return ko-tui's folder in an XDG base directory. A relative path is ignored, as the standard requires."""
     given = os.environ.get(variable, "")
-    return (Path(given) if given.startswith("/") else Path.home() / default) / "ko-tui"
+    return (Path(given) if given.startswith("/") else home_path() / default) / "ko-tui"
 
 
 def check_free(
@@ -154,8 +162,8 @@ def try_lock(lock: int) -> bool:
 
 def short_path(path: Path) -> str:
     """Return a path with ``~`` for the home directory."""
-    home = Path.home()
-    return f"~/{path.relative_to(home)}" if path.is_relative_to(home) else str(path)
+    home = home_path()
+    return f"~/{path.relative_to(home)}" if home.name and path.is_relative_to(home) else str(path)
 
 
 def has_journal() -> bool:

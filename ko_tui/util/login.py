@@ -8,6 +8,8 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import ClassVar
 
+from ko_tui.util.files import home_path
+
 
 class LoginTerminal:
     """How credential plugins get the terminal. ``lend`` calls a function while the front end stays off the terminal.
@@ -49,7 +51,7 @@ def kubeconfig_paths(kubeconfig: str | None, environment: Mapping[str, str]) -> 
         names = [name for name in environment["KUBECONFIG"].split(os.pathsep) if name]
         return [Path(name) for name in dict.fromkeys(names)]
     home = environment.get("HOME")
-    return [(Path(home) if home else Path.home()) / ".kube" / "config"]
+    return [(Path(home) if home else home_path()) / ".kube" / "config"]
 
 
 def may_have_plugin(kubeconfig: str | None) -> bool:

@@ -63,6 +63,28 @@ def test_on_a_bastion(bastion: list[str], tmp_path: Path) -> None:
         terminal.wait("client", "tenant-b", "2 problems")
 
 
+@pytest.mark.parametrize("home", [("HOME=/nonexistent",), ()], ids=["read-only", "unknown"])
+def test_a_user_without_a_home_is_told_what_to_set(bastion: list[str], home: tuple[str, ...]) -> None:
+    root = bastion[bastion.index("chroot") + 1]
+    user = (
+        "unshare",
+        "--net",
+        "chroot",
+        "--userspec=4321:4321",
+        root,
+        "env",
+        "-i",
+        "PATH=/usr/bin:/bin",
+        *home,
+    )
+    command = ("ko-tui", "--demo", "whois", "203.0.113.10")
+    refused = subprocess.run([*user, *command], capture_output=True, text=True)
+    (line,) = refused.stderr.splitlines()
+    assert refused.returncode == 3 and "XDG_CACHE_HOME" in line
+    done = subprocess.run([*user, "XDG_CACHE_HOME=/tmp/cache", *command], capture_output=True, text=True)
+    assert (done.returncode, done.stderr) == (0, "") and "web-0" in done.stdout
+
+
 def test_it_logs_in_to_a_cluster(bastion: list[str]) -> None:
     with_network = bastion[bastion.index("chroot") :]
     with ApiOnlyLab() as lab:

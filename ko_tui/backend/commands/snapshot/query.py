@@ -245,6 +245,12 @@ def _redact(archive: Archive, path: Path, frontend: Frontend) -> SavedSnapshot:
     try:
         replace_file(listing, "".join(lines).encode())
     except OSError as error:
-        frontend.note(tr("{path} cannot be written: {reason}.", path=listing, reason=error.strerror))
+        frontend.note(
+            tr(
+                "The list of replacements {path} cannot be written: {reason}. Set XDG_STATE_HOME, and redact again.",
+                path=listing,
+                reason=error.strerror,
+            )
+        )
         return saved
     return replace(saved, replacements_file=short_path(listing))
