@@ -113,13 +113,6 @@ class Pty:
         words = Path(f"/proc/{self.process.pid}/stat").read_text().rpartition(")")[2].split()
         return sum(map(int, words[11:15])) / TICK
 
-    def run_time(self) -> float:
-        """Seconds that its threads ran so far, exact to the microsecond; ``cpu`` counts in ticks."""
-        nanoseconds = 0
-        for path in Path(f"/proc/{self.process.pid}/task").glob("*/schedstat"):
-            nanoseconds += int(path.read_text().split()[0])
-        return nanoseconds / 1e9
-
     def resident(self) -> float:
         """Megabytes of memory held now."""
         for line in Path(f"/proc/{self.process.pid}/status").read_text().splitlines():

@@ -1,6 +1,7 @@
 """Ten dashboards on the small lab: how they share the followers, and what they do while the southbound servers hang.
 
-``USERS`` sets their number, and ``MINUTES`` (3) the time of each phase. ``BASELINE=commit`` adds the ratio to that commit.
+``USERS`` sets their number, and ``MINUTES`` (3) the time of each phase.
+``BASELINE=commit`` adds the ratio to that commit.
 """
 
 from __future__ import annotations

@@ -29,6 +29,12 @@ WHEEL_TAGS = ("manylinux2014", "manylinux_2_24")  # the latter only for rapidfuz
 LEFT_OUT = (
     *("tkinter", "test", "pydoc_data", "idlelib", "ensurepip", "turtledemo", "config-3*", "__pycache__"),
     *("lib-dynload/_test*", "lib-dynload/_tkinter*", "lib-dynload/_curses*", "lib-dynload/readline*"),
+    *(
+        "sqlite3",
+        "lib-dynload/_sqlite3*",
+        "site-packages/kubernetes/aio",
+        "site-packages/*.dist-info/direct_url.json",
+    ),
     *(f"site-packages/{name}" for name in ("bin", "pip*", "setuptools*", "wheel*", "*distutils*")),
 )
 
@@ -115,15 +121,15 @@ def copy_licences(installed: Path, libraries: Iterable[Path], folder: Path) -> N
     files = {str(path.relative_to(installed)) for path in libraries}
     for record in installed.glob("conda-meta/*.json"):
         package = json.loads(record.read_text())
-        licences = Path(package["extracted_package_dir"], "info", "licenses")
-        if files.intersection(package["files"]) and licences.is_dir():
-            shutil.copytree(licences, folder / package["name"])
+        if files.intersection(package["files"]):
+            for licences in Path(package["extracted_package_dir"]).glob("*/licenses"):
+                shutil.copytree(licences, folder / package["name"], dirs_exist_ok=True)
 
 
 def choose(installed: Path, folder: Path, tools: Toolchain) -> None:
     """Copy what ko-tui needs of an installed Python: compiled, without sources or unused parts."""
     library = folder / "lib" / PYTHON
-    for pattern in (*LEFT_OUT, "site-packages/*.dist-info/direct_url.json"):
+    for pattern in LEFT_OUT:
         for part in (installed / "lib" / PYTHON).glob(pattern):
             shutil.rmtree(part) if part.is_dir() else part.unlink()
     shutil.copytree(
@@ -132,7 +138,18 @@ def choose(installed: Path, folder: Path, tools: Toolchain) -> None:
     program = folder / "bin" / "python"
     program.parent.mkdir()
     shutil.copy(installed / "bin" / PYTHON, program)
-    run(tools.python, "-m", "compileall", "-q", "-j0", "-b", "--invalidation-mode", "unchecked-hash", library)
+    names = ("-b", "-s", folder)  # beside the source; in tracebacks, without the folder of the build
+    run(
+        tools.python,
+        "-m",
+        "compileall",
+        "-q",
+        "-j0",
+        *names,
+        "--invalidation-mode",
+        "unchecked-hash",
+        library,
+    )
     for source in library.rglob("*.py"):
         source.unlink()
     programs = [program, *library.rglob("*.so")]

@@ -24,14 +24,10 @@ from executable import (
 from ko_tui import __version__
 
 CHECKSUMS = "SHA256SUMS"
-DESCRIPTION = """\
-Traces packets through Kube-OVN, explains each stage, and names the rule that
-drops a packet. It also checks the health of the cluster. Read-only by default.
-"""
-CAVEATS = """\
-Advice and help name the command ko-tui. To run them as shown:
-  alias ko-tui='kubectl ko-tui'
-"""
+DESCRIPTION = (
+    "Traces packets, explains each stage, and names the rule that drops a packet. Read-only by default."
+)
+CAVEATS = 'Advice and help name the command ko-tui. To run them as shown, set: alias ko-tui="kubectl ko-tui"'
 
 
 def sha256(path: Path) -> str:
