@@ -9,17 +9,8 @@ from typing import TYPE_CHECKING
 
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kube.kubeconfig import load_kubeconfig
-from ko_tui.backend.access.source import (
-    DAEMONSETS,
-    DEPLOYMENTS,
-    NAMESPACES,
-    NODES,
-    PODS,
-    SERVICES,
-    STATEFULSETS,
-    Resource,
-)
-from ko_tui.backend.model.names.syntax import KINDS_BY_ALIAS
+from ko_tui.backend.access.source import NAMESPACES, NODES, PODS, Resource
+from ko_tui.backend.model.names.syntax import KINDS_BY_ALIAS, VM_KINDS, kind_of
 from ko_tui.errors import KoError
 from ko_tui.util.regex import regex
 
@@ -28,13 +19,6 @@ if TYPE_CHECKING:
 
 NameReader = Callable[[SessionOptions, str], Iterable[str]]
 
-_RESOURCES = {
-    "Pod": PODS,
-    "Service": SERVICES,
-    "Deployment": DEPLOYMENTS,
-    "StatefulSet": STATEFULSETS,
-    "DaemonSet": DAEMONSETS,
-}
 _PLAIN_NAME = regex(r"(?a)\w[\w.:@/-]*")
 
 
@@ -77,15 +61,24 @@ def endpoints(options: SessionOptions, prefix: str) -> Iterator[str]:
 
 
 def _next_parts(cluster: Cluster, path: list[str]) -> Iterator[str]:
-    kind = KINDS_BY_ALIAS.get(path[0], "") if path else ""
-    if kind == "Node":
-        yield from _names(cluster, NODES)
-        return
+    from ko_tui.backend.access.kinds.registry import KINDS  # commands and options are completed without it
+
+    name = kind_of(path[0]) if path else ""
+    kind = KINDS.get(VM_KINDS[0] if name in VM_KINDS else name)
     if not path:
         yield from ("svc/", "node/", "deploy/", "sts/", "ds/")
-    namespace = "".join(path[1:2] if kind in _RESOURCES else path[:1])
-    yield from _names(cluster, _RESOURCES.get(kind, PODS), namespace or cluster.default_namespace)
-    if not namespace:
+    if not path or (len(path) == 1 and path[0] not in KINDS_BY_ALIAS):  # a namespace can be named like a kind
+        yield from _objects(cluster, PODS, "".join(path))
+    if kind:
+        yield from _objects(cluster, kind.resource, "".join(path[1:2]))
+
+
+def _objects(cluster: Cluster, resource: Resource, namespace: str) -> Iterator[str]:
+    """Yield the names in a namespace. For "", yield those in the default one, and then the namespaces."""
+    yield from _names(
+        cluster, resource, (namespace or cluster.default_namespace) if resource.namespaced else None
+    )
+    if resource.namespaced and not namespace:
         yield from (f"{name}/" for name in _names(cluster, NAMESPACES))
 
 

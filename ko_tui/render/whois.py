@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.model.names.syntax import kind_of
+from ko_tui.backend.commands.whois.query import kinds_to_list
 from ko_tui.render.lines import Line, text_lines
 from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.escaping import one_line
@@ -26,11 +26,12 @@ _NO_OWNER = {
 
 def render_whois(result: WhoisResult, query: Whois, page: Page) -> list[Line]:
     """Render ``ko-tui whois``."""
-    if result.ok is False and (kind := kind_of(query.text)):
+    kind = "/".join(kinds_to_list(query.text))
+    if result.ok is False and kind:
         if namespace := page.options.namespace:
             return text_lines(tr("No {kind} found in namespace {name}.", kind=kind, name=namespace))
         return text_lines(tr("No {kind} found.", kind=kind))
-    return [*whois_lines(result), *([] if kind_of(query.text) else _next_steps(result, page))]
+    return [*whois_lines(result), *([] if kind else _next_steps(result, page))]
 
 
 def _next_steps(result: WhoisResult, page: Page) -> Iterator[Line]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
+from ko_tui.backend.model.names.syntax import with_key_prefix
 from ko_tui.ovn.packet import is_address
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.choice_list import MAX_CHOICES, ChoiceItem
@@ -39,8 +40,9 @@ class EndpointMatcher:
 
     def find(self, text: str, namespace: str = "default") -> Endpoint | None:
         """Return the endpoint that has exactly this name, with or without its namespace."""
-        text = text.strip().removeprefix("pod/").replace("node//", "node/")
-        if text.startswith(("svc/", "service/")):
+        text = text.strip().replace("node//", "node/")
+        text = text if text in self._by_key else with_key_prefix(text)
+        if text.startswith("svc/"):
             name = text.partition("/")[2]
             return self._by_key.get(f"svc/{name}" if "/" in name else f"svc/{namespace}/{name}")
         qualified = text if "/" in text else f"{namespace}/{text}"

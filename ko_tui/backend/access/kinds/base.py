@@ -82,15 +82,14 @@ NO_NAT = N_("External connections through it may fail.")
 class TypedObject(Struct, HasMetadata, frozen=True, gc=False):
     """An object with typed fields. Create it from ``raw`` alone, which raises UndecodableError.
 
-    A kind sets its ``resource``, and the types of ``spec`` and ``status``. ``aliases`` are its names in commands,
-    besides the singular and the plural. Use ``raw`` only to save, edit or show the JSON.
+    A kind sets its ``resource``, and the types of ``spec`` and ``status``. Its short names are in
+    ``backend/model/names/syntax.py``. Use ``raw`` only to save, edit or show the JSON.
     A kind is not read in a cluster that is older than its ``first_release`` of Kube-OVN. One that ``is_on_demand``
     has no checks, and is read only where an answer depends on it.
     """
 
     kind: ClassVar[str]
     resource: ClassVar[Resource]
-    aliases: ClassVar[Sequence[str]] = ()
     references: ClassVar[Sequence[ReferenceField]] = ()
     unready_effect: ClassVar[str] = ""
     fails_at_once: ClassVar[bool] = False  # it is unready only after an error, so a new one needs no time

@@ -27,7 +27,6 @@ class NatGatewaySpec(Part, frozen=True):
 
 class VpcNatGateway(TypedObject, frozen=True):
     resource = kube_ovn("vpc-nat-gateways")
-    aliases = ("vpcnatgw",)
     references = (
         ReferenceField("vpc", "Vpc", NO_NAT),
         ReferenceField("subnet", "Subnet", NO_NAT),

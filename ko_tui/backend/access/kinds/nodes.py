@@ -28,7 +28,6 @@ class NodeStatus(Part, frozen=True):
 
 class Node(TypedObject, frozen=True):
     resource = NODES
-    aliases = ("no",)
 
     spec: NodeSpec = NodeSpec()
     status: NodeStatus = NodeStatus()

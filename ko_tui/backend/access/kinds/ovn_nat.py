@@ -31,7 +31,6 @@ class OvnEipStatus(Part, frozen=True):
 
 class OvnEip(AddressHolder, frozen=True):
     resource = kube_ovn("ovn-eips")
-    aliases = ("oeip",)
     role = "eip"
     references = (ReferenceField("externalSubnet", "Subnet", NO_NAT, holds=True),)
 
@@ -135,14 +134,12 @@ _INTERNAL_ADDRESS = (
 
 class OvnFip(OvnNatRule, frozen=True):
     resource = kube_ovn("ovn-fips")
-    aliases = ("ofip",)
     role = "floating_ip"
     references = (*_EIP_AND_VPC, *_INTERNAL_ADDRESS)
 
 
 class OvnSnatRule(OvnNatRule, frozen=True):
     resource = kube_ovn("ovn-snat-rules")
-    aliases = ("osnat",)
     role = "snat"
     references = (
         *_EIP_AND_VPC,
@@ -153,6 +150,5 @@ class OvnSnatRule(OvnNatRule, frozen=True):
 
 class OvnDnatRule(OvnNatRule, frozen=True):
     resource = kube_ovn("ovn-dnat-rules")
-    aliases = ("odnat",)
     role = "dnat"
     references = (*_EIP_AND_VPC, *_INTERNAL_ADDRESS)

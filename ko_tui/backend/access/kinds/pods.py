@@ -96,7 +96,6 @@ class Pod(TypedObject, frozen=True):
     """A pod. Its lists are decoded on each use: replicas share their JSON, and a copy for each takes much memory."""
 
     resource = PODS
-    aliases = ("po",)
     references = (
         ReferenceField("nodeName", "Node", ""),
         ReferenceField(".kubernetes.io/logical_switch", "Subnet", N_("The pod has no network there.")),
@@ -210,7 +209,6 @@ class Pod(TypedObject, frozen=True):
 
 class Namespace(TypedObject, frozen=True):
     resource = NAMESPACES
-    aliases = ("ns",)
     references = (
         ReferenceField("ovn.kubernetes.io/logical_switch", "Subnet", NO_NEW_PODS),
         ReferenceField("ovn.kubernetes.io/ip_pool", "IPPool", NO_NEW_PODS),

@@ -13,7 +13,6 @@ def _cluster_policy(version: str, plural: str) -> Resource:
 
 class NetworkPolicy(TypedObject, frozen=True):
     resource = NETWORK_POLICIES
-    aliases = ("netpol", "netpols", "np", "policy", "policies")
 
 
 class ClusterPolicy(TypedObject, frozen=True):
@@ -22,17 +21,14 @@ class ClusterPolicy(TypedObject, frozen=True):
 
 class ClusterNetworkPolicy(ClusterPolicy, frozen=True):
     resource = _cluster_policy("v1alpha2", "clusternetworkpolicies")
-    aliases = ("cnp",)
 
 
 class AdminNetworkPolicy(ClusterPolicy, frozen=True):
     resource = _cluster_policy("v1alpha1", "adminnetworkpolicies")
-    aliases = ("anp",)
 
 
 class BaselineAdminNetworkPolicy(ClusterPolicy, frozen=True):
     resource = _cluster_policy("v1alpha1", "baselineadminnetworkpolicies")
-    aliases = ("banp",)
 
 
 class SecurityGroupStatus(Part, frozen=True):
@@ -43,7 +39,6 @@ class SecurityGroupStatus(Part, frozen=True):
 class SecurityGroup(TypedObject, frozen=True):
     resource = SECURITY_GROUPS
     unready_effect = N_("Its pods still use older rules.")
-    aliases = ("sg",)
     references = (
         ReferenceField(
             "ingressRules.remoteSecurityGroup", "SecurityGroup", when=("remoteType", "securityGroup")

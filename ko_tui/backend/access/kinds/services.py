@@ -50,7 +50,6 @@ class ServiceStatus(Part, frozen=True):
 
 class Service(TypedObject, frozen=True):
     resource = SERVICES
-    aliases = ("svc",)
 
     spec: ServiceSpec = ServiceSpec()
     status: ServiceStatus = ServiceStatus()
@@ -153,7 +152,6 @@ class SwitchLBRuleSpec(BalancerRuleSpec, frozen=True):
 
 class SwitchLBRule(BalancerRule, frozen=True):
     resource = kube_ovn("switch-lb-rules")
-    aliases = ("slr",)
     service_prefix = "slr-"
 
     spec: SwitchLBRuleSpec = SwitchLBRuleSpec()
@@ -166,7 +164,6 @@ class RouterLBRuleSpec(BalancerRuleSpec, frozen=True):
 
 class RouterLBRule(BalancerRule, frozen=True):
     resource = kube_ovn("router-lb-rules")
-    aliases = ("rlr",)
     service_prefix = "rlr-"
     first_release = (1, 17)
     references = (ReferenceField("ovnEip", "OvnEip", NO_NAT), ReferenceField("vpc", "Vpc", NO_NAT))

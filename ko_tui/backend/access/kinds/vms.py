@@ -124,7 +124,6 @@ class VirtualMachine(TypedObject, frozen=True):
     """A running VM of KubeVirt: its VirtualMachineInstance."""
 
     resource = VMIS
-    aliases = ("vm",)
 
     spec: VirtualMachineSpec = VirtualMachineSpec()
     status: VirtualMachineStatus = VirtualMachineStatus()

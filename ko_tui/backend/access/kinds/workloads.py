@@ -80,17 +80,14 @@ class Workload(TypedObject, frozen=True):
 
 class Deployment(Workload, frozen=True):
     resource = DEPLOYMENTS
-    aliases = ("deploy",)
 
 
 class StatefulSet(Workload, frozen=True):
     resource = STATEFULSETS
-    aliases = ("sts",)
 
 
 class DaemonSet(Workload, frozen=True):
     resource = DAEMONSETS
-    aliases = ("ds",)
 
 
 class LeaseSpec(Part, frozen=True):

@@ -34,7 +34,13 @@ from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.model.names.lookup import find_subject
-from ko_tui.backend.model.names.syntax import WORKLOADS, kinds_named, parse_resource, split_destination
+from ko_tui.backend.model.names.syntax import (
+    VM_KINDS,
+    WORKLOADS,
+    kinds_named,
+    parse_resource,
+    split_destination,
+)
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.model.vms.stopped import find_stopped_vm
 from ko_tui.errors import KoError, UsageError
@@ -136,10 +142,16 @@ def _underlay_of(cluster: Cluster, owner: Owner) -> str:
     return join(", ", (place, tr("default interface {name}", name=provider.default_interface)))
 
 
+def kinds_to_list(word: str) -> list[str]:
+    """Return the kinds that ``whois WORD`` lists; none if it searches for that name."""
+    kinds = (VM_KINDS[0] if kind in VM_KINDS else kind for kind in kinds_named(word))
+    return [kind for kind in kinds if kind in KINDS.keys() - {*WORKLOADS, "Namespace", "IP"}]
+
+
 def _objects_of_kind(cluster: Cluster, text: str, cancel: Cancel) -> WhoisResult | None:
     """Return the objects for ``KIND[/NAME]``, within ``-n``; None for an endpoint's name and any other text."""
     alias, _, name = text.partition("/")
-    kinds = [kind for kind in kinds_named(alias) if kind in KINDS.keys() - {*WORKLOADS, "Namespace", "IP"}]
+    kinds = kinds_to_list(alias)
     if not kinds or parse_resource(text, ""):
         return None
     if LISTED_KINDS.keys() >= set(kinds):

@@ -42,7 +42,7 @@ from ko_tui.backend.model.finding import RANK, Finding, Report, Severity, causes
 from ko_tui.backend.model.findings import add_unread, cluster_findings, finding_of, noting_unread
 from ko_tui.backend.model.links import is_missing
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.names.syntax import kind_of
+from ko_tui.backend.model.names.syntax import kind_of, kinds_named
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.problem import Cost, ObjectKey
 from ko_tui.backend.model.slow_reads import list_in_parallel
@@ -86,7 +86,9 @@ def find_object(cluster: Cluster, text: str) -> TypedObject | None:
     model = current_model(cluster)
     alias, _, path = text.partition("/")
     if path and kind_of(alias) in KINDS:
-        items = list(model.objects(KINDS[kind_of(alias)]))
+        items = [item for kind in kinds_named(alias) for item in model.objects(KINDS[kind])]
+        if cluster.options.namespace and "/" not in path:
+            items = [item for item in items if item.namespace in ("", cluster.options.namespace)]
     else:
         path = text
         kinds = [kind for kind in KINDS if kind in CHECKED_KINDS or kind in POLICY_KINDS]

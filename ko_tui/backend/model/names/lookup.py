@@ -16,6 +16,7 @@ from ko_tui.backend.access.cluster.inventory import Inventory, list_inventory
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import (
+    NAMESPACES,
     NODES,
     PODS,
     SERVICES,
@@ -315,7 +316,7 @@ def _by_other_name(cluster: Cluster, text: str, namespace: str, prefer_service: 
         raise UnknownNameError(tr("{name!r} is neither a pod nor a valid IP address.", name=text))
     if pods := workload_pods(cluster, text, namespace):
         return pods[0]
-    if resource := parse_resource(text, namespace):
+    if resource := parse_resource(with_vm_kind(cluster, text), namespace):
         return _by_kind(cluster, resource)
     if not given and _get(cluster, NODES, "", name):
         return _node(cluster, name)
@@ -323,6 +324,13 @@ def _by_other_name(cluster: Cluster, text: str, namespace: str, prefer_service: 
         cluster, given or namespace, name, prefer_service
     )
     return endpoint or _by_printed_name(cluster, text, namespace)
+
+
+def with_vm_kind(cluster: Cluster, text: str) -> str:
+    """Return ``vm/PATH`` for ``vms/PATH``, unless ``vms`` can be a namespace there; any other text as it is."""
+    alias, _, path = text.partition("/")
+    is_kind = alias == "vms" and ("/" in path or not read_or(True, _get, cluster, NAMESPACES, "", alias))
+    return f"vm/{path}" if path and is_kind else text
 
 
 def _by_printed_name(cluster: Cluster, text: str, namespace: str) -> Endpoint:

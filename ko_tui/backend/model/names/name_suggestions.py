@@ -33,9 +33,8 @@ _WORKLOADS = {"deploy": DEPLOYMENTS, "sts": STATEFULSETS, "ds": DAEMONSETS}
 
 def suggest_pod(cluster: Cluster, namespace: str, name: str) -> str:
     """Return advice for a name that no pod or workload has."""
-    if (
-        kind_of(namespace) and namespace not in KINDS_BY_ALIAS
-    ):  # in subnet/NAME, the kind was taken for a namespace
+    # In subnet/NAME, the kind was taken for a namespace.
+    if kind_of(namespace) not in ("", *KINDS_BY_ALIAS.values()):
         return did_you_mean(cluster.options.command_line(*describing_command(namespace, name)))
     if suggestion := next(filter(None, _alternatives(cluster, namespace, name)), ""):
         return did_you_mean(suggestion)

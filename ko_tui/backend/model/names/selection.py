@@ -10,7 +10,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.source import PODS, UnknownNameError
 from ko_tui.backend.model.names.name_suggestions import similar_namespace
 from ko_tui.backend.model.names.pod_lookup import workload_pods
-from ko_tui.backend.model.names.syntax import parse_resource
+from ko_tui.backend.model.names.syntax import parse_resource, with_key_prefix
 from ko_tui.errors import UsageError
 from ko_tui.texts.i18n import tr
 from ko_tui.util.filters import read_filter
@@ -81,7 +81,8 @@ def _name_filter(cluster: Cluster, names: str, namespace: str) -> Callable[[Endp
     resource = parse_resource(names, cluster.default_namespace)
     if resource and resource.kind == "Pod":
         return _is_among({(resource.namespace, resource.name)})
-    return endpoint_filter(names, namespace)
+    as_typed, by_kind = (endpoint_filter(each, namespace) for each in (names, with_key_prefix(names)))
+    return lambda endpoint: as_typed(endpoint) or by_kind(endpoint)  # a namespace can be named like a kind
 
 
 def _is_among(pods: set[tuple[str, str]]) -> Callable[[Endpoint], bool]:

@@ -15,24 +15,50 @@ from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 from ko_tui.util.short_names import is_shortened
 
-# The kinds that stand for an endpoint. The command line needs these before the registry of kinds is loaded.
+# The short names that kubectl accepts, from the CRDs and from Kubernetes. A test compares them with recorded CRDs.
 _SHORT_NAMES = {
-    "Pod": "po",
-    "Service": "svc",
-    "Node": "no",
-    "Deployment": "deploy",
-    "StatefulSet": "sts",
-    "DaemonSet": "ds",
-    "VirtualMachine": "vm",
-    "ReplicaSet": "rs",
-    "Job": "job",
-    "VirtualMachineInstance": "vmi",
-}
-KINDS_BY_ALIAS = {
-    alias: kind for kind, short in _SHORT_NAMES.items() for alias in (short, kind.lower(), f"{kind.lower()}s")
+    "AdminNetworkPolicy": ("anp",),
+    "BaselineAdminNetworkPolicy": ("banp",),
+    "ClusterNetworkPolicy": ("cnp",),
+    "DaemonSet": ("ds",),
+    "Deployment": ("deploy",),
+    "Endpoints": ("ep",),
+    "IptablesDnatRule": ("dnat",),
+    "IptablesEIP": ("eip",),
+    "IptablesFIPRule": ("fip",),
+    "IptablesSnatRule": ("snat",),
+    "Namespace": ("ns",),
+    "NetworkAttachmentDefinition": ("nad", "net-attach-def"),
+    "NetworkPolicy": ("netpol",),
+    "Node": ("no",),
+    "OvnDnatRule": ("odnat",),
+    "OvnEip": ("oeip",),
+    "OvnFip": ("ofip",),
+    "OvnSnatRule": ("osnat",),
+    "Pod": ("po",),
+    "ProviderNetwork": ("pn",),
+    "QoSPolicy": ("qos",),
+    "ReplicaSet": ("rs",),
+    "RouterLBRule": ("rlr",),
+    "SecurityGroup": ("sg",),
+    "Service": ("svc",),
+    "StatefulSet": ("sts",),
+    "SwitchLBRule": ("slr",),
+    "VirtualMachine": ("vm", "vms"),
+    "VirtualMachineInstance": ("vmi", "vmis"),
+    "VpcEgressGateway": ("veg", "vpc-egress-gw"),
+    "VpcNatGateway": ("vpc-nat-gw",),
 }
 VM_KINDS = ("VirtualMachine", "VirtualMachineInstance")
 WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Job")
+# The kinds that stand for an endpoint. The command line needs these before the registry of kinds is loaded.
+KINDS_BY_ALIAS = {
+    alias: kind
+    for kind in ("Pod", "Service", "Node", *WORKLOADS, *VM_KINDS)
+    for alias in (*_SHORT_NAMES.get(kind, ()), kind.lower(), f"{kind.lower()}s")
+    if alias != "vms"  # also a common namespace: see lookup.with_vm_kind
+}
+_KEY_PREFIXES = {"Pod": "", "Service": "svc/", "Node": "node/"}
 _NAT_KINDS = {
     "eip": ("OvnEip", "IptablesEIP"),
     "fip": ("OvnFip", "IptablesFIPRule"),
@@ -57,7 +83,7 @@ _DEFAULT_PORTS = {
 _CLUSTER_DNS = regex(
     r"(?:(?P<host>[\w-]+)\.)?(?P<name>[\w-]+)\.(?P<namespace>[\w-]+)\.(?P<zone>svc|pod)(?:\.[\w.-]*)?"
 )
-_API_GROUP = regex(r"\.(apps|batch|kubeovn\.io|[\w.]+\.k8s\.io)$")
+_API_GROUP = regex(r"\.(v\d\w*\.)?(apps|batch|kubeovn\.io|kubevirt\.io|k8s\.cni\.cncf\.io|[\w.]+\.k8s\.io)$")
 _PACKET_WORD = regex(r"(?i)(tcp|udp|sctp|icmp[46]?|arp|\d+)(/(\d+|tcp|udp|sctp))?|(\w\w:){5}\w\w")
 _POD_HOSTNAME = regex(r"([\w-]+)\.([\w-]+)\.([\w-]+)(?:\.svc(?:\.[\w.-]*)?)?")
 
@@ -78,6 +104,14 @@ def parse_resource(text: str, namespace: str) -> ResourceName | None:
     return ResourceName(kind, given or namespace, name) if kind and name else None
 
 
+def with_key_prefix(text: str) -> str:
+    """Return ``KIND/PATH`` of a pod, Service or node as its key begins, such as ``svc/web``; other text as it is."""
+    resource = parse_resource(text, "")
+    if resource and resource.kind in _KEY_PREFIXES:
+        return _KEY_PREFIXES[resource.kind] + text.partition("/")[2]
+    return text
+
+
 @cache
 def _all_kinds_by_alias() -> dict[str, str]:
     from ko_tui.backend.access.kinds.registry import KINDS  # --help does without it
@@ -86,12 +120,12 @@ def _all_kinds_by_alias() -> dict[str, str]:
         **{
             alias: name
             for name, kind in KINDS.items()
-            for alias in (*kind.aliases, name.lower(), kind.resource.plural.replace("-", ""))
+            for alias in (name.lower(), kind.resource.plural.replace("-", ""))
         },
-        **dict.fromkeys(("ep", "endpoint", "endpoints", "endpointslice", "endpointslices"), "Endpoints"),
-        **dict.fromkeys(("policy", "policies", "netpols"), "NetworkPolicy"),
+        **{alias.replace("-", ""): kind for kind, aliases in _SHORT_NAMES.items() for alias in aliases},
+        **dict.fromkeys(("endpoint", "endpoints", "endpointslice", "endpointslices"), "Endpoints"),
+        **dict.fromkeys(("np", "policy", "policies", "netpols"), "NetworkPolicy"),
         "sgs": "SecurityGroup",
-        "vms": "VirtualMachine",
         **KINDS_BY_ALIAS,
     }
 

@@ -23,6 +23,7 @@ from ko_tui.backend.model.names.syntax import (
     join_kinds,
     namespace_of,
     split_destination,
+    with_key_prefix,
 )
 from ko_tui.errors import UsageError
 from ko_tui.ovn.addresses import canonical_text
@@ -297,7 +298,7 @@ def _is_setting(word: str) -> bool:
 
 
 def _missing_endpoint(given: Sequence[str]) -> UsageError:
-    if given and (given[0].startswith("svc/") or is_url(given[0])):
+    if given and (with_key_prefix(given[0]).startswith("svc/") or is_url(given[0])):
         return UsageError(
             tr("Missing source."),
             tr("Put it before the destination, such as: default/client {given}", given=given[0]),
