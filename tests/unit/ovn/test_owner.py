@@ -101,7 +101,7 @@ def test_groups_sets_acls_and_load_balancers_are_named():
 
 def test_priorities_have_purposes():
     assert acl_purpose(2001) == "acl_np_allow"
-    assert acl_purpose(2005) == "acl_sg_rule"
+    assert acl_purpose(2100) == "acl_sg_rule"
     assert acl_purpose(3000) == "acl_node_allow"
     assert acl_purpose(7) is None
     assert policy_purpose(31000, "ip4.dst == 10.16.0.0/16") == "policy_subnet"
