@@ -282,7 +282,8 @@ def network_policies() -> Statements:
         assert acl_purpose(priority(nodes)) == "acl_node_allow"
         allow, drop, node = (priority(rows) + ACL_OFFSET for rows in (allows, drops, nodes))
         assert {allow, drop, node} <= {flow["priority"] for flow in flows(stage)}
-        rules = f"{'Egress' if port == 'in' else 'Ingress'} rules of NetworkPolicy (flow priority {allow} allow, {drop} default drop"
+        title = "Egress" if port == "in" else "Ingress"
+        rules = f"{title} rules of NetworkPolicy (flow priority {allow} allow, {drop} default drop"
         yield f"{rules}, tier {only(row['tier'] for row in allows)})", stage
         yield f"node access ({node})", stage
     yield f"{rules}), node access ({node})", "ls_out_acl"
@@ -330,8 +331,9 @@ def tiers() -> Statements:
         if acl_purpose(row["priority"]) == "acl_sg_rule"
     ]
     yield (
-        f"{admin} is AdminNetworkPolicy, {usual} NetworkPolicy and security groups, {only(row['tier'] for row in rules)} "
-        f"baseline policy and security groups with tier {recording.manifests[0]['spec']['tier']}",
+        f"{admin} is AdminNetworkPolicy, {usual} NetworkPolicy and security groups, "
+        f"{only(row['tier'] for row in rules)} baseline policy "
+        f"and security groups with tier {recording.manifests[0]['spec']['tier']}",
         "REG_ACL_TIER.meaning",
     )
 

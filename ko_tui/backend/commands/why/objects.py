@@ -86,9 +86,7 @@ def find_object(cluster: Cluster, text: str) -> TypedObject | None:
     model = current_model(cluster)
     alias, _, path = text.partition("/")
     if path and kind_of(alias) in KINDS:
-        items = [item for kind in kinds_named(alias) for item in model.objects(KINDS[kind])]
-        if cluster.options.namespace and "/" not in path:
-            items = [item for item in items if item.namespace in ("", cluster.options.namespace)]
+        items = _objects_of_kind(model, alias, "" if "/" in path else cluster.options.namespace)
     else:
         path = text
         kinds = [kind for kind in KINDS if kind in CHECKED_KINDS or kind in POLICY_KINDS]
@@ -105,6 +103,12 @@ def find_object(cluster: Cluster, text: str) -> TypedObject | None:
             tr("Choose one: {keys}.", keys=", ".join(f"{item.kind}/{item.key}" for item in matches)),
         )
     return next(iter(matches), None)
+
+
+def _objects_of_kind(model: Model, alias: str, namespace: str) -> list[TypedObject]:
+    """Return the objects for a word of kubectl. Unless ``namespace`` is "", omit those of other namespaces."""
+    items = (item for kind in kinds_named(alias) for item in model.objects(KINDS[kind]))
+    return [item for item in items if not namespace or item.namespace in ("", namespace)]
 
 
 def problems_of_object(model: Model, item: TypedObject, *others: ObjectKey) -> RelatedProblems:
