@@ -13,7 +13,7 @@ from ko_tui.ovn.explain.openflow.tables import openflow_table
 from ko_tui.ovn.explain.registers import find_register
 from ko_tui.ovn.explain.releases import infer_version, releases, stage_at
 from ko_tui.ovn.explain.values import describe_value
-from ko_tui.ovn.language import symbols
+from ko_tui.ovn.language import action_parser, symbols
 from ko_tui.ovn.language.action_forms import ALL_FORMS
 from ko_tui.ovn.versions import KNOWN, nearest
 from ko_tui.texts.catalog import read_texts
@@ -36,6 +36,15 @@ def test_every_stage_of_every_release_has_all_its_texts():
                 f"{name}: omit {note!r}"
             )
         assert all(text.strip() for text in entry.values()), name
+
+
+def test_the_parser_of_actions_knows_the_last_table_of_every_release():
+    """A release with a longer pipeline also needs its length in action_parser.py."""
+    for release in releases():
+        for pipeline, stages in release.tables.items():
+            direction = pipeline.partition("_")[2]
+            action = f"next(pipeline={direction}, table={len(stages) - 1});"
+            assert action_parser.parse(action, version=release.version, pipeline=direction)
 
 
 def test_every_symbol_of_every_release_has_a_text():
@@ -153,7 +162,13 @@ def test_the_release_is_known_from_its_tables():
 
 
 def test_tables_are_numbered_as_in_the_release():
-    newest = {"22.03": "v22.03.8", "25.03": "v25.03.3", "26.03": "v26.03.2", "23.03": "v23.03.1"}
+    newest = {
+        "22.03": "v22.03.8",
+        "25.03": "v25.03.3",
+        "26.03": "v26.03.2",
+        "26.09": "v26.09.0",
+        "23.03": "v23.03.1",
+    }
     for _, build in newest.items():
         for row in table_rows("stages.tsv"):
             if row[0] == build:
