@@ -45,7 +45,7 @@ def has_pods(text: str) -> bool:
 
 
 def has_trace(text: str) -> bool:
-    return all(re.search(words, text) for words in ("Delivered|Allowed(:| in both) ", r"Match +\S", "wins:"))
+    return all(re.search(words, text) for words in ("Delivered|Allowed(:| in both) ", r"Match +\S", r"socket +listens"))
 
 
 @contextmanager
