@@ -24,12 +24,13 @@ from ko_tui import errors
 from ko_tui.texts.i18n import ENGLISH, set_command_style, set_language
 from tests.support.crash_check import crashed_checks, no_crashed_checks
 from tests.support.exec_check import checked_execs, only_permitted_execs
+from tests.support.holes import marked_holes
 
 if TYPE_CHECKING:
     from tests.support.lab.handle import ApiOnlyLab
     from tests.support.lab.running import RunningLab
 
-__all__ = ["checked_execs", "crashed_checks", "no_crashed_checks", "only_permitted_execs"]
+__all__ = ["checked_execs", "crashed_checks", "marked_holes", "no_crashed_checks", "only_permitted_execs"]
 
 pytest_plugins = ["tests.support.sampling", "tests.support.watchdog"]
 

@@ -232,7 +232,7 @@ def _entry_from_outside(path: PathCapture) -> str | None:
         source.kind == "pod" and source.cidr and not in_networks(plan.packet.ip_src, source.cidr)
     )
     if first.kind == "outside" or enters_at_gateway:
-        return first.name or first.node
+        return first.name or first.node or tr("the gateway node")
     return None
 
 

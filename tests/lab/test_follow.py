@@ -23,8 +23,13 @@ from ko_tui.backend.commands.follow import capture_round, packets
 from ko_tui.backend.commands.follow.model import ENOUGH, Gap, PathCapture
 from ko_tui.backend.commands.follow.packets import follow
 from ko_tui.backend.commands.follow.probe import first_probe_port
-from ko_tui.backend.paths.connection.tracing import trace_request
+from ko_tui.backend.commands.follow.query import outcome_of
+from ko_tui.backend.model.names.lookup import find_endpoint
+from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.paths.connection.tracing import trace_request, untraced
 from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.ovn.effects import Effect
 from ko_tui.render.follow import follow_lines
 from ko_tui.render.lines import plain
 from ko_tui.screens.frame.app.timing import Timing
@@ -32,6 +37,7 @@ from tests.integration.screens.conftest import Driven
 from tests.lab.command_line import CommandLine
 from tests.lab.sessions import opened_session
 from tests.support.faults import making, table
+from tests.support.holes import HOLE
 from tests.support.lab.cluster import Lab
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
@@ -337,6 +343,43 @@ def test_packets_from_outside(session: Cluster, running_lab: RunningLab, known: 
     assert 0 < left <= replied and (left == replied) is known
     with pytest.raises(packets.CannotFollowError, match="outside the cluster"):
         follow(session, result, probe=True)
+
+
+@pytest.mark.usefixtures("marked_holes")
+@pytest.mark.sample(cases=1)
+@pytest.mark.parametrize("case", ["sent", "silent", "untraced"])
+def test_packets_from_outside_to_a_balancer_of_the_router(
+    session: Cluster, running_lab: RunningLab, case: str
+) -> None:
+    """An OvnDnatRule makes such a load balancer. Its backend is not on the gateway node."""
+    cluster, vip, done = running_lab.cluster, "203.0.113.21", Cancel()
+    backend = find_endpoint(session, "kube-system/coredns-7d9c4-abcde", "")
+
+    def ask() -> bool:
+        return bool(cluster.ask("gateway", vip, 80, "UDP"))
+
+    def start(_: str) -> None:
+        if case == "sent" and not done.cancelled:
+            done.cancel()
+            assert all(ask() for _ in range(2 * ENOUGH))
+
+    policy = ("ovn-cluster", "29050", f"ip4.src == {backend.ips[0]}")
+    nbctl(cluster, "lb-add", "dnat", f"{vip}:80", f"{backend.ips[0]}:53", "udp")
+    nbctl(cluster, "lr-lb-add", "ovn-cluster", "dnat", "--", "lr-policy-add", *policy, "allow")
+    try:
+        until(ask, "a reply")
+        result = trace_request(session, parse_line(f"{OUTSIDE} {vip} udp 80"))
+        if case == "untraced":
+            result = untraced(
+                session, result.plan, verdict_finding("no_outcome", Effect.MAY_STOP, "No trace.")
+            )
+        ways = follow(session, result, seconds=30 if case == "sent" else 1, on_text=start)
+    finally:
+        nbctl(cluster, "lb-del", "dnat", "--", "lr-policy-del", *policy)
+    assert HOLE not in text(ways) and not ways[0].unread
+    if case != "untraced":
+        assert (ways[0].points[0].node, ways[0].points[-1].name) == (WORKER2, backend.key)
+    assert outcome_of(ways) is (Outcome.DELIVERED if case == "sent" else Outcome.NOT_CHECKED)
 
 
 def test_on_the_command_line(running_lab: RunningLab, line: CommandLine) -> None:

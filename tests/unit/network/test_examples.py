@@ -15,6 +15,7 @@ from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from tests.support.changed_rows import ChangedCluster
+from tests.support.holes import HOLE
 from tests.support.problem_examples import Example, all_examples
 from tests.support.summaries import stable, trace_summary
 from tests.unit.network.questions import check_its_subject
@@ -33,9 +34,11 @@ def described(problem: Problem, cause: Problem | None) -> str:
     head = f"{finding.severity.name} {finding.key} {verdict} {finding.object} {problem.owner or ''}"
     facts = json.dumps(finding.facts, sort_keys=True, default=repr)
     lines = (head, finding.title, finding.evidence, finding.effect, finding.next_step, facts)
+    assert HOLE not in "".join(lines)
     return stable("\n".join(filter(None, (*lines, cause and f"caused by {cause.key}"))))
 
 
+@pytest.mark.usefixtures("marked_holes")
 @pytest.mark.parametrize("example", all_examples(), ids=str)
 def test_findings(cluster: ChangedCluster, example: Example, snapshot: SnapshotAssertion) -> None:
     example.change(cluster)

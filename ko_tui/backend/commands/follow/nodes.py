@@ -77,7 +77,7 @@ def prepare_nodes(
     unwatched = dict.fromkeys(nodes[MAX_NODES:], tr("at most {most} nodes are watched", most=MAX_NODES))
     nodes = list(dict.fromkeys([*nodes, *others]))[:MAX_NODES]
     without_vswitchd = nodes_with(cluster, SwitchSilent, nodes)
-    points = {point for path in paths for point in path.points} | {
+    points = {point for path in paths for point in path.points if point.node} | {
         CapturePoint("node", node, "") for node in nodes
     }
 

@@ -16,11 +16,15 @@ from ko_tui.backend.model.packets.targets import find_capture_target
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.gateways.pods import gateway_behind, interface_to
 from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.diagnosis.bindings import known_chassis
 from ko_tui.backend.paths.diagnosis.exit_rules import BEHIND_NODES
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.effects import STOPPING
 from ko_tui.ovn.packet import host_of
+from ko_tui.util.regex import regex
+
+_RESIDENT = regex(r'is_chassis_resident\("([^"]+)"\)')
 
 
 def expected_paths(cluster: Cluster, result: Connection) -> list[PathCapture]:
@@ -31,7 +35,8 @@ def expected_paths(cluster: Cluster, result: Connection) -> list[PathCapture]:
         if result.plan.source.node:
             first = _point_of(cluster, result.plan.source)
         else:  # the packets enter the cluster at a gateway
-            first = CapturePoint("outside", next(iter(result.explained.nodes), last.node if last else ""), "")
+            entry = next(iter(result.explained.nodes), None) or _entry_node(cluster, result)
+            first = CapturePoint("outside", entry or (last.node if last else ""), "")
         path.points = [first] if last is None or last == first else [first, last]
     return paths
 
@@ -53,6 +58,21 @@ def nodes_to_watch(cluster: Cluster, paths: Sequence[PathCapture]) -> list[str]:
             if port.name in ports or (uses_gateway and port.type == "chassisredirect"):
                 nodes.append(node_by_chassis.get(port.chassis, ""))
     return list(dict.fromkeys(filter(None, nodes)))
+
+
+def _entry_node(cluster: Cluster, result: Connection) -> str | None:
+    """Return the node on which a router admits packets from outside; None if the trace does not show it.
+
+    The flow that admits them names a gateway port, or the pod of a distributed floating address.
+    """
+    model = current_model(cluster)
+    bindings = known_bindings(model).ports
+    for block, stage in result.explained.trace.stages():
+        if block and stage.name == "lr_in_admission":
+            resident = _RESIDENT.search(stage.match)
+            port = bindings.get(resident[1] if resident else block.inport)
+            return (known_chassis(model) or {}).get(port.chassis) if port else None
+    return None
 
 
 def _endpoint_paths(cluster: Cluster, result: Connection) -> list[PathCapture]:
@@ -92,8 +112,9 @@ def _service_receiver(cluster: Cluster, path: PathCapture) -> Endpoint | None:
     plan = path.result.plan
     address = host_of(path.endpoint)
     endpoints = cluster.inventory().endpoints
+    vpc = plan.source.vpc or _traced_receiver(cluster, path.result).vpc  # a source outside is in none
     for endpoint in endpoints:
-        if endpoint.lsp and address in endpoint.ips and endpoint.vpc == plan.source.vpc:
+        if endpoint.lsp and address in endpoint.ips and endpoint.vpc == vpc:
             return endpoint
     return None if any(in_networks(address, endpoint.cidr) for endpoint in endpoints) else plan.destination
 

@@ -135,7 +135,7 @@ def check_joining(model: Model, raft: RaftCluster) -> Iterator[Problem]:
             member.pod,
             member.node,
             reason,
-            ", ".join(status.hosts_for_joining),
+            ", ".join(status.hosts_for_joining) or tr("unknown addresses"),
             _membership(model, leader),
             step,
         )
