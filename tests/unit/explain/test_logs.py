@@ -11,6 +11,7 @@ from ko_tui.backend.commands.explain.text import explain_text
 from ko_tui.cli.entry import main
 from ko_tui.ovn.explain import catalogue
 from ko_tui.ovn.explain.logs.messages import group_messages, parse_messages
+from ko_tui.ovn.explain.logs.other_lines import OtherLines
 from ko_tui.ovn.explain.logs.summary import explain_log
 from ko_tui.ovn.explain.outputs.explain import explain_state
 from ko_tui.render.explain.sections import explanation_lines
@@ -29,6 +30,7 @@ HEADS = {
     "plain": "",
 }
 OVS = "2026-01-12T07:00:24.213Z|00033|"
+GONE, DENIED, RESET = "No such file or directory", "Permission denied", "Connection reset by peer"
 FILE = FIXTURES / "logs.txt"  # words of the explanation, and a line of a report
 REPORTS = [line.split("\t") for line in FILE.read_text().splitlines()]
 
@@ -95,6 +97,28 @@ def test_no_message_is_hidden_by_another_and_each_fills_its_texts(language: str)
             assert "logs." not in " ".join(message.explained()).replace("logs. ", ""), form
     finally:
         set_language("en")
+
+
+@pytest.mark.parametrize(
+    ("line", "usual", "other"),
+    [
+        ("ovn-nbctl: unix:/var/run/ovn/ovnnb_db.sock: database connection failed ({})", GONE, ""),
+        ("ovn-sbctl: tcp:192.0.2.1:6642: database connection failed ({})", "Connection refused", ""),
+        ("ovn-sbctl: unix:/run/relay.sock: database connection failed ({})", GONE, ""),
+        ("ovn-nbctl: unix:/var/run/ovn/ovnnb_db.sock: database connection failed ({})", GONE, DENIED),
+        ("ovs-vsctl: unix:/var/run/openvswitch/db.sock: database connection failed ({})", GONE, DENIED),
+        (OVS + "rconn|WARN|unix:/var/run/openvswitch/br-int.mgmt: connection failed ({})", GONE, DENIED),
+        (OVS + "stream_ssl|ERR|/var/run/tls/key: stat failed ({})", GONE, DENIED),
+        (OVS + "netdev|WARN|failed to set MTU for network device a_h: {}", "Invalid argument", DENIED),
+        (OVS + "reconnect|WARN|tcp:192.0.2.1:6642: connection dropped ({})", RESET, "Connection timed out"),
+        (OVS + "jsonrpc|WARN|tcp:192.0.2.1:6642: send error: {}", "Broken pipe", "No route to host"),
+        (OVS + "jsonrpc|WARN|ssl:192.0.2.1:6642: receive error: {}", RESET, "Protocol error"),
+    ],
+)
+def test_the_error_at_the_end_of_a_message_decides_its_cause(line: str, usual: str, other: str) -> None:
+    first, second = (next(parse_messages([line.format(error)], OtherLines())) for error in (usual, other))
+    assert (first.key, first.root_cause) != (second.key, second.root_cause)
+    assert (second.key == "not_leader") == (not other)
 
 
 def test_values_of_different_lines_are_not_mixed() -> None:

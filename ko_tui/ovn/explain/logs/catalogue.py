@@ -49,9 +49,9 @@ def find_message(module: str, text: str, line_before: str = "") -> tuple[KnownMe
     return None
 
 
-def wrapped_error(text: str) -> str:
+def wrapped_error(text: str, module: str = QUOTED) -> str:
     """Return what follows the known part of an error. In an error of Go, that is its cause."""
-    entry = find_message(QUOTED, text)
+    entry = find_message(module, text)
     match = _compile(entry[0].template).match(text) if entry else None
     return text[match.end() :] if match else ""
 

@@ -40,6 +40,7 @@ _ANY_CAUSE = (*_GENERIC, "admission_denied", "sandbox_failed")
 _OPERATION = regex(r'(?:error syncing|failed to) .{1,120}?(?=[:,] |" err=)')
 _API_SERVER = regex(r"443/(?:api|version)|apiserver|:6443|\.0\.1:443")
 _LINK = regex(r'[:,] +[\\"]*|="|\|')
+_SYSTEM_ERROR = regex(r"[( ]([A-Z][a-z/ ]+)\)?$")  # as strerror(3) writes it
 _LEVEL_WEIGHTS = {"EMER": "bad", "ERR": "bad", "E": "bad", "F": "bad", "WARN": "warn", "W": "warn"}
 _HEADINGS = {
     "bad": N_("critical: {means}"),
@@ -134,7 +135,10 @@ class LogMessage(Struct):
         """The part of the text that can have a cause."""
         if self.is_general:
             return self.text
-        return wrapped_error(self.text) if self._is_go_error else ""
+        if self._is_go_error:
+            return wrapped_error(self.text)
+        error = _SYSTEM_ERROR.search(wrapped_error(self.text, self.module or QUOTED))
+        return error[1] if error else ""
 
     @property
     def _inner(self) -> LogMessage | None:
