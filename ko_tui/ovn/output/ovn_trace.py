@@ -53,7 +53,7 @@ MAX_HEADER_LENGTH = 4096
 """The maximum length of a header. The patterns would be slow on a longer line."""
 # A flow that ovn-trace leaves out, since it cannot read it.
 _SKIPPED = regex(
-    r"^\S+\|\d+\|ovntrace\|WARN\|(?P<text>.*): parsing (?:expression|actions) failed \((?P<why>.*)\)$"
+    r"^\S+\|\d+\|ovntrace\|WARN\|(?P<text>.*): parsing (?:expression|actions) failed(?: \((?P<why>.*)\))?$"
 )
 _ERROR = regex(
     r"^(error parsing flow: .*|unknown datapath .*|microflow does not specify ingress port.*|.*: unknown port.*"
@@ -155,7 +155,7 @@ class Builder:
     def _record_message(self, text: str) -> bool:
         """Record a warning or error that ovn-trace printed before the trace. Return whether the line is one."""
         if skipped := _SKIPPED.match(text):
-            self._trace.skipped.append((skipped["text"], skipped["why"]))
+            self._trace.skipped.append((skipped["text"], skipped["why"] or ""))  # 26.09 omits the reason
             return True
         if _ERROR.match(text):
             self._trace.errors.append(text)

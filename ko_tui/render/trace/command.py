@@ -39,6 +39,7 @@ def render_trace(report: AnyTraceReport, query: TraceOptions, page: Page) -> Ite
             yield from _explained_output(report.trace, query, page)
         case FlowsReport():
             yield from explained_trace_lines(report.explained, page.width)
+            yield Unfolded(next_step_lines(report.explained.next_steps))
         case UnsentReport():
             yield from _unsent_output(report)
         case PlanReport():

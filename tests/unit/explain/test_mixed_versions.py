@@ -6,6 +6,7 @@ import pytest
 
 from ko_tui.backend.commands.explain.text import explain_text
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.explain.logs.messages import parse_messages
 from ko_tui.ovn.output.ofproto_trace import OfVerdict
 from ko_tui.ovn.verdict import Verdict
@@ -54,6 +55,14 @@ def test_an_older_ovn_trace_has_no_verdict() -> None:
     trace = explain_text(recorded("old")).sections[-1].content
     assert trace.verdict is Verdict.UNKNOWN
     assert trace.trace.tool_is_too_old
+
+
+@pytest.mark.parametrize("name", ["template", "template-26.09"])
+def test_a_trace_that_skipped_a_template_for_its_packet_has_no_verdict(name: str) -> None:
+    """Nodes use the skipped flow of a load balancer for port 80. Only 26.09 gives no reason for skipping it."""
+    assert explain_text(recorded(name)).sections[-1].content.effect is Effect.MAY_STOP
+    to_other_port = explain_text(recorded(name).replace("tp_dst=80", "tp_dst=81")).sections[-1].content
+    assert to_other_port.effect is to_other_port.verdict.effect is not Effect.MAY_STOP
 
 
 def test_the_lookups_of_a_switch_trace_have_the_registers_of_ovn() -> None:

@@ -105,7 +105,7 @@ def test_the_first_paragraph_has_the_verdict_of_each_output(explain: Explain, na
     ("name", "present", "absent"),
     [
         ("ko-trace-ct-new", "--ct=new", ""),
-        ("left-out-nodeport", "A skipped flow is for this packet's port (udp 31977)", "|ovntrace|WARN|"),
+        ("left-out-nodeport", "No verdict: ovn-trace skipped a flow", "|ovntrace|WARN|"),
         ("no-openflow-for-one-table", "This node has no OpenFlow flow for ls_in_l2_lkup", ""),
         ("tunnel-has-no-route", "ovs-appctl ovs/route/show", ""),
         ("root-prompt-flows", "OpenFlow table 0", ""),

@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import gzip
+import json
+from pathlib import Path
+
 import pytest
 
 from ko_tui.backend.paths.connection.tracing import trace_request
@@ -97,3 +101,18 @@ def test_a_given_endpoint_makes_no_service(packet: str, reached: str, note: str)
 def test_there_is_no_way_in(packet: str, why: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main([ON_MODEL, "trace", "203.0.113.1", *packet.split()]) != 0
     assert why in capsys.readouterr().err
+
+
+def test_two_ecmp_routes_with_one_group_are_named(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    database = tmp_path / "sb.db"
+    database.write_bytes(gzip.decompress((DATABASES / "shared-ecmp-id-26.09.db.gz").read_bytes()))
+    packet = (
+        'inport == "a2" && eth.src == 0a:00:00:00:01:02 && eth.dst == 0a:00:00:00:01:01 && '
+        "ip4.src == 10.0.1.2 && ip4.dst == 203.0.113.9 && ip.ttl == 64 && tcp.dst == 80"
+    )
+    line = ["trace", "--snapshot", str(database), "--microflow", packet]
+    assert main([*line, "--json"]) == 3
+    verdict = json.loads(capsys.readouterr().out)["findings"][0]
+    assert verdict["facts"]["routes"] == ["198.51.100.0/24", "203.0.113.0/24"]
+    main(line)
+    assert "inc-engine/recompute" in capsys.readouterr().out

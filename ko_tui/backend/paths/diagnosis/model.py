@@ -130,8 +130,20 @@ def outranks_tie(finding: Finding) -> bool:
 
 def undefined_path(notes: Sequence[Finding]) -> Finding | None:
     """Return the verdict on a packet whose notes have a tie between flows with different results, or None."""
-    if not any(note.facts.get("changes_path") for note in notes):
+    tie = next((note for note in notes if note.facts.get("changes_path")), None)
+    if tie is None:
         return None
+    if routes := tie.facts.get("routes"):  # OVN 26.09, after an ECMP route was deleted
+        return verdict_finding(
+            "undefined_path",
+            Effect.MAY_STOP,
+            tr(
+                "The ECMP routes to {routes} have the same group ID, so each may use the next hops of another. "
+                "This is a fault of ovn-northd.",
+                routes=routes,
+            ),
+            tr("In the pod of the active ovn-northd, run: ovn-appctl -t ovn-northd inc-engine/recompute"),
+        )
     return verdict_finding(
         "undefined_path",
         Effect.MAY_STOP,

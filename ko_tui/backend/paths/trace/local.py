@@ -48,7 +48,10 @@ from ko_tui.ovn.simulate.simulator import Simulation, Simulator, simulate_in_net
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import tr
+from ko_tui.util.regex import regex
 
+_ECMP_GROUP = regex(r"reg8\[0\.\.15\] == (\d+)")
+_PREFIX = regex(r"[\da-f.:]+/\d+")
 _WITH_TEXTS = ContextVar("with_texts", default=True)
 
 
@@ -252,7 +255,20 @@ def equal_priority_notes(simulator: Simulator, simulation: Simulation) -> Iterat
         )
         differs = simulator.ends_differ(simulation, flows)
         if differs or not any(flow.trivial for flow in flows):
-            yield warning_note(TIE, text, stage=flows[0].name, changes_path=differs)
+            routes = _routes_of_group(flows[0])
+            shared = {"routes": routes} if len(routes) > 1 else {}
+            yield warning_note(TIE, text, stage=flows[0].name, changes_path=differs, **shared)
+
+
+def _routes_of_group(member: CompiledFlow) -> list[str]:
+    """Return the prefixes of the routes that select the ECMP group of a flow. Each should have its own group."""
+    group = _ECMP_GROUP.match(member.match)
+    if group is None or member.name != "lr_in_ip_routing_ecmp":
+        return []
+    table = member.stage
+    routing = table.index.stage(table.datapath, table.pipeline, table.table - 1)
+    matches = (flow.match for flow in routing.flows if f"reg8[0..15] = {group[1]};" in flow.actions_text)
+    return sorted({prefix for match in matches for prefix in _PREFIX.findall(match)})
 
 
 def _describe_choice(flow: CompiledFlow) -> str:

@@ -6,6 +6,7 @@ from itertools import islice
 
 from msgspec.structs import replace
 
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.explain.actions import parsed_actions
 from ko_tui.ovn.explain.labels import address_label, port_label
 from ko_tui.ovn.explain.match import MatchContext
@@ -16,13 +17,14 @@ from ko_tui.ovn.explain.trace import symbolic_packet, verdict
 from ko_tui.ovn.explain.trace.assumptions import printed_assumptions
 from ko_tui.ovn.explain.trace.branches import Branch, following, steps
 from ko_tui.ovn.explain.trace.effect import add_effects
-from ko_tui.ovn.explain.trace.notes import trace_notes
+from ko_tui.ovn.explain.trace.notes import skipped_template, trace_notes
 from ko_tui.ovn.explain.trace.reasons import reason_text
 from ko_tui.ovn.explain.trace.stage import StageContext, changed_names, explain_stage, register_values
 from ko_tui.ovn.explain.trace.trail import final_hop
 from ko_tui.ovn.language.match_parser import required_values
 from ko_tui.ovn.output.trace_model import Block, Outcome, Stage, Trace, TraceLine
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
+from ko_tui.texts.i18n import tr
 
 LOOK_AHEAD = 80
 """The number of later stages whose matches may reveal the result of a lookup."""
@@ -62,6 +64,11 @@ def explain_trace(
     )
     if outcome is not None:
         explained = _with_ending(explained, outcome, names)
+    if skipped_template(trace):
+        headline = tr(
+            "No verdict: ovn-trace skipped a flow with template variables that may match this packet."
+        )
+        explained = replace(explained, diagnosed=Effect.MAY_STOP, headline=headline, decided="")
     if with_texts:
         add_effects(stages, explained.outcomes, names)
     return explained

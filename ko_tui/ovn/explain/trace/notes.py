@@ -68,36 +68,29 @@ def _skipped_flows(trace: Trace) -> Iterator[str]:
     if not trace.skipped:
         return
     yield text_for("note.skipped", count=len(trace.skipped))
-    if warning := _skipped_for_port(trace) or _skipped_template(trace):
-        yield warning
+    if match := skipped_template(trace):
+        yield tr("Nodes fill in template variables (^...) and do use such a flow: {match}", match=match)
+    elif match := next((match for match, _ in trace.skipped if _is_for_port(match, trace)), None):
+        yield tr("A skipped flow is for this packet's port, so the result may be wrong: {match}", match=match)
     if match := next((match for match, error in trace.skipped if "expecting address set name" in error), ""):
         yield tr("A rule has no effect, because its address set does not exist: {match}", match=match)
 
 
-def _skipped_for_port(trace: Trace) -> str:
+def _is_for_port(match: str, trace: Trace) -> bool | None:
+    """Return whether a match names the packet's destination port; None if it names none, or there is no packet."""
     protocol, fields = read_flow(trace.flow)
     transport = protocol.removesuffix("6")
-    port = fields.get(f"{transport}_dst", "")
-    for match, _ in trace.skipped:
-        tests = _DESTINATION_PORTS.findall(match)
-        if any(tested == transport and port in re.findall(r"\d+", ports) for tested, ports in tests):
-            return tr(
-                "A skipped flow is for this packet's port ({protocol} {port}), so the result may be "
-                "wrong: {match}",
-                protocol=protocol,
-                port=port,
-                match=match,
-            )
-    return ""
+    port = fields.get(f"{transport}_dst") or fields.get("tp_dst")
+    tests = _DESTINATION_PORTS.findall(match)
+    if not (tests and trace.flow):
+        return None
+    return any(tested == transport and port in re.findall(r"\d+", ports) for tested, ports in tests)
 
 
-def _skipped_template(trace: Trace) -> str:
-    match = next((match for match, _ in trace.skipped if "^" in match), "")
-    return (
-        tr("Nodes fill in template variables (^...) and do use such a flow: {match}", match=match)
-        if match
-        else ""
-    )
+def skipped_template(trace: Trace) -> str | None:
+    """Return a flow with template variables that ovn-trace skipped, and that may match the packet, or None."""
+    templates = (match for match, _ in trace.skipped if "^" in match)
+    return next((match for match in templates if _is_for_port(match, trace) is not False), None)
 
 
 def _missing_openflow(stages: Sequence[ExplainedStage]) -> Iterator[str]:
