@@ -24,7 +24,7 @@ from textual.scrollbar import ScrollBar
 from textual.theme import Theme
 
 from ko_tui.config import Settings, load, resolve_theme
-from ko_tui.errors import UsageError
+from ko_tui.errors import ConflictingOptionsError, UsageError
 from ko_tui.render.glyphs import use_glyphs
 from ko_tui.screens.frame.app.login import run_suspended
 from ko_tui.screens.frame.app.session_holder import SessionHolder
@@ -276,7 +276,9 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
 def run(options: argparse.Namespace) -> int:
     """Run the app with the options of the command line, and return the exit status."""
     if options.command and options.dashboard:
-        raise UsageError(tr("--command cannot be used with --dashboard."), tr("Omit one of them."))
+        raise ConflictingOptionsError("--command", "--dashboard")
+    if options.yes:  # the screens always ask
+        raise UsageError(tr("--yes works only with a command."), tr("Omit {option}.", option="--yes"))
     # If a shell exports these, they hide the real size of the terminal and every change of it.
     for name in ("COLUMNS", "LINES"):
         os.environ.pop(name, None)

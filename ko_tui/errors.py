@@ -106,6 +106,15 @@ class NotConfirmed(UsageError):
     title = N_("No changes were made")
 
 
+class ConflictingOptionsError(UsageError):
+    """One of two options would be ignored."""
+
+    def __init__(self, option: str, other: str) -> None:
+        super().__init__(
+            tr("{option} cannot be used with {other}.", option=option, other=other), tr("Omit one of them.")
+        )
+
+
 class PolicyRefusal(KoError):
     """The guard blocked a command. The message contains the words "read-only"."""
 

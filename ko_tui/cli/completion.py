@@ -122,7 +122,7 @@ def _cluster_options(words: Sequence[str]) -> SessionOptions:
         parser.parse_known_args(words, args)
     except argparse.ArgumentError:  # the last option has no value yet; the earlier ones are set
         pass
-    return session_options(argparse.Namespace(**vars(args)))
+    return session_options(argparse.Namespace(**vars(args) | {"demo": args.demo and not args.snapshot}))
 
 
 def _add_completers(parser: argparse.ArgumentParser, options: SessionOptions) -> None:

@@ -14,7 +14,7 @@ from ko_tui.cli.command_parser import parse_command
 from ko_tui.cli.frontend import TerminalFrontend
 from ko_tui.cli.messages import note
 from ko_tui.cli.signals import handle_signals
-from ko_tui.command_line.global_options import peek_option
+from ko_tui.command_line.global_options import COMMON_OPTIONS, peek_option
 from ko_tui.command_line.queries import QUERIES
 from ko_tui.errors import KoError, PolicyRefusal
 from ko_tui.render.formats import structured_text
@@ -36,13 +36,7 @@ def run_command(name: str, before: list[str], after: list[str]) -> int:
 
 
 def _run_parsed(name: str, query: Query[Result], args: Any) -> int:
-    if args.namespace and "--namespace" not in query.cluster_options:
-        note(
-            tr(
-                "-n has no effect on {word}. To name the namespace of Kube-OVN, use --kube-ovn-namespace.",
-                word=name,
-            )
-        )
+    _note_unused_options(name, query, args)
     _note_leftovers(name)
     language = current_language()
     if query.prints_json:
@@ -60,6 +54,22 @@ def _run_parsed(name: str, query: Query[Result], args: Any) -> int:
         raise
     finally:
         set_language(language)
+
+
+def _note_unused_options(name: str, query: Query[Result], args: Any) -> None:
+    """Name the global options that do not apply. They are not refused, so that a shell alias can have them."""
+    if args.namespace and "--namespace" not in query.cluster_options:
+        note(
+            tr(
+                "-n has no effect on {word}. To name the namespace of Kube-OVN, use --kube-ovn-namespace.",
+                word=name,
+            )
+        )
+    if args.allow_write and args.read_only_strict:
+        note(tr("--allow-write has no effect with --read-only-strict."))
+    unused = [option.flag for option in COMMON_OPTIONS if option.is_for_live and getattr(args, option.dest)]
+    if unused and (args.demo or args.snapshot):
+        note(tr("not used to read a saved cluster: {options}", options=unused))
 
 
 def _run_query(name: str, query: Query[Result], args: Any) -> int:

@@ -34,6 +34,11 @@ class GlobalOption(NamedTuple):
         return bool(self.metavar or self.choices)
 
     @property
+    def is_for_live(self) -> bool:
+        """Whether it only selects a live cluster, or changes how that is read."""
+        return self.group == _REQUESTS or self.flag in ("--context", "--kubeconfig", "--central-context")
+
+    @property
     def dest(self) -> str:
         """The name of its value among the parsed options."""
         return self.attribute or self.flag.removeprefix("--").replace("-", "_")

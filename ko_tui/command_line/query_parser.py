@@ -12,8 +12,8 @@ from typing import Any, NamedTuple, NoReturn
 
 from ko_tui.backend.access.cluster.tool_calls import TOOLS
 from ko_tui.backend.commands.ko.tools.query import RunTool
-from ko_tui.backend.commands.query import Frontend, Query, Result
-from ko_tui.backend.commands.query_fields import QueryField, given_fields, query_fields, query_words
+from ko_tui.backend.commands.query import Frontend, Query, Result, query_words
+from ko_tui.backend.commands.query_fields import QueryField, given_fields, query_fields
 from ko_tui.backend.model.names.syntax import WORKLOADS, kind_of
 from ko_tui.command_line.global_options import (
     COMMON_OPTIONS,

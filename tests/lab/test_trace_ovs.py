@@ -158,7 +158,7 @@ def test_on_the_command_line(running_lab: RunningLab, capsys: pytest.CaptureFixt
 
 def test_a_saved_cluster_has_no_switch(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["trace", "--ovs", "--datapath", "net", "--microflow", 'inport == "a"']) == 2
-    assert "--ovs needs the live Open vSwitch" in capsys.readouterr().err
+    assert "--ovs cannot be used with --microflow" in capsys.readouterr().err
     saved = open_model()
     try:
         source = next(

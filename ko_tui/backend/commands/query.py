@@ -40,6 +40,8 @@ The type of a field decides how it is parsed, so its names must be imported at r
 - The ``metavar`` selects what a shell completes: ``FILE``, ``POD``, ``NODE`` and others; see ``cli/completion.py``.
 - An argument with a default is optional. A field with neither marker is only for callers in Python.
 
+No option is ignored: ``Query.conflicts`` and ``Query.requires`` refuse it in the modes that do not use it.
+
 Global options, such as ``-n`` or ``--snapshot``, are in ``cluster.options``.
 A command that repeats or streams sets ``Query.streams`` and calls ``Frontend.update``,
 ``emit`` or ``write``. Long work reports through ``backend.access.progress``.
@@ -73,6 +75,7 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.question import fresh_facts, question
 from ko_tui.backend.access.progress import step
 from ko_tui.backend.access.source import Cancel, SourceInfo
+from ko_tui.backend.commands.query_fields import Parameter, given_fields
 from ko_tui.backend.model.advice import not_advising, without_commands
 from ko_tui.backend.model.crashes import (
     CRASHED,
@@ -82,24 +85,11 @@ from ko_tui.backend.model.crashes import (
 )
 from ko_tui.backend.model.finding import PASSED, Finding, Severity
 from ko_tui.command_line.queries import QUERIES
-from ko_tui.errors import KoError, NotConfirmed, PolicyRefusal, UsageError
+from ko_tui.errors import ConflictingOptionsError, KoError, NotConfirmed, PolicyRefusal, UsageError
 from ko_tui.texts.i18n import N_, english, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
-
-
-class Parameter(Struct, frozen=True):
-    """How a field of a query is written on the command line. Make one with :func:`argument` or :func:`option`."""
-
-    help: str
-    is_positional: bool = False
-    names: tuple[str, ...] = ()
-    metavar: str = ""
-    group: str = ""
-    exclusive: bool = False
-    hidden: bool = False
-    usage: str = ""
 
 
 def argument(help: str, *, metavar: str = "", usage: str = "") -> Parameter:
@@ -337,6 +327,10 @@ class Query[R: Result](Struct, frozen=True, kw_only=True):
     """The tool whose options the command imitates. An unknown option is then reported as refused."""
     removed_options: ClassVar[Mapping[str, str]] = {}
     """For each option that an earlier release had, what to do instead."""
+    conflicts: ClassVar[Mapping[str, Sequence[str]]] = {}
+    """For an option or mode, those that it would ignore. ``_given_words`` defines their names."""
+    requires: ClassVar[Mapping[str, Sequence[str]]] = {}
+    """For an option, the options or modes of which it needs one."""
 
     judges_network: ClassVar[bool] = True
     """False if ``ok`` only means that the command has worked. Stale data then does not change it."""
@@ -482,6 +476,52 @@ def _with_file_warnings[R: Result](result: R, info: SourceInfo) -> R:
     return replace(result, findings=[*result.findings, *findings]) if findings else result
 
 
+def query_words(query: Query[Result], without: str = "") -> list[str]:
+    """Return the arguments and options that give a query, except the field ``without``."""
+    words: list[str] = []
+    for field in given_fields(query):
+        value = getattr(query, field.name)
+        if field.name == without:
+            continue
+        items = value if field.repeated else [value]
+        for item in items:
+            words += field.flags[:1] if field.value_type is bool else [*field.flags[:1], str(item)]
+    return [*words, "-o", query.output_format] if query.output_format else words
+
+
+def _given_words(query: Query[Result]) -> dict[str, str]:
+    """Return the names of all that a query was given, each with the words that an error shows for it.
+
+    An option has its long flag as a name, and an argument its field. A choice has a second name: ``backup`` for an
+    argument, ``--engine local`` or ``-o name`` for an option. ``--json`` is any output for a program.
+    """
+    output = f"-o {query.output_format or 'json'}"
+    words = {output: output} if query.output_format else {}
+    if query.json:
+        words["--json"] = "-o json (--json)" if output == "-o json" else output
+    for field in given_fields(query):
+        value = getattr(query, field.name)
+        flag = next((flag for flag in field.flags if flag.startswith("--")), "")
+        words[flag or field.name] = flag or repr(" ".join(value) if field.repeated else value)
+        if field.choices:
+            choice = f"{flag} {value}".lstrip()
+            words[choice] = choice
+    return words
+
+
+def _check_combinations(query: Query[Result]) -> None:
+    """Raise UsageError for an option that the mode of a query would ignore."""
+    given = _given_words(query)
+    for name, shown in given.items():
+        if other := next((given[each] for each in query.conflicts.get(name, ()) if each in given), ""):
+            raise ConflictingOptionsError(other, shown)
+        if (needed := query.requires.get(name)) and given.keys().isdisjoint(needed):
+            raise UsageError(
+                tr("{option} works only with: {others}.", option=shown, others=needed),
+                tr("Omit {option}.", option=shown),
+            )
+
+
 def check_query(query: Query[Result], options: SessionOptions) -> None:
     """Refuse a query that cannot run with these options, before any cluster is opened.
 
@@ -489,6 +529,7 @@ def check_query(query: Query[Result], options: SessionOptions) -> None:
     """
     for need in query.needs():
         check_need(need, options)
+    _check_combinations(query)
     query.validate(options)
 
 

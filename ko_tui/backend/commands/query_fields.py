@@ -8,7 +8,18 @@ from typing import Annotated, Any, Literal, Union, get_args, get_origin
 
 from msgspec import NODEFAULT, Struct, structs
 
-from ko_tui.backend.commands.query import Parameter, Query, Result
+
+class Parameter(Struct, frozen=True):
+    """How a field of a query is written on the command line. Make one with ``argument`` or ``option``."""
+
+    help: str
+    is_positional: bool = False
+    names: tuple[str, ...] = ()
+    metavar: str = ""
+    group: str = ""
+    exclusive: bool = False
+    hidden: bool = False
+    usage: str = ""
 
 
 class QueryField(Struct, frozen=True):
@@ -43,7 +54,7 @@ class QueryField(Struct, frozen=True):
 
 
 @cache
-def query_fields(query: type[Query[Result]]) -> tuple[QueryField, ...]:
+def query_fields(query: type[Struct]) -> tuple[QueryField, ...]:
     """Return the fields that are marked with ``argument`` or ``option``, in their order."""
     fields = []
     for field in structs.fields(query):
@@ -56,22 +67,9 @@ def query_fields(query: type[Query[Result]]) -> tuple[QueryField, ...]:
     return tuple(fields)
 
 
-def given_fields(query: Query[Result]) -> list[QueryField]:
+def given_fields(query: Struct) -> list[QueryField]:
     """Return the fields of a query that differ from their defaults."""
     return [field for field in query_fields(type(query)) if getattr(query, field.name) != field.default]
-
-
-def query_words(query: Query[Result], without: str = "") -> list[str]:
-    """Return the arguments and options that give a query, except the field ``without``."""
-    words: list[str] = []
-    for field in given_fields(query):
-        value = getattr(query, field.name)
-        if field.name == without:
-            continue
-        items = value if field.repeated else [value]
-        for item in items:
-            words += field.flags[:1] if field.value_type is bool else [*field.flags[:1], str(item)]
-    return [*words, "-o", query.output_format] if query.output_format else words
 
 
 def _value_type(annotation: Any) -> tuple[type, tuple[str, ...]]:

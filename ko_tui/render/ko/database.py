@@ -29,7 +29,7 @@ def render_database(result: DatabaseResult, query: DatabaseQuery, page: Page) ->
             ]
             return [text_block([*rows, message])]
         case MembersResult():
-            is_raw = query.raw and query.action != "kick"
+            is_raw = query.raw
             return [text_block(_raw_texts(result))] if is_raw else _member_blocks(result, page.width)
 
 

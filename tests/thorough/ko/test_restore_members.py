@@ -132,7 +132,7 @@ def test_words_that_make_no_sense_are_refused_without_a_cluster(capsys: pytest.C
     assert main([*base, "sb", "restore"]) == 2
     assert "Only the northbound" in capsys.readouterr().err
     assert main([*base, "nb", "restore", "--resume", "--abort"]) == 2
-    assert "Use only one of" in capsys.readouterr().err
+    assert "cannot be used with" in capsys.readouterr().err
     assert main(["--demo", "--allow-write", "nb", "restore"]) == 2
     assert "snapshot" in capsys.readouterr().err
     assert main(["--read-only-strict", *base, "nb", "restore"]) == 2

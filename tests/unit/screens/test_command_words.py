@@ -7,6 +7,7 @@ import re
 import pytest
 
 from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.commands.query import check_query
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.command_line.queries import QUERIES
 from ko_tui.command_line.query_parser import CommandLineParser, ParsedCommand
@@ -78,7 +79,7 @@ def test_the_options_of_a_trace_set_its_packet() -> None:
 
 def test_raw_output_is_not_json() -> None:
     with pytest.raises(UsageError, match="--raw"):
-        parse("trace a b --raw --json").query.validate(SessionOptions())
+        check_query(parse("trace a b --raw --json").query, SessionOptions())
 
 
 @pytest.mark.parametrize(

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.guard.modes import Mode
 from ko_tui.command_line.queries import QUERIES
+from ko_tui.errors import ConflictingOptionsError
 from ko_tui.texts.i18n import Phrase
 from ko_tui.util.durations import parse_duration
 from ko_tui.util.regex import regex
@@ -156,7 +157,9 @@ def _request_timeout(text: str) -> float:
 
 
 def session_options(args: argparse.Namespace) -> SessionOptions:
-    """Return the options of a session from those of the command line."""
+    """Return the options of a session from those of the command line. Raises UsageError."""
+    if args.demo and args.snapshot:
+        raise ConflictingOptionsError("--demo", "--snapshot")
     mode: Mode = "allow-write" if args.allow_write else "read-only"
     if args.read_only_strict:
         mode = "strict"

@@ -33,6 +33,7 @@ class Rbac(Query[TextResult], frozen=True):
     group: Annotated[str, option("the group to bind (default: ko-tui:PROFILE)")] = ""
 
     output_formats: ClassVar = ()
+    conflicts: ClassVar = {"--explain": ("--capture", "--probe", "--operator", "--group")}
 
     @property
     def profile(self) -> Profile:

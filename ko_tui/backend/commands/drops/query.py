@@ -83,6 +83,8 @@ class Drops(Query[DropsResult], frozen=True):
     previous: DropReport | None = None  # the reading from which rates are measured
     max_nodes: int = MAX_NODES
 
+    conflicts: ClassVar = {"--watch": ("--for",), "--node": ("--all-nodes",)}
+    requires: ClassVar = {"--interval": ("--watch", "--for")}
     removed_options: ClassVar = {"--packets": N_("To see packets, use the command tcpdump or acl-sample.")}
 
     @property
@@ -92,12 +94,10 @@ class Drops(Query[DropsResult], frozen=True):
     def needs(self) -> Iterator[Need]:
         if self.duration and parse_duration(self.duration, "--for"):
             yield Live("drops --for")
+        if self.watch:
+            yield Live("drops --watch")
 
     def validate(self, options: SessionOptions) -> None:
-        if self.watch and self.duration:
-            raise UsageError(
-                tr("Use either --watch or --for, not both."), tr("--for counts the drops over a period.")
-            )
         if not _MIN_INTERVAL <= self.interval <= _DAY:
             raise UsageError(
                 tr("Invalid interval: {seconds:g} s.", seconds=self.interval),
@@ -140,9 +140,6 @@ class Drops(Query[DropsResult], frozen=True):
         self, cluster: Cluster, report: DropReport, cancel: Cancel, frontend: Frontend
     ) -> DropReport:
         """Show a report, and a new one after each interval until cancelled. Return the last one."""
-        if not cluster.live:  # its counters never change
-            frontend.emit(DropsResult.of(report))
-            return report
         frontend.update(DropsResult.of(report))
         cluster.source.keep_current()
         while not cancel.wait(max(self.interval, cluster.busy_for)):

@@ -8,13 +8,15 @@ from collections.abc import Iterator
 from contextlib import nullcontext
 from itertools import chain
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import TYPE_CHECKING, Annotated, ClassVar
+
+from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.source import Cancel, ExecCancelledError
 from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.backend.commands.query import Frontend, Query, argument, option
-from ko_tui.errors import UsageError
+from ko_tui.errors import ConflictingOptionsError, UsageError
 from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion, known_release
 from ko_tui.texts.i18n import N_, tr
 
@@ -28,6 +30,7 @@ PART_BYTES = 2_000_000  # of a file that are read at a time
 _FLOW = N_("one match or action")
 
 _TRACES = N_("traces")
+_OF_TEXTS = ("file", "--text", "--all", "--compare")
 
 
 class Explain(Query[ExplainResult], frozen=True):
@@ -80,6 +83,15 @@ class Explain(Query[ExplainResult], frozen=True):
     ] = ""
     has_cluster: bool = False  # one is open already, as on a screen
 
+    conflicts: ClassVar = {
+        "--match": (*_OF_TEXTS, "--action"),
+        "--action": _OF_TEXTS,
+        "--against": ("--check", "--stage"),
+        "--compare": ("--stage", "--all"),
+        "--text": ("file",),
+    }
+    requires: ClassVar = {"--check": ("--match", "--action"), "--against": ("--match",)}
+
     @property
     def version(self) -> OvnVersion | None:
         """The release of ``--ovn-version``; None if it is to be inferred."""
@@ -106,22 +118,19 @@ class Explain(Query[ExplainResult], frozen=True):
                 tr("Unknown OVN release: {version}.", version=self.ovn_version),
                 tr("Supported: {versions}.", versions=", ".join(KNOWN)),
             )
-        if self.match is not None and self.action is not None:
-            raise UsageError(tr("Both --match and --action were given."), tr("Use only one of them."))
-        if self.check and self.expression is None:
-            raise UsageError(
-                tr("--check needs --match or --action."),
-                tr("For example: --match 'ip4 && tcp.dst == 80' --check."),
+        if (self.stage or self.compare) and (self.is_archive or self._term):
+            raise ConflictingOptionsError(
+                "--stage" if self.stage else "--compare", repr(self.file or self.text)
             )
 
     def uses_cluster(self, options: SessionOptions) -> bool:
         """Return whether a cluster was given that can name the objects in the text, or the release."""
+        has_cluster = bool(self.has_cluster or options.demo or options.snapshot)
         if self._term:
-            return not self.version and bool(
-                self.has_cluster or options.demo or options.snapshot or options.context or options.kubeconfig
-            )
-        explains_text = not (self.streams or self.expression is not None or self.compare or self.is_archive)
-        return explains_text and bool(self.has_cluster or options.demo or options.snapshot)
+            return not self.version and bool(has_cluster or options.context or options.kubeconfig)
+        if self.expression is not None:
+            return has_cluster and not self.version
+        return has_cluster and not (self.stage or self.compare or self.is_archive)
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ExplainResult:
         from ko_tui.backend.commands.explain.cluster_names import (
@@ -129,10 +138,9 @@ class Explain(Query[ExplainResult], frozen=True):
         )  # loads the code for clusters
         from ko_tui.backend.model.facts.northd import ovn_version
 
-        if self._term:
-            from ko_tui.backend.commands.explain.terms import explain_term  # loads the catalogues
-
-            return explain_term(self._term, ovn_version(cluster))
+        if self._term or self.expression is not None:
+            query = replace(self, ovn_version=ovn_version(cluster))
+            return query.execute_offline(cluster.options, cancel, frontend)
         return explain_with_names(cluster, "".join(self._read_input(cancel, frontend)), version=self.version)
 
     def execute_offline(self, options: SessionOptions, cancel: Cancel, frontend: Frontend) -> ExplainResult:
@@ -179,10 +187,12 @@ class Explain(Query[ExplainResult], frozen=True):
             return log_bundle.explain_log_bundle(Path(self.file), cancel)
         parts = self._read_input(cancel, frontend)
         first = next(parts, "")
-        if self.stage and (
-            result := expressions.explain_if_expression(first, self.version or DEFAULT, self.stage)
-        ):
-            return result
+        if self.stage:
+            if result := expressions.explain_if_expression(first, self.version or DEFAULT, self.stage):
+                return result
+            raise UsageError(
+                tr("--stage needs a match or an action."), tr("Omit {option}.", option="--stage")
+            )
         result = inputs.explain_parts(chain([first], parts), self.version)
         return destinations.with_destinations(result, first, options)
 
@@ -192,7 +202,7 @@ class Explain(Query[ExplainResult], frozen=True):
         from ko_tui.backend.commands.explain.terms import is_term  # loads the catalogues
 
         text = self.text or ("" if os.path.lexists(self.file) else self.file)
-        return text if not self.streams and self.expression is None and is_term(text) else ""
+        return text if is_term(text) else ""
 
     @property
     def is_archive(self) -> bool:

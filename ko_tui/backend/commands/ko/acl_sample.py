@@ -79,6 +79,7 @@ class AclSample(Query[DecodedSample | Result], frozen=True):
     node: Annotated[str, option("the node to listen on", metavar="NODE")] = ""
 
     json_indent = None
+    requires: ClassVar = {"--node": ("listen",), "number": ("decode",)}
 
     @property
     def streams(self) -> bool:

@@ -131,12 +131,11 @@ class Pods(Query[PodsResult], frozen=True):
 
     cluster_options: ClassVar = ("--namespace",)
     output_formats: ClassVar = (*Query.output_formats, "name")
+    conflicts: ClassVar = {"-o name": ("--by",)}
 
     def validate(self, options: SessionOptions) -> None:
         check_filter("pods", self.pods)
         parse_label_selector(self.selector)
-        if self.output_format == "name" and self.by != "pod":
-            raise UsageError(tr("-o name lists single pods."), tr("Omit --by."))
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> PodsResult:
         try:

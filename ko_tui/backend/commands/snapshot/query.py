@@ -94,6 +94,10 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
     traced: tuple[NamedConnection, ...] = ()  # by a screen
 
     output_formats: ClassVar = ()
+    requires: ClassVar = {
+        **dict.fromkeys(("--connection", "--nodes", "--force"), ("save",)),
+        "--probe": ("--connection",),
+    }
 
     judges_network: ClassVar = False
 
@@ -124,7 +128,8 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
             yield Probe(tr("Recording a connection runs commands inside pods"))
 
     def validate(self, options: SessionOptions) -> None:
-        self._validate_connections()
+        for connection in self.connection:
+            check_request(parse_line(connection))
         if not self._chosen_file(options):
             raise UsageError(
                 tr("Missing file."), did_you_mean(f"ko-tui snapshot {self.action} incident.kosnap")
@@ -149,15 +154,6 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
         if self.file or self.action == "save":
             return self.file
         return str(demo_path() if options.demo else options.snapshot or "")
-
-    def _validate_connections(self) -> None:
-        if (self.probe or self.connection) and not (self.connection and self.action == "save"):
-            raise UsageError(
-                tr("--connection needs snapshot save, and --probe needs --connection."),
-                did_you_mean("ko-tui snapshot save FILE --connection 'client svc/web tcp 80' --probe"),
-            )
-        for line in self.connection:
-            check_request(parse_line(line))
 
     def _connections(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> list[NamedConnection]:
         """Return the connections to save. All names are resolved before the first probe."""

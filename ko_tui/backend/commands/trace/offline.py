@@ -62,7 +62,7 @@ def trace_offline(
     request = with_settings(TraceRequest("", ""), {"select_id": query.select_id.lstrip("0")})
     options = SimulationOptions(query.ct, query.backend, request.select_id)
     simulator = Simulator(cluster.database("sb", cancel=cancel))
-    if query.microflow is None or query.batch:
+    if query.microflow is None:
         return _run_batch(simulator, query.batch, cancel, frontend)
     if query.raw:
         simulation = simulator.run(query.datapath or None, query.microflow, options)
@@ -82,7 +82,8 @@ def _simulate(simulator: Simulator, datapath: str, microflow: str, options: Simu
     if datapath and not (simulation.steps and simulation.steps[0].state["inport"]):
         # A router may have the name of the switch. Without a name, the port selects the switch.
         by_port = simulator.run(None, microflow, options)
-        simulation = simulation if by_port.failed else by_port
+        start = by_port.request[0] if by_port.request and not by_port.failed else None
+        simulation = by_port if start and datapath in (start.name, start.name2) else simulation
     if simulation.failed:
         raise UsageError(simulation.text.strip(), tr("Use the microflow syntax of ovn-trace(8)."))
     return simulate_in_network(simulator, simulation) or simulation

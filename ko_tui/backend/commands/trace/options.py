@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Annotated, ClassVar, Literal
 
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.commands.query import ClusterOption, Need, Probe, Query, connection_argument, option
+from ko_tui.backend.commands.query import ClusterOption, Live, Need, Probe, Query, connection_argument, option
 from ko_tui.backend.commands.trace.reports import AnyTraceReport
 from ko_tui.backend.paths.trace.request import (
     GRAMMAR,
@@ -22,6 +22,8 @@ from ko_tui.texts.i18n import N_, tr
 _VIEWS = N_("other views")
 _METHOD = N_("how to trace")
 _OFFLINE = N_("offline, on a saved SB database")
+_OF_CONNECTIONS = ("--probe", "--ovs", "--reply", "--compare")
+_NOT_OFFLINE = (*_OF_CONNECTIONS, "words", "--plan", "--engine ovn-trace")
 
 
 class TraceOptions(Query[AnyTraceReport], frozen=True):
@@ -87,6 +89,15 @@ class TraceOptions(Query[AnyTraceReport], frozen=True):
     ] = ""
 
     cluster_options: ClassVar[tuple[ClusterOption, ...]] = ("--namespace",)
+    conflicts: ClassVar = {
+        "--probe": ("--raw", "--reply", "--compare", "--ovn-only"),
+        "--raw": ("--json", "--verbose", "--why-not"),
+        "--compare": ("--verbose", "--why-not", "--raw", "--ovs", "--reply"),
+        "--plan": (*_OF_CONNECTIONS, "--verbose", "--why-not", "--raw", "--engine"),
+        "--microflow": (*_NOT_OFFLINE, "--batch"),
+        "--batch": (*_NOT_OFFLINE, "--verbose", "--why-not", "--raw", "--backend", "--ct", "--select-id"),
+    }
+    requires: ClassVar = {"--datapath": ("--microflow",)}
     external_tool: ClassVar[str] = "ovn-trace"
     removed_options: ClassVar = {
         **{
@@ -108,7 +119,7 @@ class TraceOptions(Query[AnyTraceReport], frozen=True):
 
     @property
     def prints_json(self) -> bool:
-        return self.streams or (self.json and not self.raw)
+        return self.streams or self.json
 
     @property
     def streams(self) -> bool:
@@ -121,22 +132,12 @@ class TraceOptions(Query[AnyTraceReport], frozen=True):
     def needs(self) -> Iterator[Need]:
         if self.probe:
             yield Probe(tr("trace --probe sends packets"))
+        if self.engine == "ovn-trace":
+            yield Live("trace --engine ovn-trace")
 
     def validate(self, options: SessionOptions) -> None:
-        if self.raw and self.json and not self.streams:
-            raise UsageError(tr("--raw prints text, not JSON or YAML."), tr("Omit one of them."))
-        if self.probe and (self.is_offline or self.plan or self.ovn_only or not self.is_round_trip):
-            raise UsageError(
-                tr("--probe tries a whole connection."),
-                tr("Omit --raw, --reply, --compare, --plan, --ovn-only, --microflow and --batch."),
-            )
         if not self.is_offline:
             check_request(self.request(options.namespace))
-        elif self.ovs:
-            raise UsageError(
-                tr("--ovs needs the live Open vSwitch of the nodes."),
-                tr("Specify its source and destination instead."),
-            )
 
     def request(self, namespace: str) -> TraceRequest:
         """Return the request of the arguments. An option overrides a setting in the words. Raises UsageError."""

@@ -6,7 +6,7 @@ import shlex
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
-from ko_tui.backend.commands.query_fields import query_words
+from ko_tui.backend.commands.query import query_words
 from ko_tui.backend.model.names.syntax import (
     KINDS_BY_ALIAS,
     WORKLOADS,

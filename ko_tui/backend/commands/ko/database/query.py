@@ -107,6 +107,17 @@ class DatabaseQuery(Query[DatabaseResult], frozen=True):
 
     database: ClassVar[DatabaseName]
 
+    conflicts: ClassVar = {
+        "--raw": ("--json",),
+        "--resume": ("target", "--abort"),
+        "--abort": ("target",),
+        "--status": ("target", "--resume", "--abort", "--seconds"),
+    }
+    requires: ClassVar = {
+        "--raw": ("status", "dbstatus"),
+        "--force": ("backup",),
+        **dict.fromkeys(("--resume", "--abort", "--status", "--seconds"), ("restore",)),
+    }
     judges_network: ClassVar = False
 
     def needs(self) -> Iterator[Need]:
@@ -119,8 +130,6 @@ class DatabaseQuery(Query[DatabaseResult], frozen=True):
         return Write(tr("{word} {action} changes the cluster", word=self.database, action=self.action))
 
     def validate(self, options: SessionOptions) -> None:
-        if self.raw and self.json:
-            raise UsageError(tr("--json has its own format."), tr("Omit --raw."))
         if self.action == "kick" and not self.target:
             raise UsageError(
                 tr("Missing server ID."),
@@ -193,13 +202,6 @@ class NorthboundQuery(DatabaseQuery, frozen=True):
         yield from super().needs()
         if self.action == "restore" and not self.status:
             yield self._write()
-
-    def validate(self, options: SessionOptions) -> None:
-        super().validate(options)
-        if self.action != "restore" and (self.resume or self.abort or self.status):
-            raise UsageError(tr("--resume, --abort and --status are options of nb restore."))
-        if sum((self.resume, self.abort, self.status, bool(self.target))) > 1:
-            raise UsageError(tr("Use only one of FILE, --resume, --abort and --status."))
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> DatabaseResult:
         if self.action != "restore":

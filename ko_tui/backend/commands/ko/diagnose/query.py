@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Annotated
+from typing import Annotated, ClassVar
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
@@ -28,6 +28,8 @@ class Diagnose(Query[ReportResult], frozen=True):
     target: Annotated[str, argument("a node, a subnet, or tcp-IP-PORT,udp-IP-PORT")] = ""
     no_probes: Annotated[bool, option("send no packets")] = False
     all: Annotated[bool, option("also list passed checks")] = False
+
+    requires: ClassVar = {"target": ("node", "subnet", "IPPorts")}
 
     def validate(self, options: SessionOptions) -> None:
         if self.scope != "all" and not self.target:

@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Annotated, Literal
+from typing import Annotated, ClassVar, Literal
 
 from msgspec import Struct
 
@@ -93,6 +93,7 @@ class Tcpdump(Query[Result], frozen=True):
     cluster_options = ("--namespace",)
     output_formats = ()
     external_tool = "tcpdump"
+    requires: ClassVar = {"--force": ("--write",)}
 
     @classmethod
     def rewrite_args(cls, args: list[str], frontend: Frontend) -> list[str]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator
 from functools import partial
-from typing import Annotated, Any, Literal
+from typing import Annotated, Any, ClassVar, Literal
 
 from msgspec.structs import replace
 
@@ -56,6 +56,9 @@ class Tuning(Query[ReportResult], frozen=True):
     system: Annotated[str, argument("centos7, centos8; centos for remove")] = ""
     arguments: Annotated[tuple[str, ...], argument("kernel-devel version")] = ()
     all: Annotated[bool, option("also list passed checks")] = False
+
+    conflicts: ClassVar = {"check": ("system",)}
+    requires: ClassVar = {"--all": ("check",)}
 
     @property
     def streams(self) -> bool:
