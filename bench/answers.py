@@ -45,7 +45,10 @@ def has_pods(text: str) -> bool:
 
 
 def has_trace(text: str) -> bool:
-    return all(re.search(words, text) for words in ("Delivered|Allowed(:| in both) ", r"Match +\S", r"socket +listens"))
+    return all(
+        re.search(words, text)
+        for words in ("Delivered|Allowed(:| in both) ", r"Match +\S", r"socket +listens")
+    )
 
 
 @contextmanager

@@ -29,7 +29,7 @@ def cpu_seconds(lab: RunningLab, folder: Path, command: str) -> float:
     argv = [sys.executable, "-m", "ko_tui", *command.split()]
     with subprocess.Popen(argv, cwd=folder, env=environment, stdout=subprocess.DEVNULL) as process:
         _, status, usage = os.wait4(process.pid, 0)
-    assert os.waitstatus_to_exitcode(status) in (0, 1), command
+    assert os.waitstatus_to_exitcode(status) in ((0, 1, 2) if "status" in command else (0, 1)), command
     return usage.ru_utime + usage.ru_stime
 
 

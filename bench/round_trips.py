@@ -29,12 +29,12 @@ SLOW_EXECS = Delays.of_network(0.03, 0.3)
 
 _TRACE = "trace default/client default/web-1 tcp 8080"
 _WORKS = "Allowed|Delivered"
-_AGREES = "(?s)(Allowed|Delivered).*OpenFlow +agrees"
+_AGREES = "(?s)(Allowed|Delivered).*OpenFlow +matches"
 COMMANDS = {
     "trace": Command(_TRACE.split(), _WORKS, _AGREES),
     "blocked": Command(["trace", "default/server", "prod/api", "tcp", "80"], "Blocked", "(?s)Blocked.*np1"),
     "service": Command(
-        ["trace", "default/client", "svc/default/web", "tcp", "80"], _WORKS, "(?s)3 of 3.*OpenFlow +agrees"
+        ["trace", "default/client", "svc/default/web", "tcp", "80"], _WORKS, "(?s)3 of 3.*OpenFlow +matches"
     ),
     "why": Command(("why", "default/client"), "Gateway", "(?s)Gateway.*DNS.*API server"),
     "status": Command(("status",), "3/3", "(?s)web-0 cannot reach DNS.*3/3"),

@@ -29,8 +29,7 @@ def render_database(result: DatabaseResult, query: DatabaseQuery, page: Page) ->
             ]
             return [text_block([*rows, message])]
         case MembersResult():
-            is_raw = query.raw
-            return [text_block(_raw_texts(result))] if is_raw else _member_blocks(result, page.width)
+            return [text_block(_raw_texts(result))] if query.raw else _member_blocks(result, page.width)
 
 
 def _member_blocks(result: MembersResult, width: int) -> Iterator[Block]:
