@@ -40,8 +40,7 @@ def has_status(text: str) -> bool:
 
 
 def has_pods(text: str) -> bool:
-    rows = re.findall(r".* Running ", text)
-    return len(rows) > 15 and all(any(sign in row for sign in "✔▷✖") and " … " not in row for row in rows)
+    return text.count("no problem found") > 15 and "DNS fails" in text and " … " not in text
 
 
 def has_trace(text: str) -> bool:
