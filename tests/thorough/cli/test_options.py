@@ -195,7 +195,6 @@ ACCEPTED = {
     "a match is valid in every table; the table must exist": [("explain --match * --check*", "--stage *")],
     "the nodes of the demo agree with OVN": [("trace * --compare * --json", "--ovn-only")],
     "it is the state of the request, which arrives in either": [("trace * --reply*", "--ct *")],
-    "the demo has no ECMP route on this path": [("trace *", "--select-id *")],
     "the demo has no output for these checks": [("env-check", "--all"), ("tuning check", "--all")],
 }
 """Why an option is accepted although the output stays the same, with patterns of the modes and options."""

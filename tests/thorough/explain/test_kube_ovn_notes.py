@@ -35,12 +35,16 @@ FROM_SOURCE: dict[str, list[Statement]] = {
     "dist/images/patches/c1d265ad*.patch in 1.11": [
         ("Only some of Kube-OVN's own builds of OVN 22.03 have this table", "ls_in_after_lb")
     ],
-    "pkg/controller/acl_sampling.go in 1.16.4": [("Only with ACL sampling", "ls_*_sample")],
+    "pkg/controller/acl_sampling.go in 1.16.4": [("Only with ACL sampling (since 1.16.4)", "ls_*_sample")],
     "pkg/controller/endpoint_slice.go": [
         (
             "kube-ovn-controller has not programmed it, or the switch lacks the load balancer",
             "ls_in_lb.trouble",
-        )
+        ),
+        (
+            "A LoadBalancer IP has one only with the prefer-local option and externalTrafficPolicy: Local",
+            "ls_in_lb",
+        ),
     ],
     "pkg/controller/pod.go": [
         ("pods with the annotation snat or eip", "lr_out_snat"),
@@ -51,7 +55,7 @@ FROM_SOURCE: dict[str, list[Statement]] = {
     "pkg/controller/subnet.go": [
         ("compare lr-policy-list with the Subnet's gateway settings", "lr_in_policy.trouble")
     ],
-    "pkg/controller/vpc_gateway_common.go in 1.17": [("VPC NAT gateway", "policy_nat_gateway")],
+    "pkg/controller/vpc_gateway_common.go in 1.17": [("VPC NAT gateway (since 1.17)", "policy_nat_gateway")],
     "pkg/daemon/gateway_linux.go": [("natOutgoing of overlay subnets is done on the node", "lr_out_snat")],
     "pkg/ovn_ic_controller/ovn_ic_controller.go": [
         ("connection to another cluster", "policy_interconnection")

@@ -14,6 +14,7 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import UnknownNameError
+from ko_tui.backend.model.database_log.changes import changes_since
 from ko_tui.backend.model.names import syntax
 from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.backend.model.names.selection import pod_filter
@@ -105,8 +106,18 @@ def test_the_short_name_of_a_nat_kind_also_finds_that_of_ovn(demo: Cluster) -> N
     assert text_of(demo, "why eip/eip1") == text_of(demo, "why oeip/eip1")
 
 
-def test_a_kind_that_whois_does_not_list_is_not_reported_as_absent(demo: Cluster) -> None:
-    assert "No IP found" not in text_of(demo, "whois ips")
+@pytest.mark.parametrize("word", ["ips", "ip/server.default", "sts", "deployments"])
+def test_a_kind_that_whois_does_not_list_is_not_reported_as_absent(demo: Cluster, word: str) -> None:
+    with pytest.raises(UsageError, match=kind_of(word.partition("/")[0])):
+        run(demo, f"whois {word}")
+
+
+@pytest.mark.parametrize(
+    ("kind", "words"), [("Service", ("svc", "services")), ("Vpc", ("vpcs", "vpcs.kubeovn.io"))]
+)
+def test_each_name_selects_the_changes_of_its_kind(demo: Cluster, kind: str, words: tuple[str, ...]) -> None:
+    for word in words:
+        assert kind in {change.object.kind for change in changes_since(demo, about=word)[0].listed}, word
 
 
 @pytest.mark.parametrize(

@@ -191,3 +191,18 @@ def test_control_characters_are_shown_and_markup_is_text(explain):
 )
 def test_kinds_are_told_apart(text, kind):
     assert kind_of(Section("", text)) == kind
+
+
+@pytest.mark.parametrize("text", ["reg0[2]", "reg0[2] == 1", "next;"])
+def test_a_term_can_be_explained_in_a_table(text: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["explain", text, "--stage", "ls_in_pre_stateful", "--json"]) == 0
+    assert json.loads(capsys.readouterr().out)["sentences"]
+
+
+def test_a_request_over_a_unix_socket_has_no_destination(capsys: pytest.CaptureFixture[str]) -> None:
+    for error, has_destination in (
+        ("dial unix /run/a.sock: connect: connection refused", False),
+        ("EOF", True),
+    ):
+        main(["explain", f'request failed: Post "http://dummy/api/v1/add": {error}', "--json"])
+        assert ("explain.destination" in capsys.readouterr().out) is has_destination

@@ -121,6 +121,17 @@ def test_the_error_at_the_end_of_a_message_decides_its_cause(line: str, usual: s
     assert (second.key == "not_leader") == (not other)
 
 
+@pytest.mark.parametrize(
+    ("error", "key"),
+    [("Address family not supported by protocol", "bad_remote"), ("Protocol error", "protocol_mismatch")],
+)
+def test_a_client_with_a_wrong_address_does_not_blame_the_database(error: str, key: str) -> None:
+    """ovn-nbctl 23.03 prints the first error for a host name that does not resolve."""
+    line = f"ovn-nbctl: tcp:ovn-nb.invalid:6641: database connection failed ({error})"
+    message = next(parse_messages([line], OtherLines()))
+    assert message.key == key and not message.root_cause
+
+
 def test_values_of_different_lines_are_not_mixed() -> None:
     routes = (
         f"{OVS}northd|WARN|No path for static route 10.{n}.0.0/16; next hop 192.0.2.{n}" for n in (1, 2)

@@ -118,7 +118,7 @@ class Explain(Query[ExplainResult], frozen=True):
                 tr("Unknown OVN release: {version}.", version=self.ovn_version),
                 tr("Supported: {versions}.", versions=", ".join(KNOWN)),
             )
-        if (self.stage or self.compare) and (self.is_archive or self._term):
+        if (self.is_archive and self.stage) or (self.compare and (self.is_archive or self._term)):
             raise ConflictingOptionsError(
                 "--stage" if self.stage else "--compare", repr(self.file or self.text)
             )
@@ -145,7 +145,7 @@ class Explain(Query[ExplainResult], frozen=True):
 
     def execute_offline(self, options: SessionOptions, cancel: Cancel, frontend: Frontend) -> ExplainResult:
         version = self.version or DEFAULT
-        if self._term:
+        if self._term and not self.stage:
             from ko_tui.backend.commands.explain.terms import explain_term  # loads the catalogues
 
             return explain_term(self._term, version)
@@ -210,8 +210,8 @@ class Explain(Query[ExplainResult], frozen=True):
         return self.file not in ("", STDIN) and (self.file.endswith(_ARCHIVES) or os.path.isdir(self.file))  # noqa: PTH112 (never raises)
 
     def _read_input(self, cancel: Cancel, frontend: Frontend) -> Iterator[str]:
-        if is_literal(self.file):
-            return iter([self.file])
+        if self._term or is_literal(self.file):
+            return iter([self._term or self.file])
         return iter([self.text]) if self.text is not None else _read_file(self.file, cancel, frontend)
 
 

@@ -71,7 +71,7 @@ class DecodedSample(Result, frozen=True):
 
 class AclSample(Query[DecodedSample | Result], frozen=True):
     """Show which ACL and NetworkPolicy a sample comes from (decode), or stream the samples of a node (listen). OVN
-    takes samples only if Kube-OVN runs with --enable-acl-sampling.
+    takes samples only if Kube-OVN, 1.16.4 or later, runs with --enable-acl-sampling.
     """
 
     action: Annotated[Literal["decode", "listen"], argument("")]

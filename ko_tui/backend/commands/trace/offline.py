@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.query import Frontend
-from ko_tui.backend.commands.trace.options import TraceOptions
+from ko_tui.backend.commands.trace.options import TraceOptions, note_unused_select_id
 from ko_tui.backend.commands.trace.reporting import explained_fields
 from ko_tui.backend.commands.trace.reports import FlowsReport, SimulatorOutput
 from ko_tui.backend.commands.trace.why_not import explain_drops
@@ -66,10 +66,12 @@ def trace_offline(
         return _run_batch(simulator, query.batch, cancel, frontend)
     if query.raw:
         simulation = simulator.run(query.datapath or None, query.microflow, options)
+        note_unused_select_id(request.select_id, simulation.trace(), frontend)
         ok = not simulation.failed and simulation.trace().verdict.effect is Effect.PASSES
         return SimulatorOutput(simulation.text, is_invalid=simulation.failed, ok=ok)
     simulation = _simulate(simulator, query.datapath, query.microflow, options)
     report = _report(simulator, simulation)
+    note_unused_select_id(request.select_id, report.explained.trace, frontend)
     if not query.why_not:
         return report
     northbound = NbRows(lambda _: ()) if cluster.live else NorthboundRows(cluster)

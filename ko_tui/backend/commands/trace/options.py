@@ -6,7 +6,16 @@ from collections.abc import Iterator
 from typing import Annotated, ClassVar, Literal
 
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.commands.query import ClusterOption, Live, Need, Probe, Query, connection_argument, option
+from ko_tui.backend.commands.query import (
+    ClusterOption,
+    Frontend,
+    Live,
+    Need,
+    Probe,
+    Query,
+    connection_argument,
+    option,
+)
 from ko_tui.backend.commands.trace.reports import AnyTraceReport
 from ko_tui.backend.paths.trace.request import (
     GRAMMAR,
@@ -17,6 +26,7 @@ from ko_tui.backend.paths.trace.request import (
     with_settings,
 )
 from ko_tui.errors import UsageError
+from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.texts.i18n import N_, tr
 
 _VIEWS = N_("other views")
@@ -154,3 +164,9 @@ class TraceOptions(Query[AnyTraceReport], frozen=True):
             "engine": self.engine,
         }
         return with_settings(request, texts)
+
+
+def note_unused_select_id(select_id: int, trace: Trace, frontend: Frontend) -> None:
+    """Show a note if a next hop was selected, but no stage of a trace has several."""
+    if select_id and not any("select(" in action for _, stage in trace.stages() for action in stage.actions):
+        frontend.note(tr("--select-id has no effect: this path has no ECMP route."))

@@ -37,6 +37,7 @@ from ko_tui.backend.model.names.lookup import find_subject
 from ko_tui.backend.model.names.syntax import (
     VM_KINDS,
     WORKLOADS,
+    kind_of,
     kinds_named,
     parse_resource,
     split_destination,
@@ -117,6 +118,8 @@ class Whois(Query[WhoisResult], frozen=True):
                 result = whois(cluster, key, cancel=cancel)
             if result.state == "no_match" and (vm := find_stopped_vm(cluster, text)):
                 result = _result(text, [object_owner(ip, {}) for ip in vm.ips], ())
+        if result.state == "no_match":
+            _refuse_unlisted_kind(text)
         for problem in result.problems:
             frontend.note(problem)
         if len(result.owners) == 1:
@@ -146,6 +149,16 @@ def kinds_to_list(word: str) -> list[str]:
     """Return the kinds that ``whois WORD`` lists; none if it searches for that name."""
     kinds = (VM_KINDS[0] if kind in VM_KINDS else kind for kind in kinds_named(word))
     return [kind for kind in kinds if kind in KINDS.keys() - {*WORKLOADS, "Namespace", "IP"}]
+
+
+def _refuse_unlisted_kind(text: str) -> None:
+    """Raise UsageError for ``KIND[/NAME]`` of a kind that was not searched, since such objects may exist."""
+    alias = text.partition("/")[0]
+    if (kind := kind_of(alias)) and not kinds_to_list(alias) and not parse_resource(text, ""):
+        raise UsageError(
+            tr("whois does not list the kind {kind}.", kind=kind),
+            tr("To list them: {command}", command=f"kubectl get {kind.lower()} -A"),
+        )
 
 
 def _objects_of_kind(cluster: Cluster, text: str, cancel: Cancel) -> WhoisResult | None:

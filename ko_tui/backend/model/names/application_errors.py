@@ -46,9 +46,10 @@ _FORMS = (
     rf"{_START}{_ADDRESS}(?![\w/]|\.\d)",
 )
 _SOURCE = regex(r"\b(?:client:|server:|from) /?\[?[\da-f]*[.:]\S+(?: \(port \d+\))?")
-_LISTENING = regex(
+# A listener names its own address. In a request over a Unix socket, the host of the URL is only a placeholder.
+_WITHOUT_DESTINATION = regex(
     r"(?i)\blisten (?:tcp|udp|E[A-Z]{5})|\bbind\(\)|\b(?:to|not|t) (?:bind|listen)\b|BindException|EADDRINUSE"
-    r"|address (?:already )?in use"
+    r"|address (?:already )?in use|\b(?:dial|read|write) unix "
 )
 _SOCKET = regex(
     r"\b(?:read|write|readfrom|writeto) ((?:tcp|udp)[46]?) (\S{1,60}:(\d{1,5}))->(\S{1,60}:(\d{1,5}))\b"
@@ -80,7 +81,7 @@ def is_error_message(text: str) -> bool:
 
 def error_targets(text: str) -> list[ErrorTarget]:
     """Return the distinct destinations in an error message; none for any other text."""
-    if not is_error_message(text) or _LISTENING.search(text):  # a listener names its own address
+    if not is_error_message(text) or _WITHOUT_DESTINATION.search(text):
         return []
     text = _SOURCE.sub("", _QUOTES.sub("", " ".join(text.split())))
     text = _SOCKET.sub(_server_ends, text)

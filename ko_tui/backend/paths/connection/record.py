@@ -16,7 +16,7 @@ from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Basis, Effect, Part
 from ko_tui.ovn.packet import split_port
-from ko_tui.texts.i18n import join, tr
+from ko_tui.texts.i18n import english, join, tr
 
 
 class PathEnds(Exception):
@@ -115,7 +115,10 @@ class PathRecord:
 def _retitled(hop: Hop, before: str, after: str, **facts: object) -> Hop:
     if hop.finding is None:
         return hop
-    title = join(" ", filter(None, (before, hop.finding.title, after)))
+    title = hop.finding.title
+    if after and not english(title).endswith("."):  # it ends with a rule or a route
+        title = tr("{text}.", text=title)
+    title = join(" ", filter(None, (before, title, after)))
     return replace(hop, finding=replace(hop.finding, title=title, facts={**hop.finding.facts, **facts}))
 
 
