@@ -10,7 +10,7 @@ import sys
 
 
 def main(report: str, seconds: str, *command: str) -> None:
-    pid = os.posix_spawnp(command[0], command, os.environ, setsid=True)
+    pid = os.posix_spawnp(command[0], command, os.environ, setpgroup=0)
     for number in (signal.SIGALRM, signal.SIGINT, signal.SIGTERM):
         signal.signal(number, lambda *_: os.killpg(pid, signal.SIGKILL))
     signal.alarm(int(seconds))
