@@ -81,7 +81,7 @@ COMMANDS = {
     "changes": Command("changes --since 2h --large", exit_code=1),
     "drops": Command("drops", exit_code=1),
     "far_dropped_trace": Command("trace default/client {blocked} tcp 8080", 1, FAR, only_size=500),
-    "far_why": Command("why default/client", round_trip_time=FAR, only_size=500),
+    "far_why": Command("why default/client", 3, FAR, only_size=500, other_exit_code=0),
 }
 GOALS = (
     Goal("trace", 0, "execs", 30),

@@ -12,6 +12,7 @@ from collections.abc import Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor
 from functools import partial
 from itertools import chain
+from multiprocessing import get_context
 
 from tests.support.generated_faults.connections import POOL
 from tests.support.generated_faults.grades import WRONG
@@ -34,7 +35,7 @@ def main(words: list[str]) -> int:
     if options.traffic:
         return int(not run_traffic(options.count, options.seed))
     started = time.monotonic()
-    with ProcessPoolExecutor(labs) as pool:
+    with ProcessPoolExecutor(labs, get_context("fork")) as pool:  # other workers cannot import this module
         shares = pool.map(partial(_run, options), [numbers[first::labs] for first in range(labs)])
         results = sorted((result for share in shares for result in share), key=lambda result: result.number)
     count = len({result.number for result in results})
