@@ -16,6 +16,7 @@ from ko_tui.backend.access.recorded import ConnectionKey, RecordedProbe
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import DAEMONSETS, PODS, ForbiddenError, Listing, NotInSnapshotError
 from ko_tui.backend.commands.drops.query import Drops
+from ko_tui.backend.commands.query import check_query
 from ko_tui.backend.commands.snapshot.query import SnapshotQuery
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.why.query import Why
@@ -131,8 +132,8 @@ def test_an_invalid_probe_is_rejected(change: dict[str, Any]) -> None:
 
 def test_options_without_an_effect_are_rejected() -> None:
     for query in (SnapshotQuery("save", "a", probe=True), SnapshotQuery("show", "a", connection=("a b",))):
-        with pytest.raises(UsageError):
-            query.validate(SessionOptions())
+        with pytest.raises(UsageError, match="--connection"):
+            check_query(query, SessionOptions())
 
 
 def test_only_the_policy_drops_now_in_each_reading(demo: Cluster) -> None:
