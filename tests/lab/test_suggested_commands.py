@@ -12,6 +12,7 @@ import pytest
 
 from ko_tui.backend.access.cluster.tool_calls import TOOLS, prepare_call
 from ko_tui.backend.access.snapshot.source import demo_path
+from ko_tui.backend.commands.query import check_combinations
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.findings import cluster_findings
@@ -123,7 +124,8 @@ def test_command_in_a_text_parses(command: str, tmp_path: Path) -> None:
     if words[0] == "kubectl":
         run(*words[:2], "--help=true", *words[2:])
     elif "--help" not in words:
-        name, arguments, _ = parse(words)
+        name, arguments, query = parse(words)
+        check_combinations(query)
         if name in TOOLS:  # the guard allows it as it is advised
             prepare_call(
                 [name, *(word.replace("NODE", "node") for word in arguments)],

@@ -509,7 +509,7 @@ def _given_words(query: Query[Result]) -> dict[str, str]:
     return words
 
 
-def _check_combinations(query: Query[Result]) -> None:
+def check_combinations(query: Query[Result]) -> None:
     """Raise UsageError for an option that the mode of a query would ignore."""
     given = _given_words(query)
     for name, shown in given.items():
@@ -529,7 +529,7 @@ def check_query(query: Query[Result], options: SessionOptions) -> None:
     """
     for need in query.needs():
         check_need(need, options)
-    _check_combinations(query)
+    check_combinations(query)
     query.validate(options)
 
 

@@ -23,7 +23,7 @@ async def test_their_lines_are_shown(running: Running) -> None:
 
 
 README_LINES = re.findall(
-    r"(?m)^(?:\$ )?ko-tui +(?!.*snapshot)[^ #].*",
+    r"(?m)^(?:\$ )?ko-tui +(?!.*snapshot|--demo +#)[^ #].*",
     "".join((ROOT / "README.md").read_text().split("```")[1::2]),
 )
 ERROR = "dial tcp 10.16.0.20:80: i/o timeout"

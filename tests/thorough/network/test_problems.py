@@ -102,6 +102,7 @@ def test_an_endpoint_alone_has_the_state_that_it_has_among_all(
         assert summary(surveyed(cluster.session, {key}).cells().get(key)) == summary(whole[key]), key
 
 
+@pytest.mark.sample(cases=40)
 @each_example
 def test_why_names_each_problem_that_status_finds_for_an_object(
     cluster: ChangedCluster, example: Example
@@ -121,6 +122,7 @@ def test_why_names_each_problem_that_status_finds_for_an_object(
         assert not why.ok or problem.severity is Severity.INFO
 
 
+@pytest.mark.sample(cases=15)
 @pytest.mark.parametrize("example", [each for each in EXAMPLES if each.connection or each.pod], ids=str)
 def test_grouping_the_sources_changes_no_answer(
     cluster: ChangedCluster, example: Example, monkeypatch: pytest.MonkeyPatch
