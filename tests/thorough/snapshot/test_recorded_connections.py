@@ -136,6 +136,10 @@ def test_options_without_an_effect_are_rejected() -> None:
             check_query(query, SessionOptions())
 
 
+def test_saved_drops_have_the_time_of_their_snapshot(demo: Cluster) -> None:
+    assert Drops().run(demo).taken_at[:19] == demo.info.taken_at[:19]
+
+
 def test_only_the_policy_drops_now_in_each_reading(demo: Cluster) -> None:
     first = Drops().run(demo).report
     for report in (first, Drops(previous=first).run(demo).report):

@@ -18,6 +18,7 @@ from ko_tui.backend.commands.drops.counters import (
     read_drop_counters,
 )
 from ko_tui.backend.commands.query import Frontend, Live, Need, Query, Result, option
+from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.names.name_suggestions import require_node
 from ko_tui.backend.model.names.printed_names import whole_name
@@ -116,7 +117,8 @@ class Drops(Query[DropsResult], frozen=True):
                 report = self._count(cluster, report, cancel)
             elif self.watch:
                 report = self._refresh(cluster, report, cancel, frontend)
-        return DropsResult.of(report)
+        result = DropsResult.of(report)
+        return result if cluster.live else replace(result, taken_at=utc_time(cluster_now(cluster)))
 
     def _read(self, cluster: Cluster, previous: DropReport | None, cancel: Cancel) -> DropReport:
         most = None if self.all_nodes else self.max_nodes

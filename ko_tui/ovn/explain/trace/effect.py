@@ -23,7 +23,7 @@ from ko_tui.ovn.explain.trace.symbolic_packet import NO_MAC, UNKNOWN, RunningPac
 from ko_tui.ovn.explain.trace.trail import ROUTING_STAGES
 from ko_tui.ovn.explain.trace.verdict import NEXT_HOP, known_value
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.output.trace_model import Outcome
+from ko_tui.ovn.output.trace_model import MISROUTED, Outcome
 from ko_tui.ovn.packet import split_port, with_port
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.catalog import text_for
@@ -104,6 +104,8 @@ def _outcome(visit: _Visit) -> StageEffect | None:
     reason = reason_text(outcome, [visit.explained], visit.names)
     if outcome.decided not in (None, visit.explained.stage):  # the stage that decided names the rule
         reason = text_for("effect.verdict_drop")
+    elif outcome.reason == MISROUTED:  # a row has room for one name of the port
+        reason = text_for("reason.misrouted", port=port_label(outcome.port, visit.names))
     if outcome.verdict is not Verdict.DROPPED:
         return StageEffect(outcome.reason, reason, Weight.MAJOR, "doubt")
     is_by_policy = is_from_acl(visit.explained.stage) and acl_owner(visit.explained)
