@@ -69,7 +69,8 @@ def test_the_nodes_agree(
     found = result.datapath
     assert found is not None
     assert found.agrees and not found.findings, found.summary
-    assert found.compared == found.stages == len(result.explained.stages)
+    # As in the Path, a tier of ACLs in which nothing matches is not counted.
+    assert found.compared == found.stages == sum(not stage.is_idle_tier for stage in result.explained.stages)
     assert [part.node for part in found.passes] == nodes
     assert found.passes[-1].end == end and ends in found.passes[-1].end_text
     for part in found.passes:
