@@ -49,10 +49,14 @@ def path_line(
     if row.step:
         row = replace(row, step=replace(row.step, text=replace_options_with_keys(row.step.text, keys)))
     registers = registers and not margin
-    margin += PACKET_CELLS if path.result.counts else 0
-    line = _row_line(path, row, width, margin, registers=registers)
+    with_counts = margin + (PACKET_CELLS if path.result.counts else 0)
+    line = _row_line(path, row, width, with_counts, registers=registers)
     if counts := path.counts_at(row):
-        return [*sized_line(line, width - margin), *_packet_pieces(counts)]
+        return [*sized_line(line, width - with_counts), *_packet_pieces(counts)]
+    if row.step and step_pieces(row.step)[2][0] not in plain(
+        line
+    ):  # it may use the empty cells of the counts
+        return _row_line(path, row, width, margin, registers=registers)
     return line
 
 
