@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import TYPE_CHECKING
 
+from ko_tui.backend.paths.connection.reply import can_trace_reply
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import registers_set
 from ko_tui.render.lines import Line, plain
@@ -81,7 +82,8 @@ class TraceMenus:
             Action(tr("Show the shell commands that repeat this trace"), command="app.exact"),
             Action(tr("Save this trace to a file"), command="app.save"),
             Action(tr("Copy this trace"), command="app.copy"),
-            *command_actions("trace.reply", "trace.compare"),
+            *(command_actions("trace.reply") if result.path.reply_leg or can_trace_reply(result.leg) else ()),
+            *command_actions("trace.compare"),
             Action(tr("Trace it again"), command="app.refresh"),
             *command_actions("trace.follow", "trace.record", "trace.filter"),
         ]

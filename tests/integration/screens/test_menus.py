@@ -6,7 +6,9 @@ from collections import defaultdict
 
 import pytest
 
+from ko_tui.backend.model.names.kinds import kubernetes_owner
 from ko_tui.config import Settings
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.screens.frame.object_menu import rows_of
 from ko_tui.screens.registry import every_command
 from ko_tui.screens.trace.builder import BuilderScreen
@@ -151,6 +153,21 @@ async def test_the_search_finds_the_actions_of_the_verdict(running: Running) -> 
         await driven.traced(BLOCKED)
         await driven.press("ctrl+p", *"ovn-trace")
         assert "Show the ovn-trace command and its output" in driven.actions()
+
+
+@pytest.mark.parametrize(("line", "is_listed"), [(BLOCKED, False), ("client server icmp", True)])
+async def test_the_reply_is_listed_only_if_there_is_one(running: Running, line: str, is_listed: bool) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.traced(line)
+        await driven.press("home", "enter")
+        assert "Trace it again" in driven.actions()
+        assert ("Trace the reply" in driven.actions()) is is_listed
+
+
+@pytest.mark.parametrize(("group", "kind"), [("sg1", "SecurityGroup"), ("kubeovn_deny_all", "ACL")])
+def test_the_default_drop_of_security_groups_opens_as_a_row(group: str, kind: str) -> None:
+    row = ObjectRef("ACL", "drop", owner=ObjectRef("SecurityGroup", group))
+    assert (kubernetes_owner(row) or row).kind == kind
 
 
 async def test_the_flows_of_a_pod_are_those_of_its_own_vpc(running: Running) -> None:

@@ -25,12 +25,16 @@ def list_optional[ObjectT: TypedObject](
         return []
 
 
+# Kube-OVN marks the default drop of all security groups with this name. No object has it.
+_DENY_ALL = ("SecurityGroup", "kubeovn_deny_all")
+
+
 def kubernetes_owner(reference: ObjectRef) -> ObjectRef | None:
     """Return the last Kubernetes object in a chain of owners, or None."""
     last = None
     owner: ObjectRef | None = reference
     while owner is not None:
-        if owner.kind in KINDS and owner.name:
+        if owner.kind in KINDS and owner.name and (owner.kind, owner.name) != _DENY_ALL:
             last = owner
         owner = owner.owner
     return last

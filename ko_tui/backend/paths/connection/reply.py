@@ -292,6 +292,14 @@ def reply_request(cluster: Cluster, result: Leg, known: Mapping[str, Endpoint] =
     )
 
 
+def can_trace_reply(result: Leg) -> bool:
+    """Return whether a packet reaches a port whose reply can be traced."""
+    try:
+        return bool(_receiving_port(result))
+    except UsageError:
+        return False
+
+
 def _receiving_port(result: Leg) -> str:
     """Return the port that replies to a packet. Raises UsageError if no reply can be traced."""
     packet = result.plan.packet
