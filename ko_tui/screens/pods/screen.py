@@ -125,7 +125,11 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         self.inventory: Inventory | None = None
         self.states: dict[str, PodCells] = {}  # by endpoint key; shared with the columns and the filter
         self.state_reader = StateReader(
-            self, self._show_states, lambda: self.table.visible_rows(), lambda: self.table.current
+            self,
+            self._show_states,
+            lambda: self.table.visible_rows(),
+            lambda: self.table.current,
+            lambda: self.table.mark_checked(),
         )
         self.updates = InventoryUpdates(self, self._update_rows)
         self._filter = PodTableFilter(self, self.states, self._describe_rows)

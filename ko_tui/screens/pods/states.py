@@ -42,6 +42,7 @@ class StateReader:
     """Reads the states while ``screen`` is in front, and passes them to ``show`` by endpoint key.
 
     ``visible`` returns the rows to check first, and ``selected`` the one whose connections are followed.
+    ``on_checked`` is called when all parts have been read once.
     """
 
     def __init__(
@@ -50,6 +51,7 @@ class StateReader:
         show: Callable[[dict[str, PodCells]], None],
         visible: Callable[[], Sequence[Endpoint]],
         selected: Callable[[], Endpoint | None],
+        on_checked: Callable[[], None],
     ) -> None:
         self._screen = screen
         self._show_states = show
@@ -58,6 +60,7 @@ class StateReader:
         self._states: dict[str, PodCells] = {}
         self._visible = visible
         self._selected = selected
+        self._on_checked = on_checked
         self._visible_rows: VisibleRows | None = None
         self._waiting: dict[str, Timer] = {}  # the parts that a timer will read
         self._reloaded_at = -inf
@@ -149,6 +152,8 @@ class StateReader:
             self.read("findings")
         elif part == "findings" and part not in self.parts_read:
             self._read_later("connections", self._screen.ko.timing.connections_delay)
+        elif part == "connections" and part not in self.parts_read:
+            self._on_checked()
         self.parts_read.add(part)
         if self._repeats(part):
             self._read_later(part, INTERVALS[part])

@@ -11,6 +11,7 @@ from ko_tui.render.cells import CellWriter
 from ko_tui.render.lines import Line
 from ko_tui.render.status.signs import RANKS
 from ko_tui.screens.pods.columns import default_columns, optional_columns, sized_columns
+from ko_tui.screens.pods.filter import parse_pod_filter
 from ko_tui.screens.pods.groups import GroupKey, Outline, PodGroup, make_groups
 from ko_tui.screens.pods.rows import MARGIN, RowWriter
 from ko_tui.texts.i18n import N_, tr
@@ -42,6 +43,7 @@ class PodTable(LiveTable["Endpoint"]):
         )
         self.states = states
         self.folds_hosts = True
+        self._is_checked = False  # all checks of the rows have finished once
         self.folded = 0  # pods on the host network that are not listed
         self._ranks: dict[str, int] = {}  # of the marked rows
         self.by = ""  # a key of GROUP_FIELDS, or "" for a plain list
@@ -81,6 +83,17 @@ class PodTable(LiveTable["Endpoint"]):
             self._ranks = ranks
             self._sort()
         super().read_again(has_changed)
+
+    def mark_checked(self) -> None:
+        """Record that all checks have finished, so an empty list of problems is final."""
+        self._is_checked = True
+        if self.has_no_rows():
+            self.lines_changed()
+
+    def empty_text(self) -> str:
+        if len(self.rows) and not self._is_checked and parse_pod_filter(self.typed).problems:
+            return tr("No problem so far. Some checks have not finished.")
+        return super().empty_text()
 
     def _sort(self) -> None:
         super()._sort()

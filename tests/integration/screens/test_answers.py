@@ -19,6 +19,16 @@ async def test_options_are_honoured(running: Running) -> None:
         assert not driven.app.screen.filter_text()
 
 
+async def test_an_empty_list_of_problems_is_final_only_after_all_checks(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        reader = driven.app.screen.state_reader
+        await driven.command("pods --problems -n kube-system")
+        await driven.until(lambda: "findings" in reader.parts_read)
+        await driven.sees("No problem so far.")
+        reader.read("connections")  # the timing of the tests delays this part
+        await driven.sees("No match for '--problems'.")
+
+
 async def test_a_key_without_effect_says_why_and_the_guide_returns(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         await driven.press("x")
