@@ -298,3 +298,22 @@ def test_the_owner_of_a_rule_is_looked_up_until_it_is_found() -> None:
             RuleResolver(cluster).load(flows)
     assert first.called
     assert not second.called
+
+
+@pytest.mark.parametrize(("table", "register"), [(73, "reg14"), (75, "reg15")])
+def test_port_security_names_its_pod_after_the_binding_was_replaced(table: int, register: str) -> None:
+    """ovn-controller 23.03.1 kept the cookie of the old Port_Binding on these flows."""
+    with closing(open_model()) as cluster:
+        switch = next(each for each in datapaths(cluster).value if each.name == "ovn-default")
+        (binding,) = cluster.rows(
+            "sb", "Port_Binding", ("tunnel_key",), where=("logical_port=server.default",)
+        ).value
+        flow = parse_line(
+            f" cookie=0xee3efdb5, table={table}, n_packets=10, priority=80,{register}={binding['tunnel_key']:#x},"
+            f"metadata={switch.tunnel_key:#x} actions=load:0x1->NXM_NX_REG10[12]"
+        )
+        rules = RuleResolver(cluster)
+        rules.load([flow])
+        rule = rules.rule_of(flow, "kube-ovn-worker")
+    assert (rule.reason, owner_label(rule.owner)) == ("port_security", "Pod default/server")
+    assert rule.where == "ovn-default server.default"

@@ -223,16 +223,26 @@ class RuleResolver:
                 address = DESTINATION_ADDRESS.search(match)
                 return services_by_address(self._cluster).get(address[1]) if address else None
             if SECURITY_GROUP_DENY_ALL in match and datapath is not None:
-                return self._port_owner(flow, datapath)
+                port = self._matched_port(flow, datapath)
+                return owner_of_port(self._cluster, port) if port else None
         return None
 
-    def _port_owner(self, flow: OpenFlow, datapath: DatapathInfo) -> ObjectRef | None:
+    def _matched_port(self, flow: OpenFlow, datapath: DatapathInfo) -> str:
+        """Return the logical input port in a flow's match, or else the output port, or "". Raises ClusterError."""
         keys = logical_keys(flow.match)
-        port_key = keys.get("reg14", keys.get("reg15"))  # the logical input port, or else the output port
-        if port_key is None:
-            return None
-        port = port_with_key(self._cluster, datapath.uuid, port_key)
-        return owner_of_port(self._cluster, port) if port else None
+        port_key = keys.get("reg14", keys.get("reg15"))
+        return "" if port_key is None else port_with_key(self._cluster, datapath.uuid, port_key)
+
+    def _port_of(self, flow: OpenFlow, datapath: DatapathInfo | None) -> str:
+        """Return the port that ovn-controller made a flow for, or "".
+
+        The flows of port security can keep the cookie of a Port_Binding that was replaced. Seen with OVN 23.03.1.
+        """
+        port = self._rows.ports.get(flow.cookie, "")
+        if not port and datapath is not None and flow.actions == PORT_SECURITY_ACTIONS:
+            with suppress(KoError):  # the Subnet is named instead of the pod
+                return self._matched_port(flow, datapath)
+        return port
 
     def _datapath_counter_rule(self, node: str, counter: str) -> DropRule:
         """Return the rule of a counter such as ``conntrack_full`` or ``rx_dropped eth0``."""
@@ -251,7 +261,7 @@ class RuleResolver:
 
     def _physical_rule(self, flow: OpenFlow, datapath: DatapathInfo | None, node: str) -> DropRule:
         """Return the rule of a flow that ovn-controller makes for a port, or by itself."""
-        port = self._rows.ports.get(flow.cookie, "")
+        port = self._port_of(flow, datapath)
         owner = (
             owner_of_port(self._cluster, port, [other.name for other in self._datapaths.values()])
             if port
