@@ -97,6 +97,10 @@ def test_no_answer_turns_green(
         reads = list(obstacles(running_lab, whole))
         for name, obstacle in reads[share::SHARES]:
             with obstacle:
-                defects[name] = defect(words, whole, answer_of(line, running_lab, words.split()))
+                partial = answer_of(line, running_lab, words.split())
+            if ("path.changed", "") in whole.keys(*PROBLEMS) - partial.keys(*PROBLEMS):
+                # A change is listed for an hour, which may have ended since the first answer.
+                whole = answer_of(line, running_lab, words.split())
+            defects[name] = defect(words, whole, partial)
     assert len(reads) > 1
     assert not {name: text for name, text in defects.items() if text}
