@@ -22,7 +22,7 @@ PYTEST := $(BIN)/python -m pytest --dist loadfile --no-loadscope-reorder --max-w
 
 # The given folders with ARGS; ARGS alone when it names tests.
 tests = $(if $(filter tests/%,$(ARGS)),,$(1)) $(ARGS)
-# Chooses the cases of large tables; by default, the commit does.
+# Chooses the cases of large tables; the default is constant.
 export KO_TUI_TEST_SEED := $(SEED)
 
 .PHONY: demo test test-ci test-long test-cluster record record-cases lint format translations bench lab differential faults generated-faults \

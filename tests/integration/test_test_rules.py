@@ -52,6 +52,14 @@ def test_the_seed_chooses_the_cases_and_every_function_runs(tmp_path: Path) -> N
     assert "test_plain" in first & second
 
 
+def test_the_sample_is_the_same_in_every_commit(tmp_path: Path) -> None:
+    outside_git = passed(tmp_path, seed="")
+    git = ["git", "-c", "user.name=test", "-c", "user.email=test@example.com"]
+    subprocess.run([*git, "init", "-q"], cwd=tmp_path, check=True)
+    subprocess.run([*git, "commit", "-q", "--allow-empty", "-m", "first"], cwd=tmp_path, check=True)
+    assert passed(tmp_path, seed="") == outside_git
+
+
 @pytest.mark.parametrize("argument", ["test_a.py", "--all-cases=test_a", "--long"])
 def test_all_cases_run_on_request(tmp_path: Path, argument: str) -> None:
     names = passed(tmp_path, argument)

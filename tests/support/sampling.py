@@ -1,6 +1,6 @@
 """A pytest plugin that samples the cases of large tables. Every test function runs, with at least one case.
 
-``@pytest.mark.sample(cases=N)`` chooses N cases by a hash of their name and the commit, so each commit tries others.
+``@pytest.mark.sample(cases=N)`` chooses N cases by a hash of their name and a seed, so every run has the same ones.
 A case with the marker ``long`` is too large for CI. A file or test that the command line names runs all other cases.
 """
 
@@ -10,15 +10,14 @@ import ast
 import hashlib
 import os
 import shlex
-import subprocess
 from collections import defaultdict
 from collections.abc import Generator, Iterator, Sequence
-from contextlib import suppress
 from pathlib import Path
 
 import pytest
 
 SEED = "KO_TUI_TEST_SEED"
+_DEFAULT_SEED = "0abe88704"  # any constant
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -28,16 +27,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     )
 
 
-def pytest_configure(config: pytest.Config) -> None:
-    if not os.environ.get(SEED):  # the workers inherit it
-        os.environ[SEED] = _commit(config)
-
-
-def _commit(config: pytest.Config) -> str:
-    with suppress(OSError, subprocess.CalledProcessError):
-        command = ["git", "rev-parse", "HEAD"]
-        return subprocess.check_output(command, cwd=config.rootpath, text=True, stderr=subprocess.DEVNULL)[:9]
-    return "0"
+def _seed() -> str:
+    return os.environ.get(SEED) or _DEFAULT_SEED
 
 
 @pytest.hookimpl(wrapper=True, specname="pytest_collection_modifyitems")
@@ -98,7 +89,7 @@ def _is_named(config: pytest.Config, item: pytest.Item) -> bool:
 
 
 def _draw(item: pytest.Item) -> bytes:
-    return hashlib.sha256(f"{os.environ[SEED]} {item.nodeid}".encode()).digest()
+    return hashlib.sha256(f"{_seed()} {item.nodeid}".encode()).digest()
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
@@ -108,9 +99,6 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
         terminalreporter.section("to repeat a failure")
         for nodeid in failed:
             terminalreporter.line(f".venv/bin/python -m pytest {shlex.quote(nodeid)}")
-        terminalreporter.line(
-            f"To run the same sample of cases, add SEED={os.environ[SEED]} to the make command."
-        )
     for function in _skipped_in_ci(terminalreporter):
         terminalreporter.line(f"{function} was skipped, but CI must run every test function.", red=True)
 
