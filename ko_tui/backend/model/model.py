@@ -18,12 +18,13 @@ from ko_tui.backend.access.cluster.pods import DEFAULT_NAMESPACE
 from ko_tui.backend.access.cluster.question import THIS_QUESTION, fresh_facts
 from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.kinds.base import TypedObject
+from ko_tui.backend.access.kinds.containers import image_release, image_version
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import NotFoundError
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.changes import Change, ObjectStore, changed_keys, decode_all, list_kind, row_changes
-from ko_tui.backend.model.facts.controller import controller_flags, controller_release
+from ko_tui.backend.model.facts.controller import controller_flags, controller_image
 from ko_tui.backend.model.facts.controller_flags import ControllerFlags
 from ko_tui.backend.model.readers import Readers, Reads
 from ko_tui.backend.model.releases import NEWEST_RELEASE, OLDEST_RELEASE
@@ -176,9 +177,19 @@ class Model:
         return controller_flags(self.cluster)
 
     @cached_property
+    def image(self) -> str:
+        """The image of kube-ovn-controller, or ""."""
+        return controller_image(self.cluster)
+
+    @cached_property
     def image_release(self) -> tuple[int, int] | None:
-        """The release in the image tag of kube-ovn-controller."""
-        return controller_release(self.cluster)
+        """The release in the tag of that image."""
+        return image_release(self.image)
+
+    @property
+    def image_version(self) -> tuple[int, int, int] | None:
+        """The release with its patch number."""
+        return image_version(self.image)
 
     @cached_property
     def namespace(self) -> str:
@@ -270,11 +281,9 @@ class Model:
 
     @property
     def release(self) -> tuple[int, int]:
-        """The release of kube-ovn-controller. Raises UnreadError if it is unknown or its rows are."""
-        release = self.image_release
-        if release is None:
-            raise UnreadError(tr("The image of kube-ovn-controller has no version in its tag."))
-        if not OLDEST_RELEASE <= release <= NEWEST_RELEASE:
+        """The release whose rows are expected: the newest for an unknown one. Raises UnreadError if it is too old."""
+        release = min(self.image_release or NEWEST_RELEASE, NEWEST_RELEASE)
+        if release < OLDEST_RELEASE:
             name = "{}.{}".format(*release)
             raise UnreadError(tr("The rows of Kube-OVN {release} are not known.", release=name))
         return release
@@ -469,9 +478,9 @@ class Model:
 
     def _update_northbound(self) -> dict[str, list[Change]]:
         """Return the changes by table. Start again if they are not known, or the controller has other settings."""
-        settings = self.flags, self.image_release
-        del self.flags, self.image_release
-        if settings != (self.flags, self.image_release):
+        settings = self.flags, self.image_release, self.image
+        del self.flags, self.image_release, self.image
+        if settings != (self.flags, self.image_release, self.image):
             self.close()
         old = self._northbound
         if old is None:

@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
-RECORDED_RELEASES = ((1, 17), (1, 16), (1, 15), (1, 14))
-"""The releases that the writers are tested against, newest first."""
+RECORDED_VERSIONS = ((1, 17, 0), (1, 16, 2), (1, 15, 24), (1, 14, 20))
+"""The versions that the writers are tested against, newest first. Any other patch release can write other rows."""
+RECORDED_RELEASES = tuple(dict.fromkeys(version[:2] for version in RECORDED_VERSIONS))
 NEWEST_RELEASE = RECORDED_RELEASES[0]
 OLDEST_RECORDED = RECORDED_RELEASES[-1]
 OLDEST_RELEASE = (1, 12)
 
 
-def is_recorded(release: tuple[int, int] | None) -> bool:
-    """Return whether the writers are tested against a release. Of others, only the basic rows are compared."""
-    return release in RECORDED_RELEASES
+def is_modelled(release: tuple[int, int] | None) -> bool:
+    """Return whether all rows of a release are compared. Of older ones, only the basic rows are.
+
+    A newer or unknown release is compared with the newest model. A packet then decides whether a difference matters.
+    """
+    return release is None or release >= OLDEST_RECORDED
 
 
 def always_shares_balancers(release: tuple[int, int] | None) -> bool:

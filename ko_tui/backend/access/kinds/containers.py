@@ -8,6 +8,7 @@ from ko_tui.backend.access.kinds.base import Part
 from ko_tui.util.regex import regex
 
 _RELEASE = regex(r"v?(\d+)\.(\d+)\b")
+_VERSION = regex(r"v?(\d+)\.(\d+)\.(\d+)\b")
 
 
 class ContainerPort(Part, frozen=True):
@@ -142,3 +143,9 @@ def image_release(image: str) -> tuple[int, int] | None:
     """Return the release in the tag of an image, such as (1, 15), or None."""
     release = _RELEASE.match(image_tag(image))
     return (int(release[1]), int(release[2])) if release else None
+
+
+def image_version(image: str) -> tuple[int, int, int] | None:
+    """Return the version with its patch number in the tag of an image, such as (1, 15, 24), or None."""
+    version = _VERSION.match(image_tag(image))
+    return (int(version[1]), int(version[2]), int(version[3])) if version else None

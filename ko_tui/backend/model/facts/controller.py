@@ -59,20 +59,24 @@ def controller_container(workload: Workload) -> Container:
     return next((container for container in containers if container.name == CONTROLLER), containers[0])
 
 
-def controller_release(cluster: Cluster) -> tuple[int, int] | None:
-    """Return the release in the tag of the controller's image, such as (1, 15); None if the tag has none."""
+def controller_image(cluster: Cluster) -> str:
+    """Return the image of the controller, if possible one with a release in its tag; "" if it is unknown."""
     pods = cluster.app_pods(CONTROLLER)
     if not pods:
         deployed = cluster.cache.get(
             "controller container", lambda: _deployed_container(cluster), max_age=FLAGS_AGE
         )
-        return image_release(deployed.value.image) if deployed.value else None
+        return deployed.value.image if deployed.value else ""
+    images = []
     for pod in map(Pod, pods):
         main = [container for container in pod.containers if container.name == CONTROLLER]
-        for container in main or pod.containers[:1]:
-            if release := image_release(container.image):
-                return release
-    return None
+        images += [container.image for container in main or pod.containers[:1]]
+    return next(filter(image_release, images), images[0] if images else "")
+
+
+def controller_release(cluster: Cluster) -> tuple[int, int] | None:
+    """Return the release in the tag of the controller's image, such as (1, 15); None if the tag has none."""
+    return image_release(controller_image(cluster))
 
 
 def predates(cluster: Cluster, kind: type[TypedObject]) -> bool:

@@ -23,7 +23,7 @@ from ko_tui.backend.model.facts.static_routes import (
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import ROW, Cost, ObjectKey, Problem, Subject
-from ko_tui.backend.model.releases import is_recorded
+from ko_tui.backend.model.releases import is_modelled
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.objects.subject import OBJECT_DELAY
 from ko_tui.ovn.addresses import in_networks
@@ -241,7 +241,7 @@ def check_default_router(model: Model, router: LogicalRouter) -> Iterator[Proble
         counts
         and 0 in counts
         and router.name == model.flags.cluster_router
-        and not is_recorded(_release(model))
+        and not is_modelled(_release(model))
     ):
         yield EmptyRouter(router, *counts)
 

@@ -17,7 +17,7 @@ from ko_tui.backend.model.facts.static_routes import LEARNED_ROUTE_ID
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.problem import Subject
-from ko_tui.backend.model.releases import is_recorded
+from ko_tui.backend.model.releases import is_modelled
 from ko_tui.backend.model.row_subjects import ObjectRows, TableRow
 from ko_tui.backend.network.difference import Difference, last_change
 from ko_tui.backend.network.subnets.rows.differences import EgressRows
@@ -134,7 +134,7 @@ def check_egress_pods(model: Model, _: Subject, gateway: VpcEgressGateway) -> It
         if address not in held:
             seen = tr("no pod of the gateway has {address}", address=address)
             yield _lost_address(gateway, address, seen, pods, fix)
-    if is_recorded(model.image_release):
+    if is_modelled(model.image_release):
         yield from _missing_members(model, gateway, expected.router, fix)
 
 

@@ -14,7 +14,7 @@ from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.problem import Subject
-from ko_tui.backend.model.releases import is_recorded
+from ko_tui.backend.model.releases import is_modelled
 from ko_tui.backend.model.row_subjects import ObjectRows
 from ko_tui.backend.network.difference import Difference, DifferenceType, last_change
 from ko_tui.backend.network.policies.node_acls import node_port_group
@@ -207,7 +207,7 @@ class _PodPort:
             yield from (
                 self._membership(NotInGatewayGroup, "missing", group) for group in (gateway, node_group)
             )
-        elif not is_recorded(self._model.image_release):
+        elif not is_modelled(self._model.image_release):
             return  # only a port that is in neither of its groups is certainly wrong
         elif gateway:
             yield self._membership(NotInGatewayGroup, "missing", gateway)

@@ -20,7 +20,7 @@ from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Subject
-from ko_tui.backend.model.releases import always_shares_balancers, is_recorded
+from ko_tui.backend.model.releases import always_shares_balancers, is_modelled
 from ko_tui.backend.model.row_subjects import ObjectRows, TableRow
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.difference import Difference, DifferenceType, last_change
@@ -143,7 +143,7 @@ def check_service(model: Model, _: Subject, service: Service) -> Iterator[Differ
     """Yield the addresses and backends of a Service that differ from its ready endpoints."""
     if not model.shared(balanced_vpcs) or service.is_terminating:
         return
-    if service.name in _CENTRAL_SERVICES and not is_recorded(model.image_release):
+    if service.name in _CENTRAL_SERVICES and not is_modelled(model.image_release):
         return
     work = start_reconciliation(model)
     slices = indexed_slices(model, service)
@@ -227,7 +227,7 @@ def _unmapped(
     slices: Sequence[KubeObject],
 ) -> Iterator[Difference]:
     """Yield the pods behind a health check that lack their entry in ``ip_port_mappings``. ovn-northd omits them."""
-    if not service.rule_vips or not is_recorded(model.image_release):
+    if not service.rule_vips or not is_modelled(model.image_release):
         return
     pods = {backend.address for backend in backends_in(slices) if backend.pod and not backend.is_terminating}
     for item in written:

@@ -8,7 +8,7 @@ import pytest
 
 from ko_tui.backend.commands.pod_states.pod_checks import FewEndpoints
 from ko_tui.backend.commands.why.query import Why
-from ko_tui.backend.model import model, releases
+from ko_tui.backend.model import model
 from ko_tui.ovn.packet import split_port
 from tests.support.changed_rows import ChangedCluster
 from tests.support.differences import check_all_rows, row_differences
@@ -43,11 +43,10 @@ def split(cluster: ChangedCluster) -> None:
         cluster.delete(BALANCER, row["name"])
 
 
-@pytest.fixture(scope="module", params=["unrecorded", "recorded"])
+@pytest.fixture(scope="module", params=["v1.17.0", "v1.99.0"])
 def shared(request: pytest.FixtureRequest) -> Iterator[ChangedCluster]:
     cluster = ChangedCluster()
-    cluster.patches.setattr(model, "controller_release", lambda _: (1, 17))
-    cluster.patches.setattr(releases, "RECORDED_RELEASES", [(1, 17)] if request.param == "recorded" else [])
+    cluster.patches.setattr(model, "controller_image", lambda _: f"kube-ovn:{request.param}")
     split(cluster)
     yield cluster
     cluster.undo()

@@ -313,7 +313,7 @@ def test_a_trace_that_follows_the_policies_compares_no_rows(
 def test_an_old_release_marks_the_groups_of_nodes_as_policies(
     cluster: ChangedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(state, "controller_release", lambda _: (1, 13))
+    monkeypatch.setattr(state, "controller_image", lambda _: "kube-ovn:v1.13.0")
     for name in ("node.kube.ovn.worker", "ovn.default.kube.ovn.worker"):
         mark = cluster.row("Port_Group", name)["external_ids"]["np"]
         cluster.set("Port_Group", name, external_ids=["map", [["np", mark]]])

@@ -11,7 +11,7 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import HasMetadata
 from ko_tui.backend.model.model import Index, Model
-from ko_tui.backend.model.releases import is_recorded
+from ko_tui.backend.model.releases import is_modelled
 from ko_tui.backend.network.difference import Difference, DifferenceType
 from ko_tui.backend.network.policies.acls import DROPS, address_sets_in
 from ko_tui.backend.network.policies.rows import AddressSetSpec, PolicyRows
@@ -84,7 +84,7 @@ class GroupComparison:
             yield from self._stale_members(self.group, members)
         if self._needed.members:
             yield from self._acl_differences()
-        if not is_recorded(self._model.release):
+        if not is_modelled(self._model.release):
             return
         for address_set in self._needed.address_sets:
             yield from self._set_differences(address_set)
@@ -184,7 +184,7 @@ class GroupComparison:
             return
         if not self._acls:
             yield self._of_all_members(tr("port group {name} has no ACLs", name=name), "ACL")
-        elif is_recorded(self._model.release):
+        elif is_modelled(self._model.release):
             for change in self.acl_changes:
                 yield change.problem.of(
                     self._model,

@@ -11,7 +11,7 @@ from ko_tui.backend.access.kinds.policies import NetworkPolicy
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.problem import Subject
-from ko_tui.backend.model.releases import is_recorded
+from ko_tui.backend.model.releases import is_modelled
 from ko_tui.backend.model.row_subjects import ObjectRows
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.policies.acls import DROPS
@@ -69,7 +69,7 @@ def check_subnet_acls(model: Model, _: Subject, subnet: Subnet) -> Iterator[Diff
     changes = next(variants)
     if not all(variants):
         return
-    if changes and (is_recorded(model.release) or not switch["acls"]):
+    if changes and (is_modelled(model.release) or not switch["acls"]):
         pods = pod_keys(model, (model.row(SWITCHES, switch["_uuid"], ("ports",)) or {})["ports"])
         for change in changes:
             problem = change.problem if pods else UnusedSubnetAcls
@@ -100,7 +100,7 @@ def check_node_acls(model: Model, _: Subject, node: Node) -> Iterator[Difference
     changes = [
         change for change in changes if change.expected or (change.actual and change.actual.action in DROPS)
     ]
-    if changes and (is_recorded(model.release) or not group["acls"]):
+    if changes and (is_modelled(model.release) or not group["acls"]):
         pods = pod_keys(model, [port for port in group["ports"] if model.lookup(FILTERING_GROUPS, port)])
         if not pods:
             return

@@ -74,7 +74,7 @@ def check_release(model: Model, *_: object) -> Iterable[Difference]:
     """Raise UnreadError for a release that was not recorded: there, the ACLs of a VPC only have to exist."""
     if model.image_release is not None and model.image_release < OLDEST_RECORDED:
         raise UnreadError(
-            tr("The rules and peers of policies are compared only for Kube-OVN 1.14 to 1.16."), source="ACL"
+            tr("The rules and peers of policies are compared only from Kube-OVN 1.14 on."), source="ACL"
         )
     return ()
 

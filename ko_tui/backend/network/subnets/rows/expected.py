@@ -16,7 +16,7 @@ from ko_tui.backend.access.kinds.subnets import Subnet, Vlan
 from ko_tui.backend.access.kinds.vpcs import Vpc, VpcEgressGateway
 from ko_tui.backend.model.fact import derived
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.releases import is_recorded
+from ko_tui.backend.model.releases import is_modelled
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.subnets.rows.keys import (
     COMPARED_TABLES,
@@ -110,7 +110,7 @@ def written_rows(model: Model, item: TypedObject) -> ExpectedRows | None:
 
 def needs_balancers(model: Model, item: TypedObject) -> bool:
     """Return whether the expected load balancers are certain. For an underlay, that depends on the release."""
-    return is_recorded(model.image_release) or not (isinstance(item, Subnet) and item.spec.vlan)
+    return is_modelled(model.image_release) or not (isinstance(item, Subnet) and item.spec.vlan)
 
 
 def is_managed_vpc(model: Model, name: str) -> bool:

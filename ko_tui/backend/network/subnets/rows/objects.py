@@ -13,7 +13,7 @@ from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.model.facts.nat import Translation
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.problem import Subject
-from ko_tui.backend.model.releases import always_shares_balancers, is_recorded
+from ko_tui.backend.model.releases import always_shares_balancers, is_modelled
 from ko_tui.backend.model.row_subjects import ObjectRows
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.difference import Difference, describe_values, last_change, nbctl_command
@@ -78,9 +78,9 @@ _EGRESS_POLICIES: Index[str] = Index(
 @ObjectRows.check_kinds(Vpc, Node)
 def check_predictable(model: Model, _: Subject, item: TypedObject) -> Iterable[Difference]:
     """Raise UnreadError for the rows that :func:`check_rows` leaves out."""
-    if isinstance(item, Vpc) and not is_recorded(model.image_release):
+    if isinstance(item, Vpc) and not is_modelled(model.image_release):
         raise UnreadError(
-            tr("Routes, router policies and DHCP options are compared only for Kube-OVN 1.14 to 1.16.")
+            tr("Routes, router policies and DHCP options are compared only from Kube-OVN 1.14 on.")
         )
     if isinstance(item, Node) and has_several_addresses(item):
         raise UnreadError(
@@ -120,7 +120,7 @@ def _is_compared(model: Model, expected: ExpectedRows, key: NetworkRowKey) -> bo
         and not _is_needed_balancer(model, key.name)
     ):
         return False
-    if key.table not in _BASIC_TABLES and not is_recorded(model.image_release):
+    if key.table not in _BASIC_TABLES and not is_modelled(model.image_release):
         # Whatever its policies look like, an egress gateway has some.
         gateway = expected.rows[key][0]["external_ids"].get(EGRESS_GATEWAY_ID)
         return key.table == POLICY and bool(gateway) and not model.lookup(_EGRESS_POLICIES, gateway)

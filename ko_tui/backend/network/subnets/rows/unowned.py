@@ -19,7 +19,7 @@ from ko_tui.backend.model.facts.static_routes import LEARNED_ROUTE_ID, POD_GATEW
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.problem import ADDRESS, Layer, ObjectKey, Problem, Subject
-from ko_tui.backend.model.releases import always_shares_balancers, is_recorded
+from ko_tui.backend.model.releases import always_shares_balancers, is_modelled
 from ko_tui.backend.model.row_subjects import TableRow, row_subject
 from ko_tui.backend.network.difference import Difference, last_change, nbctl_command
 from ko_tui.backend.network.ports.rows import SharedAddress
@@ -248,7 +248,7 @@ def _as_former_router(model: Model, leftover: Difference, router: str, port: Row
 def _unwanted_key(model: Model, table: str, row: Row, *kinds: str) -> NetworkRowKey | None:
     """Return the key of a row on the router of a Vpc, unless an object of these kinds asks for it."""
     key = NetworkRowKey(table, row_name(table, row), router_of(model, row["_uuid"]))
-    if not is_recorded(model.image_release) or not is_managed_vpc(model, key.parent):
+    if not is_modelled(model.image_release) or not is_managed_vpc(model, key.parent):
         return None
     return None if any(key in model.shared(_wanted_rows, kind) for kind in kinds) else key
 
@@ -280,7 +280,7 @@ def check_datapath(model: Model, subject: TableRow, row: Row) -> Iterator[Differ
 
 def _extra_balancers(model: Model, kind: str, holder: NetworkRowKey) -> Iterator[Difference]:
     expected = expected_rows(model, kind, holder.name)
-    if expected is None or not is_recorded(model.image_release):
+    if expected is None or not is_modelled(model.image_release):
         return
     for uuid in sorted(attached_balancers(model, holder.table, holder.name)):
         row = model.row(BALANCER, uuid, ("name", "external_ids"))
