@@ -23,8 +23,8 @@ from ko_tui.backend.model.packet_findings import SKIPS_POLICY
 from ko_tui.backend.model.path import AclPassage
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.policies.acls import EGRESS, INGRESS, TrafficDirection
+from ko_tui.backend.network.policies.expected_acls import ExpectedAcl, PortFilter
 from ko_tui.backend.paths.diagnosis.cause import with_first_backend
-from ko_tui.backend.paths.diagnosis.expected_acls import ExpectedAcl, PortFilter
 from ko_tui.backend.paths.diagnosis.subject_rules import packet_path
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.ovn.effects import Effect

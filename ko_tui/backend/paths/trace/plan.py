@@ -29,6 +29,7 @@ from ko_tui.backend.model.names.lookup import (
     pods_of,
     service_ports,
 )
+from ko_tui.backend.network.policies.expected_acls import PortFilter
 from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.network.services.endpoints import NoEndpoints, backend_nodes, published_backends
 from ko_tui.backend.network.services.proxy import (
@@ -37,7 +38,6 @@ from ko_tui.backend.network.services.proxy import (
     headless_service,
     proxied_service,
 )
-from ko_tui.backend.paths.diagnosis.expected_acls import PortFilter
 from ko_tui.backend.paths.diagnosis.places import endpoints_decide
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS
 from ko_tui.backend.paths.trace.default_port import with_default_port
