@@ -25,7 +25,7 @@ tests = $(if $(filter tests/%,$(ARGS)),,$(1)) $(ARGS)
 # Chooses the cases of large tables; the default is constant.
 export KO_TUI_TEST_SEED := $(SEED)
 
-.PHONY: demo test test-ci test-long test-cluster record record-cases lint format translations bench lab differential faults generated-faults \
+.PHONY: demo test test-ci test-long test-cluster record record-flows record-cases lint format translations bench lab differential faults generated-faults \
 	binary dist docs pictures snapshot-demo packages clean
 
 # Exit status 1 and 3 are answers ("no" and "unknown"), as is 2 of status ("critical"), and the demo has faults on purpose.
@@ -57,6 +57,12 @@ test-cluster: $(STAMP)
 record: $(STAMP)
 	@./tests/install-packages
 	@$(BIN)/python -m pytest -q --snapshot-update --all-cases=tests -m snapshots tests/unit tests/thorough tests/integration
+
+## make record-flows: record what ovn-northd makes of the rows that tests change; needs root
+record-flows: $(STAMP)
+	@./tests/install-packages
+	@rm -f tests/fixtures/northd/*.xz
+	@KO_TUI_RECORD_FLOWS=1 ./tests/with-ovn 25.03 $(BIN)/python -m pytest -q --snapshot-disable-unused -m flows --all-cases=tests tests/unit tests/thorough
 
 ## make record-cases CASES=folder ARGS='--only new': record what the real kube-ovn-controller does with cases; needs root
 record-cases: $(STAMP)

@@ -7,13 +7,14 @@ import re
 import shlex
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
-from uuid import uuid4
+from uuid import NAMESPACE_OID, uuid4, uuid5
 
 import msgspec
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.cluster.pods import CONTROLLER
 from ko_tui.backend.access.cluster.trends import Trends
 from ko_tui.backend.access.guard.tables import LIST_CONNTRACK, LIST_SOCKETS
 from ko_tui.backend.access.kinds.pods import Pod
@@ -37,6 +38,7 @@ from ko_tui.backend.access.source import (
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row
 from tests.support.copied_source import CopiedSource
+from tests.support.northd_tape import translated
 from tests.support.ovn_copy import OvnCopy
 from tests.support.recordings import FOLDER
 from tests.support.replay.transactions import commit
@@ -50,7 +52,7 @@ ROWS_MODEL = "model of the rows"  # in the cache
 class ChangedCluster:
     """A snapshot with changes. ``session`` is its Cluster. Values are in file notation: ``["set", []]``.
 
-    A ``record`` is a name or a UUID. ovn-northd does not run: see :meth:`set_south`.
+    A ``record`` is a name or a UUID. The flows follow the rows only with :meth:`run_northd` or :meth:`nbctl`.
     """
 
     def __init__(self, path: str = REAL_FILE, *, keeps_connections: bool = False) -> None:
@@ -116,6 +118,12 @@ class ChangedCluster:
             self._source._databases.update(copy.databases())
         _forget_reads(self.session)
 
+    def run_northd(self) -> None:
+        """Write the flows that ovn-northd is recorded to make of the present rows."""
+        self._original_south = self._original_south or self._source.database("sb")
+        self._source._databases["sb"] = translated(self._original, self.database, self._original_south)
+        _forget_reads(self.session)
+
     def set(self, table: str, record: str, **columns: Any) -> None:
         """Set columns of a row."""
         self.transact({"op": "update", "table": table, "where": self._where(table, record), "row": columns})
@@ -130,7 +138,7 @@ class ChangedCluster:
 
     def insert(self, table: str, row: Mapping[str, Any], parent: tuple[str, str, str] | None = None) -> str:
         """Insert a row, and return its UUID. ``parent`` is the table, record and column that refer to it."""
-        uuid = str(uuid4())
+        uuid = str(uuid5(NAMESPACE_OID, repr((table, row, parent, len(self.database.table(table))))))
         self._source._databases["nb"] = self.database.changed([(table, uuid, dict(row))])
         _forget_reads(self.session)
         if parent:
@@ -180,6 +188,16 @@ class ChangedCluster:
         unregistered = {"Event": EVENTS, "Lease": LEASES}
         self._objects[unregistered.get(kind) or KINDS[kind].resource, item.key] = item
         _forget_reads(self.session)
+
+    def set_image_tag(self, tag: str) -> None:
+        """Give the image of kube-ovn-controller another tag."""
+
+        def retag(fields: dict[str, Any]) -> None:
+            for container in fields["spec"]["containers"]:
+                container["image"] = f"{container['image'].rpartition(':')[0]}:{tag}"
+
+        for pod in self.session.app_pods(CONTROLLER):
+            self.edit_object("Pod", pod.key, retag)
 
     def set_log(self, pod: str, text: str) -> None:
         """Replace the log of a pod."""

@@ -15,12 +15,15 @@ from ko_tui.backend.network.difference import Difference, differences_in
 from tests.support.changed_rows import ROWS_MODEL
 
 
-def check_all_rows(cluster: Cluster) -> CheckResult:
-    """Check all rows without waiting. Each call but the first updates the model of the last."""
+def check_all_rows(cluster: Cluster, *, reviews: bool = False) -> CheckResult:
+    """Compare all rows without waiting. Each call but the first updates the model of the last.
+
+    Only with ``reviews`` do the flows decide whether a difference is a problem.
+    """
     with question():
         model = cluster.cache.get(ROWS_MODEL, lambda: Model(cluster), max_age=inf).value
         model.update()
-        return check_subjects(model, RowBatch.all(model), waits=False)
+        return check_subjects(model, RowBatch.all(model), waits=False, reviews=reviews)
 
 
 def all_differences(result: CheckResult) -> list[Difference]:

@@ -14,6 +14,7 @@ from typing import NoReturn
 import pytest
 
 from ko_tui.render.glyphs import use_glyphs
+from tests.support.northd_tape import IS_RECORDING
 
 __all__ = ["own_home", "pytest_runtest_setup", "pytest_runtest_teardown"]
 
@@ -57,7 +58,7 @@ def _refuse(name: str, *arguments: object, **_: object) -> NoReturn:
 def pytest_runtest_setup() -> None:
     """Replace the FORBIDDEN functions, also for the fixtures of a wider scope."""
     _refused.clear()
-    for name in FORBIDDEN:
+    for name in () if IS_RECORDING else FORBIDDEN:
         _patches.setattr(name, partial(_refuse, name))
 
 

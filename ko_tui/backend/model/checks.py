@@ -17,6 +17,7 @@ from ko_tui.backend.model.crashes import Crash, report_crashes, run_check
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Check, ObservedLoss, Problem, Subject
+from ko_tui.backend.model.reviews import reviewed
 from ko_tui.backend.model.settling import OVERDUE_DELAYS, WAITS, lasting
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.errors import KoError
@@ -74,14 +75,19 @@ class CheckResult(Struct, dict=True):
 
 
 def check_subjects(
-    model: Model, subjects: Iterable[Subject], *, types: Sequence[type[Subject]] = (), waits: bool = True
+    model: Model,
+    subjects: Iterable[Subject],
+    *,
+    types: Sequence[type[Subject]] = (),
+    waits: bool = True,
+    reviews: bool = True,
 ) -> CheckResult:
     """Check subjects, every subject of some ``types``, and all that they depend on. Raises only when cancelled.
 
     On a live cluster, it ``waits`` to confirm new differences between two sources. Otherwise a difference counts
-    unless one of its objects has just changed.
+    unless one of its objects has just changed. Only a caller with a packet of its own may omit the ``reviews``.
     """
-    return _judge(model, _find_all(model, types, subjects), waits=waits)
+    return _judge(model, _find_all(model, types, subjects), waits=waits, reviews=reviews)
 
 
 def check_all(model: Model, *types: type[Subject]) -> CheckResult:
@@ -190,29 +196,39 @@ def _apply(model: Model, function: Check[Subject], subjects: Iterator[Subject], 
             result.unread.setdefault(subject, []).append(UnreadError.of(error, subject.name))
 
 
-def _judge(model: Model, first: CheckResult, *, waits: bool = True) -> CheckResult:
+def _judge(model: Model, first: CheckResult, *, waits: bool = True, reviews: bool = True) -> CheckResult:
     """Return a first reading with only the differences that last, and with the causes."""
     report_crashes(first.crashes)
     if not first.problems:
         return first
     result = CheckResult(unread=dict(first.unread), crashes=first.crashes)
-    suspects = []
+    current = []
     for problem in first.problems:
         try:
             if problem.subject.is_in_transition(model):
                 result.expected.append(problem)
             elif _is_in_progress(model, problem, waits=waits):
                 result.passing.append(problem)
-            elif problem.delay and waits:
-                suspects.append(problem)
             else:
-                result.problems.append(problem)
+                current.append(problem)
         except UnreadError as error:
             _add_unread(result, problem.subject, error)
-    _add_lasting(model, suspects, result)
+    current = _review(model, current, result) if reviews else current
+    result.problems += (problem for problem in current if not (problem.delay and waits))
+    _add_lasting(model, [problem for problem in current if problem.delay and waits], result)
     result.problems.sort(key=lambda problem: (problem.key, problem.about, problem.subject.name))
     result.causes = first_causes(model, [*result.problems, *result.expected])
     return result
+
+
+def _review(model: Model, problems: Sequence[Problem], result: CheckResult) -> list[Problem]:
+    """Return the reviewed problems, and add what could not be weighed to the result."""
+    review = reviewed(model, problems)
+    report_crashes(review.crashes)
+    result.crashes = result.crashes + review.crashes
+    for subject, error in review.unread.items():
+        _add_unread(result, subject, error)
+    return review.problems
 
 
 def _is_slow(problem: Problem) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Iterable
 from functools import partial
 from math import inf
+from weakref import ref
 
 from ko_tui.backend.access.cluster.cache import Cached
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -56,6 +57,34 @@ class TracedExplanations[T](Explanations[T]):
     """Explanations from the present state of the nodes, which changes sooner than the history of a problem."""
 
     _max_age = TRACE_AGE
+
+
+class FlowResults[T]:
+    """What simulations have shown about lasting problems, by their identity. Each use has a subclass as its state.
+
+    The flows follow the rows with a delay. So after they change, a result holds only for as long as its problem had
+    been known when it was found.
+    """
+
+    def __init__(self) -> None:
+        self._found: dict[Hashable, tuple[Cached[T], ref[object], float]] = {}
+
+    def get(self, identity: Hashable, flows: object) -> T | None:
+        """Return the result for a problem, if it still holds."""
+        if identity not in self._found:
+            return None
+        result, its_flows, first_seen = self._found[identity]
+        limit = TRACE_AGE if its_flows() is flows else min(TRACE_AGE, result.taken_at - first_seen)
+        return result.value if result.age < limit else None
+
+    def put(self, identity: Hashable, flows: object, result: T) -> None:
+        first_seen = self._found[identity][2] if identity in self._found else now()
+        self._found[identity] = Cached(result, now()), ref(flows), first_seen
+
+    def forget_old(self) -> None:
+        self._found = {
+            key: entry for key, entry in list(self._found.items()) if entry[0].age < EXPLANATION_AGE
+        }
 
 
 def new_status[T](cluster: Cluster, collect: Callable[[], T]) -> T:

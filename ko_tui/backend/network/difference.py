@@ -53,12 +53,15 @@ class Difference(Problem, frozen=True, kw_only=True):
     belongs_to: ObjectRef | None = None  # if that is not the owner of its subject
     fix: str = ""  # for the advice: a sentence
     command: str = ""
+    harm: str = ""  # a sentence about a packet that shows it; see ``harm/``
 
+    is_predicted: ClassVar[bool] = True
+    """Whether it rests on our model of the controller. It is then a note, unless a packet shows harm."""
     is_central: ClassVar[bool] = True
     """Whether kube-ovn-controller is meant to correct it."""
     delay = 10.0
     impacts: ClassVar[Mapping[str, str]] = {}
-    evidence = "{seen}"
+    evidence = "{details}"
     impact = "{outcome}"
     advice = N_(
         "Restart kube-ovn-controller, which writes it ({interrupts_controller}): kubectl rollout restart -n "
@@ -115,11 +118,15 @@ class Difference(Problem, frozen=True, kw_only=True):
     def merged_facts(self, group: Sequence[Self]) -> dict[str, object]:
         owners = {problem.label for problem in group}
         affected = sorted({key for problem in group for key in problem.affected})
+        shown = sorted(group, key=lambda problem: not problem.harm)
+        seen = _evidence(shown, with_owners=len(owners) > 1)
+        harm = shown[0].harm
         return {
+            "details": tr("{harm}: {seen}", harm=harm, seen=seen) if harm else seen,
             "affected": affected,
             "pods": tr("1 pod") if len(affected) == 1 else tr("{count:,} pods", count=len(affected)),
             "rows": list(dict.fromkeys(problem.uuid for problem in group if problem.uuid)),
-            "seen": _evidence(group, with_owners=len(owners) > 1),
+            "seen": seen,
         }
 
     def describe(self) -> str:

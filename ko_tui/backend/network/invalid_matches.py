@@ -39,6 +39,7 @@ class InvalidMatch(Difference, frozen=True):
     key = "row.invalid_match"
     layer = Layer.SIDE_EFFECTS
     is_central = False
+    is_predicted = False
     delay = 0.0
     title = N_("OVN cannot parse a rule of {kind} {name}")
     many = N_("OVN cannot parse rules of {count} objects")

@@ -11,10 +11,13 @@ from ko_tui.backend.access.kinds.pods import Namespace, Pod
 from ko_tui.backend.access.kinds.registry import CLUSTER_POLICY_KINDS, KINDS, OVN_NAT_KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.checks import CheckResult, check_subjects
+from ko_tui.backend.model.crashes import report_crashes
 from ko_tui.backend.model.model import NORTHBOUND, Model
 from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.reviews import reviewed
 from ko_tui.backend.model.row_subjects import ObjectRows, RowBatch, TableRow, row_subject
 from ko_tui.backend.model.unread import UnreadError, read_if_available
+from ko_tui.backend.network.harm.notes import HarmlessDifference
 from ko_tui.backend.network.invalid_matches import invalid_policy_subjects
 from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.backend.network.policies.peers import Pods
@@ -33,17 +36,27 @@ _KINDS_FOR_ANY_POD = ("Vpc", "VpcEgressGateway", *OVN_NAT_KINDS, *CLUSTER_POLICY
 def check_rows_of(
     model: Model, objects: Iterable[ObjectRef], is_cause: Callable[[Problem], bool]
 ) -> CheckResult:
-    """Check the rows of some objects, and rows with a UUID, without waiting.
+    """Check the rows of some objects, and rows with a UUID, without waiting, and without a search for harm.
 
     Raises UnreadError if the database cannot be read, or if a read has failed and no problem ``is_cause``.
     """
-    result = check_subjects(model, map(subject_of, objects), waits=False)
+    result = check_subjects(model, map(subject_of, objects), waits=False, reviews=False)
     for error in result.errors:
         if error.source == NORTHBOUND and not error.is_not_saved:
             raise error
         if error.is_error and not any(map(is_cause, result.problems)):
             raise error
     return result
+
+
+def harmful(model: Model, problems: Iterable[Problem]) -> list[Problem]:
+    """Return those of the problems from :func:`check_rows_of` in which a packet shows harm. Raises UnreadError."""
+    result = reviewed(model, list(problems))
+    report_crashes(result.crashes)
+    for error in result.unread.values():
+        if error.is_error:
+            raise error
+    return [problem for problem in result.problems if not isinstance(problem, HarmlessDifference)]
 
 
 def subject_of(item: ObjectRef) -> Subject:

@@ -33,7 +33,8 @@ class SimulationOptions(Struct, frozen=True):
     tracker: Tracker | None = None
     """If set, simulate the real network with these connections instead of ovn-trace. ``ct`` is then ignored."""
     next_hop_replies: bool = False
-    """Use ``ASSUMED_MAC`` for a next hop without a MAC binding."""
+    """Use ``next_hop_mac`` for a next hop without a MAC binding."""
+    next_hop_mac: str = ASSUMED_MAC
     tie_winner: str = ""
     """The UUID of a flow that wins against others of its priority."""
 
@@ -76,7 +77,7 @@ def initial_choices(options: SimulationOptions) -> Choices:
         states, select_id=options.select_id, picks=list(options.picks), tie_winner=options.tie_winner
     )
     if options.next_hop_replies:
-        choices.assumed_macs = (int(ASSUMED_MAC.replace(":", ""), 16),)
+        choices.assumed_macs = (int(options.next_hop_mac.replace(":", ""), 16),)
     if options.lb_dst:
         vip = parse_vip(options.lb_dst)
         if vip is None or vip.port > 0xFFFF:

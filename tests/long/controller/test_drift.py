@@ -15,7 +15,7 @@ pytestmark = needs_controller
 
 @pytest.mark.timeout(7200)
 def test_status_names_the_owners_and_no_command_contradicts_the_packets(tmp_path: Path) -> None:
-    for step in ("record", "judge", "mutations", "faults"):
+    for step in ("record", "judge", "mutations", "unseen-tag", "faults"):
         command = [sys.executable, "-m", "tests.support.drift", step, str(tmp_path)]
         result = subprocess.run(command, capture_output=True, text=True, check=False)
         assert result.returncode == 0, result.stdout + result.stderr

@@ -4,6 +4,7 @@ notice if not?
 record           build the cluster, save it, and make each fault; needs what ``make lab`` needs for the real controller
 judge            find the mutations that change a connection; needs that cluster's OVN in PATH or OVN_PREFIX
 mutations        score ``status`` on them
+unseen-tag       the same, with an image tag that ko-tui does not know
 faults           score the five commands on the faults
 sample           copy some judged mutations to the fixtures
 
@@ -21,6 +22,7 @@ STEPS = {
     "record": steps.record_faults,
     "judge": steps.record_mutations,
     "mutations": steps.score_mutations,
+    "unseen-tag": steps.score_with_unseen_tag,
     "faults": steps.score_faults,
     "sample": steps.write_sample,
 }

@@ -167,8 +167,10 @@ def _number(text: str) -> int | None:
     return number if number is None or ":" in text else number & 0xFFFFFFFF
 
 
-def status_after(snapshot: Path, mutations: Iterable[Judged]) -> Iterator[tuple[Judged, list[Finding]]]:
-    """Yield each mutation that changes a connection, with the warnings and critical findings of ``status``.
+def status_after(
+    snapshot: Path, mutations: Iterable[Judged], tag: str = ""
+) -> Iterator[tuple[Judged, list[Finding]]]:
+    """Yield each mutation that changes a connection, with the findings of ``status``, if the image has a ``tag``.
 
     Its comparison runs first, and incrementally. The whole command takes ten times as long, so it runs only if that
     does not name an owner, and for every WHOLE_EVERY-th mutation.
@@ -176,15 +178,17 @@ def status_after(snapshot: Path, mutations: Iterable[Judged]) -> Iterator[tuple[
     saved = ChangedCluster(str(snapshot))
     with closing(saved.session) as cluster:
         read_later(cluster)
+        if tag:
+            saved.set_image_tag(tag)
         _keep_listings(uncached(cluster))
         healthy = {name: cluster.database(name) for name in DATABASES}
         for number, mutation in enumerate(item for item in mutations if item.connection):
             for name, rows in mutation.rows.items():
                 uncached(cluster)._databases[name] = healthy[name].changed(rows)
             saved.transact()
-            findings = problems(cluster_findings(check_all_rows(cluster).problems, {}, cluster.namespace))
-            if number % WHOLE_EVERY == 0 or not names_any(findings, mutation.owners):
-                findings = problems(Status(shallow=True).run(cluster).findings)
+            findings = cluster_findings(check_all_rows(cluster, reviews=True).problems, {}, cluster.namespace)
+            if number % WHOLE_EVERY == 0 or not names_any(problems(findings), mutation.owners):
+                findings = list(Status(shallow=True).run(cluster).findings)
             yield mutation, findings
 
 

@@ -25,6 +25,7 @@ from tests.support.drift.mutation_run import (
     Judged,
     judge_mutations,
     names_any,
+    problems,
     status_after,
 )
 from tests.support.lab.kube_ovn.lab import ControllerLab
@@ -32,7 +33,10 @@ from tests.support.recordings import write_records
 
 HEALTHY = "healthy.kosnap"
 MUTATIONS = "mutations.jsonl"
-GOAL = 0.98
+NAMED_GOAL = 0.98
+PROBLEM_GOAL = 0.9
+"""A connection can change without being lost, as when a packet for a node takes a detour. That is only a note."""
+UNSEEN_TAG = "v1.99.0"
 
 
 def record_faults(folder: Path, word: str = "") -> None:
@@ -94,22 +98,30 @@ def _judged(folder: Path) -> list[Judged]:
     return msgspec.json.Decoder(Judged).decode_lines((folder / MUTATIONS).read_bytes())
 
 
-def score_mutations(folder: Path, word: str = "") -> bool:
-    """Print the mutations whose owner ``status`` does not name. Return whether they are more than the goal allows."""
+def score_mutations(folder: Path, word: str = "", tag: str = "") -> bool:
+    """Print the mutations whose owner ``status`` names in no problem. Return whether they miss a goal."""
     mutations = [item for item in _judged(folder) if word in " ".join((item.kind, *item.owners))]
-    changing = Counter(mutation.kind for mutation in mutations if mutation.connection)
-    missed: Counter[str] = Counter()
-    for mutation, findings in status_after(folder / HEALTHY, mutations):
-        if not names_any(findings, mutation.owners):
-            missed[mutation.kind] += 1
-            named = [f"{finding.key} {finding.object}" for finding in findings]
-            print(f"{mutation.kind} | {mutation.row} | {mutation.member} | {mutation.owners} | {named}")
-            print(f"    {mutation.connection}", flush=True)
-    for kind, count in sorted(missed.items()):
-        print(f"missed {count} of {changing[kind]}: {kind}")
-    named_count = changing.total() - missed.total()
-    print(f"{len(mutations)} mutations, {changing.total()} change a connection, status names {named_count}")
-    return not changing or named_count < GOAL * changing.total()
+    counts: Counter[str] = Counter()
+    for mutation, findings in status_after(folder / HEALTHY, mutations, tag):
+        if names_any(problems(findings), mutation.owners):
+            counts["problem"] += 1
+            continue
+        outcome = "note" if names_any(findings, mutation.owners) else "missed"
+        counts[outcome] += 1
+        named = [f"{finding.key} {finding.object}" for finding in findings]
+        print(
+            f"{outcome} | {mutation.kind} | {mutation.row} | {mutation.member} | {mutation.owners} | {named}"
+        )
+        print(f"    {mutation.connection}", flush=True)
+    total = counts.total()
+    print(f"{len(mutations)} mutations, {total} change a connection: {dict(counts)}")
+    return (
+        not total or total - counts["missed"] < NAMED_GOAL * total or counts["problem"] < PROBLEM_GOAL * total
+    )
+
+
+def score_with_unseen_tag(folder: Path, word: str = "") -> bool:
+    return score_mutations(folder, word, UNSEEN_TAG)
 
 
 def write_sample(folder: Path) -> None:

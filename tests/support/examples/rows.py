@@ -1,11 +1,13 @@
-"""Northbound rows that do not match the objects. ovn-northd does not run, so the flows stay as they were."""
+"""Northbound rows that do not match the objects, with the flows that ovn-northd makes of them."""
 
 from __future__ import annotations
 
 from functools import partial
 from typing import Any
 
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.network.gateways.rows import GatewayGone, NoGatewayAddress, RemoteGatewayGone
+from ko_tui.backend.network.harm.notes import HarmlessDifference, UnrecordedDifference
 from ko_tui.backend.network.invalid_matches import InvalidMatch
 from ko_tui.backend.network.policies.written_rows.by_hand import AllowingAcl, DroppingAcl, ManualPolicyRow
 from ko_tui.backend.network.policies.written_rows.differences import (
@@ -67,7 +69,7 @@ NP = "prod/np1"
 SELECTED = "prod/api-6b9f7"
 _OTHER = "02:00:00:00:00:99 10.16.0.77"
 _GATEWAY_GROUP = "ovn.default.kube.ovn.worker"
-_NODE_GROUP = "node.kube.ovn.worker"
+_NODE_GROUP = "node.kube.ovn.worker2"
 _BALANCER = "cluster-tcp-loadbalancer"
 _NONE: Any = ["set", []]
 
@@ -80,15 +82,15 @@ def _delete(table: str, record: str) -> Change:
     return lambda cluster: cluster.delete(table, record)
 
 
-def _join(name: str, table: str = "Port_Group") -> Change:
+def _join(name: str, table: str = "Port_Group", port: str = PORT) -> Change:
     return lambda cluster: cluster.add(
-        table, name, "ports", ["uuid", cluster.row(SWITCH_PORT, PORT)["_uuid"]]
+        table, name, "ports", ["uuid", cluster.row(SWITCH_PORT, port)["_uuid"]]
     )
 
 
-def _leave(name: str, table: str = "Port_Group") -> Change:
+def _leave(name: str, table: str = "Port_Group", port: str = PORT) -> Change:
     return lambda cluster: cluster.remove(
-        table, name, "ports", ["uuid", cluster.row(SWITCH_PORT, PORT)["_uuid"]]
+        table, name, "ports", ["uuid", cluster.row(SWITCH_PORT, port)["_uuid"]]
     )
 
 
@@ -128,9 +130,16 @@ def _acl(action: str) -> Change:
     return change
 
 
-def _delete_arp_acls(cluster: ChangedCluster) -> None:
-    for row in list(cluster.database.table("ACL").containing("&& arp")):
-        cluster.delete("ACL", row["_uuid"])
+def _delete_dhcp_acls(cluster: ChangedCluster) -> None:
+    """Put the pod that uses DHCP into a security group whose own rules do not allow that."""
+    _annotate("default/dhcp-pod", "security_groups", "sg1")(cluster)
+    _spec("SecurityGroup", "sg1", egressRules=[])(cluster)
+    for group in ("ovn.sg.sg1", "ovn.sg.kubeovn_deny_all"):
+        _join(group, port="dhcp-pod.default")(cluster)
+    cluster.add("Address_Set", "ovn.sg.sg1.associated.v4", "addresses", "10.17.0.5")
+    for row in list(cluster.database.table("ACL").containing("inport == @ovn.sg.sg1")):
+        if "udp.dst == 67" in row["match"] or row["priority"] > 2005:
+            cluster.delete("ACL", row["_uuid"])
 
 
 def _add_egress_gateway(cluster: ChangedCluster) -> None:
@@ -152,9 +161,10 @@ def _add_fip(cluster: ChangedCluster) -> None:
     )
 
 
+_drop = partial(on_router, "ovn-cluster", POLICY, priority=32000, action="drop")
 _route = partial(on_router, "vpc2", ROUTE, ip_prefix="192.0.2.0/24", nexthop="10.16.0.7")
 
-EXAMPLES = [
+_EXAMPLES = [
     Example(NoPort, POD, _delete(SWITCH_PORT, PORT)),
     Example(WrongAddresses, POD, _set(SWITCH_PORT, PORT, addresses=_OTHER), pod=POD),
     Example(EditedAnnotation, POD, _annotate(POD, "ip_address", "10.16.0.77")),
@@ -179,14 +189,20 @@ EXAMPLES = [
     Example(NotInGatewayGroup, POD, _leave(_GATEWAY_GROUP), pod=POD),
     Example(InOtherGatewayGroup, POD, _join(f"{_GATEWAY_GROUP}2")),
     Example(NoGatewayGroup, "ovn-default", _delete("Port_Group", _GATEWAY_GROUP)),
-    Example(NotInNodeGroup, POD, _leave(_NODE_GROUP)),
-    Example(NoNodeGroup, NODE, _delete("Port_Group", _NODE_GROUP)),
+    Example(NotInNodeGroup, SELECTED, _leave(_NODE_GROUP, port="api-6b9f7.prod")),
+    Example(NoNodeGroup, f"{NODE}2", _delete("Port_Group", _NODE_GROUP)),
     Example(JoinPort, NODE, _delete(SWITCH_PORT, f"node-{NODE}")),
     Example(UnownedPort, "gone", _insert(SWITCH_PORT, name="gone", external_ids=VENDOR)),
     Example(ManualPort, "own", _insert(SWITCH_PORT, name="own")),
     Example(VpcRows, "ovn-cluster", without(ROUTE, '"::/0"')),
     Example(GatewayPolicy, "ovn-default", without(POLICY, f"{_GATEWAY_GROUP}_ip4"), pod=POD),
-    Example(NodePolicy, NODE, without(POLICY, "172.18.0.3")),
+    Example(NodePolicy, NODE, altered(POLICY, "172.18.0.3", action="drop", nexthops=_NONE)),
+    Example(HarmlessDifference, NODE, without(POLICY, "172.18.0.3")),
+    Example(
+        UnrecordedDifference,
+        NODE,
+        _both(without(POLICY, "172.18.0.3"), lambda cluster: cluster.set_image_tag("v1.16.99")),
+    ),
     Example(NatRows, "new", _add_fip, pod="default/client"),
     Example(EgressRows, "default/out", _add_egress_gateway),
     Example(NoGatewayAddress, "default/out", _add_egress_gateway),
@@ -201,7 +217,7 @@ EXAMPLES = [
             _route(external_ids=["map", [["ic-learned-route", "1"]]]),
         ),
     ),
-    Example(OldRow, "vpc2", _route(external_ids=VENDOR)),
+    Example(OldRow, "ovn-cluster", _drop(match="ip4.src == 10.16.0.10", external_ids=VENDOR)),
     Example(
         InvalidMatch,
         "vpc2",
@@ -222,7 +238,7 @@ EXAMPLES = [
     Example(StaleAddress, NP, _peers("10.16.0.10", "10.16.9.9")),
     Example(AlteredRules, NP, altered("ACL", '@np1.prod && ip"', priority=2002)),
     Example(StaleMember, NP, _join("np1.prod")),
-    Example(NoBasicAcl, "sg1", _delete_arp_acls),
+    Example(NoBasicAcl, "sg1", _delete_dhcp_acls),
     Example(DenyAllMember, POD, _join("ovn.sg.kubeovn_deny_all"), pod=POD),
     Example(UnusedSubnetAcls, "external", _spec("Subnet", "external", private=True)),
     Example(NodeAcls, f"{NODE}2", without("ACL", "ip4.src == 172.18.0.4")),
@@ -234,3 +250,15 @@ EXAMPLES = [
     Example(DroppingAcl, "0000ac10", _acl("drop"), pod=SELECTED),
     Example(AllowingAcl, "0000ac10", _acl("allow")),
 ]
+
+
+def _with_flows(example: Example) -> Example:
+    """Let the flows follow the rows, if a packet decides about the problem."""
+    problem: Any = example.problem
+    needs_packet = problem.is_predicted and problem.severity is not Severity.INFO
+    if needs_packet or issubclass(problem, HarmlessDifference):
+        return example._replace(change=_both(example.change, ChangedCluster.run_northd))
+    return example
+
+
+EXAMPLES = list(map(_with_flows, _EXAMPLES))

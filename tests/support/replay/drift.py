@@ -41,7 +41,7 @@ def compare(state: SettledState, model: Model | None = None) -> list[ComparisonR
     model = model or Model(None)
     with closing(recorded_cluster(state)) as model.cluster, question():
         model.update()
-        result = check_subjects(model, RowBatch.all(model), waits=False)
+        result = check_subjects(model, RowBatch.all(model), waits=False, reviews=False)
     assert not result.crashes, result.crashes
     return [*all_differences(result), *uncompared(result)]
 

@@ -38,6 +38,7 @@ def described(problem: Problem, cause: Problem | None) -> str:
     return stable("\n".join(filter(None, (*lines, cause and f"caused by {cause.key}"))))
 
 
+@pytest.mark.flows
 @pytest.mark.usefixtures("marked_holes")
 @pytest.mark.parametrize("example", all_examples(), ids=str)
 def test_findings(cluster: ChangedCluster, example: Example, snapshot: SnapshotAssertion) -> None:

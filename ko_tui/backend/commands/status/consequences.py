@@ -28,6 +28,7 @@ from ko_tui.backend.model.outcome import LOST_REPLY
 from ko_tui.backend.model.problem import ObservedLoss, Problem
 from ko_tui.backend.network.difference import Difference, differences_in
 from ko_tui.backend.network.endpoint_problems import EndpointProblems
+from ko_tui.backend.network.harm.notes import HarmlessDifference
 from ko_tui.backend.network.invalid_matches import InvalidMatch
 from ko_tui.backend.network.nodes.daemons import NEEDS_FLOWS
 from ko_tui.backend.network.nodes.subject import NodeSubject
@@ -108,7 +109,8 @@ def _problem_of_rule(failure: ConnectionSummary, problems: Sequence[Problem]) ->
         problems = [
             each
             for each in problems
-            if not isinstance(each, UnownedAddress) or failure.reason == "unowned_address"
+            if not isinstance(each, HarmlessDifference)
+            and (not isinstance(each, UnownedAddress) or failure.reason == "unowned_address")
         ]
         return min(problems, key=lambda problem: RANK[problem.severity], default=None)
     names = {name for end in failure.suspects for name in (end.key, end.display_key, end.lsp)}

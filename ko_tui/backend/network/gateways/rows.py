@@ -40,6 +40,7 @@ class NoGatewayAddress(Difference, frozen=True):
     many = N_("{count} gateways have no pod with their address")
     impact = N_("Packets that are routed to this address are dropped.")
     advice = "{fix}"
+    is_predicted = False
     delay = 60.0  # in which a gateway's pod is replaced
 
 
@@ -56,6 +57,7 @@ class GatewayGone(Difference, frozen=True):
         "transit": N_("The interconnection has no gateway here, so pods cannot reach the other clusters."),
     }
     is_central = False
+    is_predicted = False
 
 
 class SpareGatewayGone(GatewayGone, frozen=True):
@@ -73,6 +75,7 @@ class RemoteGatewayGone(Difference, frozen=True):
         "ko-tui nbctl lr-route-list {name}"
     )
     is_central = False
+    is_predicted = False
 
 
 def _nat_gateway_entries(item: Pod) -> Iterator[tuple[str, str]]:
@@ -141,7 +144,7 @@ def check_egress_pods(model: Model, _: Subject, gateway: VpcEgressGateway) -> It
 def _missing_members(model: Model, gateway: VpcEgressGateway, vpc: str, fix: str) -> Iterator[Difference]:
     name = egress_group_name(gateway)
     members = set((model.named(PORT_GROUP, name, ("ports",)) or {}).get("ports", ()))
-    for pod, nic in _selected_pods(model, gateway, vpc):
+    for pod, nic in selected_pods(model, gateway, vpc):
         if (uuid := model.uuid_of(SWITCH_PORT, nic.lsp)) and uuid not in members:
             yield EgressRows(
                 subject=ObjectRows.of(gateway),
@@ -157,7 +160,8 @@ def _missing_members(model: Model, gateway: VpcEgressGateway, vpc: str, fix: str
             )
 
 
-def _selected_pods(model: Model, gateway: VpcEgressGateway, vpc: str) -> Iterator[tuple[Pod, Endpoint]]:
+def selected_pods(model: Model, gateway: VpcEgressGateway, vpc: str) -> Iterator[tuple[Pod, Endpoint]]:
+    """Yield the running pods of a VPC that a gateway selects, each with its first NIC."""
     for selector in gateway.spec.selectors:
         for namespace in model.objects(Namespace):
             if not selector_matches(selector.namespace_selector, namespace.labels):

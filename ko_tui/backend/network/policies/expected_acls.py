@@ -5,7 +5,7 @@ Source: ovn-nb(5), table ACL. Lower tiers come first, then higher priorities; ``
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import groupby
@@ -31,12 +31,12 @@ from ko_tui.backend.network.policies.rows import FAMILIES, AddressSetSpec, Polic
 from ko_tui.backend.network.policies.security_groups import deny_all_acls, member_sets, security_group_rows
 from ko_tui.backend.network.policies.subnets import custom_acls, private_acls
 from ko_tui.backend.network.policies.workloads import Workloads, port_numbers
-from ko_tui.ovn.language.match_parser import ExpressionError, parse
+from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Packet
 from ko_tui.ovn.row_names import POLICY_ID_KEYS
 from ko_tui.ovn.simulate.clauses import state_of
-from ko_tui.ovn.simulate.matching import Scope, UnknownName, compile_match
+from ko_tui.ovn.simulate.matching import Scope, Test, UnknownName, compile_match, never
 from ko_tui.ovn.versions import DEFAULT
 
 _PORT_NUMBER = 1
@@ -56,7 +56,7 @@ class ExpectedAcl(NamedTuple):
 class PortFilter:
     """The objects that filter the traffic of a NIC. The methods raise ClusterError.
 
-    ``is_certain`` is False once a rule depends on something that is not known.
+    ``is_certain`` is False if the last result of :meth:`deciding` depends on something that is not known.
     """
 
     def __init__(self, cluster: Cluster, nic: Endpoint) -> None:
@@ -64,9 +64,11 @@ class PortFilter:
         self._nic = nic
         self._flags = controller_flags(cluster)
         self._release = controller_release(cluster) or NEWEST_RELEASE
-        self.is_certain = nic.phase == "Running"
+        self.is_certain = self._knows_rules = nic.phase == "Running"
+        self._ambiguous_ports: set[int] = set()  # the numbers of a name that has several
         self._pod = self._get("Pod", nic.namespace, nic.name)
-        self.objects = list(self._find_objects(self._pod)) if self._pod else []
+        self.objects = [*(self._find_policies(self._pod) if self._pod else ()), *self._find_subnet()]
+        self._tests: dict[Endpoint | None, list[tuple[ExpectedAcl, Test]]] = {}
         has_policy = any(kind == "NetworkPolicy" for kind, _ in self.objects)
         self._node = self._get("Node", "", nic.node) if has_policy else None
 
@@ -74,18 +76,16 @@ class PortFilter:
         self, direction: TrafficDirection, peer: Endpoint | None, packet: Packet, *, after_lb: bool
     ) -> list[ExpectedAcl]:
         """Return the equally ranked ACLs that should decide about a packet in one stage; none if it just passes."""
-        self.is_certain &= self._flags.np_enforcement is not None or packet.protocol in PORT_PROTOCOLS
-        rows = [*self._rows(peer), *self._node_rows()]
-        sets = {entry.name: tuple(entry.addresses) for _, part in rows for entry in part.address_sets}
-        if peer is not None:
-            for group in set(peer.security_groups).difference(self._nic.security_groups):
-                sets |= {entry.name: tuple(entry.addresses) for entry in member_sets(group, peer.ips)}
-        matching = [
-            ExpectedAcl(owner, acl)
-            for owner, part in rows
-            for acl in part.acls
-            if _is_in_stage(acl, direction, after_lb) and self._matches(acl, direction, packet, sets)
-        ]
+        state = state_of(packet) | {direction.port_field: _PORT_NUMBER}
+        in_stage = [each for each in self._acls(peer) if _is_in_stage(each[0].acl, direction, after_lb)]
+        is_strictness_known = self._flags.np_enforcement is not None or packet.protocol in PORT_PROTOCOLS
+        self.is_certain = (
+            self._knows_rules and is_strictness_known and packet.dst_port not in self._ambiguous_ports
+        )
+        for entry, _ in in_stage:
+            if "@" in entry.acl.match and not entry.acl.match.startswith(f"{direction.port_field} == @"):
+                self.is_certain = False  # a Subnet's ACL names a port group
+        matching = [entry for entry, test in in_stage if test(state)]
         matching.sort(key=lambda entry: (entry.acl.tier, -entry.acl.priority, entry.drops))
         for _, in_tier in groupby(matching, lambda entry: entry.acl.tier):
             first, *others = in_tier
@@ -94,6 +94,31 @@ class PortFilter:
                 self.is_certain &= all(entry.drops == first.drops for entry in equals)
                 return equals
         return []
+
+    def matches(self) -> list[str]:
+        """Return the matches of all ACLs that should apply to the NIC."""
+        return [entry.acl.match for entry, _ in self._acls(None)]
+
+    def _acls(self, peer: Endpoint | None) -> list[tuple[ExpectedAcl, Test]]:
+        """Return the ACLs for the packets to and from a peer, each with the test of its match."""
+        if peer not in self._tests:
+            rows = [*self._rows(peer), *self._node_rows()]
+            sets = {entry.name: tuple(entry.addresses) for _, part in rows for entry in part.address_sets}
+            for group in set(peer.security_groups if peer else ()).difference(self._nic.security_groups):
+                sets |= {
+                    entry.name: tuple(entry.addresses)
+                    for entry in member_sets(group, peer.ips if peer else ())
+                }
+            port = self._nic.lsp
+            scope = Scope(
+                DEFAULT, lambda name: sets.get(name, ()), lambda _: (port,), {port: _PORT_NUMBER}.get, bool
+            )
+            self._tests[peer] = [
+                (ExpectedAcl(owner, acl), _compiled(acl.match, scope))
+                for owner, part in rows
+                for acl in part.acls
+            ]
+        return self._tests[peer]
 
     def _get(self, kind: str, namespace: str, name: str) -> KubeObject | None:
         with suppress(NotFoundError, NotInSnapshotError):
@@ -105,7 +130,7 @@ class PortFilter:
             return self._cluster.source.list(KINDS[kind].resource, namespace=namespace).items
         return ()
 
-    def _find_objects(self, pod: KubeObject) -> Iterator[tuple[str, KubeObject]]:
+    def _find_policies(self, pod: KubeObject) -> Iterator[tuple[str, KubeObject]]:
         labels_of = partial(namespace_labels, self._cluster)
         for kind in POLICY_ID_KEYS:
             if not why_ignored(self._flags, kind, self._release):
@@ -115,6 +140,8 @@ class PortFilter:
                 )
         groups = (self._get("SecurityGroup", "", name) for name in self._nic.security_groups)
         yield from (("SecurityGroup", group) for group in groups if group)
+
+    def _find_subnet(self) -> Iterator[tuple[str, KubeObject]]:
         subnet = self._get("Subnet", "", self._nic.switch)
         if subnet and (Subnet(subnet).spec.private or Subnet(subnet).spec.acls):
             yield "Subnet", subnet
@@ -148,7 +175,7 @@ class PortFilter:
         elif is_predictable(policy := decode_policy(kind, item)):
             yield admin_policy_rows(policy, workloads)
         else:
-            self.is_certain = False
+            self._knows_rules = False
 
     def _node_rows(self) -> Iterator[tuple[ObjectRef, PolicyRows]]:
         if (item := self._node) is not None:
@@ -164,25 +191,17 @@ class PortFilter:
 
     def _port_number(self, name: str) -> int:
         numbers = port_numbers(self._list("Pod", self._nic.namespace)).get(name, ())
-        self.is_certain &= len(numbers) < 2
+        self._ambiguous_ports.update(numbers if len(numbers) > 1 else ())
         return next(iter(numbers), 0)
 
-    def _matches(
-        self, acl: AclSpec, direction: TrafficDirection, packet: Packet, sets: Mapping[str, tuple[str, ...]]
-    ) -> bool:
-        """Return whether an ACL matches. OVN ignores one that it cannot parse."""
-        port = self._nic.lsp
-        if "@" in acl.match and not acl.match.startswith(f"{direction.port_field} == @"):
-            self.is_certain = False  # a Subnet's ACL names a port group
-        scope = Scope(
-            DEFAULT, lambda name: sets.get(name, ()), lambda _: (port,), {port: _PORT_NUMBER}.get, bool
-        )
-        try:
-            return compile_match(parse(acl.match), scope)(
-                state_of(packet) | {direction.port_field: _PORT_NUMBER}
-            )
-        except ExpressionError, UnknownName:
-            return False
+
+def _compiled(match: str, scope: Scope) -> Test:
+    """Return the test of a match. OVN ignores one that it cannot parse."""
+    expression = parse_or_none(match, DEFAULT)
+    try:
+        return never if expression is None else compile_match(expression, scope)
+    except UnknownName:
+        return never
 
 
 def _is_in_stage(acl: AclSpec, direction: TrafficDirection, after_lb: bool) -> bool:

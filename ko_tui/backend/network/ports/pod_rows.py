@@ -53,7 +53,7 @@ PORTS = "Logical_Switch_Port"
 GROUPS = "Port_Group"
 SWITCHES = "Logical_Switch"
 PORT_COLUMNS = ("addresses", "port_security", "type", "parent_name")
-_OWN_GATEWAY = ("eip", "snat", "north_gateway")  # annotations that route a pod past the gateway of its subnet
+OWN_GATEWAY = ("eip", "snat", "north_gateway")  # annotations that route a pod past the gateway of its subnet
 
 
 def _node_group_members(group: Row) -> Iterable[tuple[str, tuple[str, bool]]]:
@@ -185,7 +185,7 @@ class _PodPort:
             )
 
     def _lacks_gateway(self, group: str) -> bool:
-        return not any(map(self._pod.ovn_annotation, _OWN_GATEWAY)) and not self._is_member(group)
+        return not any(map(self._pod.ovn_annotation, OWN_GATEWAY)) and not self._is_member(group)
 
     def _lacks_node(self, group: str) -> bool:
         """The periodic pass keeps only the pods whose first NIC is in the default VPC."""

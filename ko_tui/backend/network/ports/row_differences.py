@@ -71,6 +71,7 @@ class EditedAnnotation(PortDifference, frozen=True):
     impact = N_("The pod keeps its address, but policies and routes may use the one in the annotation.")
     advice = N_("Undo the edit of the annotation ip_address.")
     is_central = False
+    is_predicted = False
 
 
 class WrongPortSecurity(PortDifference, frozen=True):

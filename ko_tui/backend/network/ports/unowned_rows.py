@@ -31,6 +31,7 @@ _NODE_NAMES: Index[bool] = Index("Node", lambda node: ((node.name, True),))
 
 class UnownedPort(Difference, frozen=True):
     key = "drift.port_unowned"
+    severity = Severity.INFO
     title = N_("Logical port {name} has no pod or node")
     many = N_("{count} logical ports have no pod or node")
     impact = N_("A pod that gets its address will share it with this port.")

@@ -20,6 +20,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.row_subjects import ObjectRows
 from ko_tui.backend.model.rows import address_set
 from ko_tui.backend.network.gateways.pods import pod_rules, rules_of, running_gateway_pods
+from ko_tui.backend.network.harm.notes import HarmlessDifference
 from ko_tui.backend.network.policies.acls import AclSpec
 from ko_tui.backend.network.policies.admin_policies import admin_policy_rows
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy
@@ -63,7 +64,7 @@ MAX_SHOWN = 2
 def effect_in_rows(field: SetField) -> Found | None:
     """Return whether the rows of a field exist; None if it gives none that are known. Raises KoError.
 
-    A missing row differs only if the object's checks report a difference: they know which rows may be absent.
+    A missing row differs only if the object's checks report harm: they know which rows may be absent.
     """
     given = _given_rows(field)
     missing = [row for row, exists in given.items() if not exists]
@@ -77,7 +78,8 @@ def effect_in_rows(field: SetField) -> Found | None:
 
 
 def _has_differences(model: Model, subject: ObjectRows) -> bool:
-    return bool(check_subjects(model, [subject, AclRows(subject.name, "", subject.kind)]).problems)
+    problems = check_subjects(model, [subject, AclRows(subject.name, "", subject.kind)]).problems
+    return any(not isinstance(problem, HarmlessDifference) for problem in problems)
 
 
 def _given_rows(field: SetField) -> _Rows:

@@ -146,18 +146,17 @@ def _check(trace: TracedPacket, model: Model, passage: _Passage) -> Finding | No
     if should_drop == passage.is_dropped and (should_drop or is_applied):
         return None
     from ko_tui.backend.network.policies.written_rows.differences import PolicyDifference
-    from ko_tui.backend.network.row_checks import check_rows_of  # loads all writers
+    from ko_tui.backend.network.row_checks import check_rows_of, harmful  # loads all writers
 
     path = replace(packet_path(trace, model), acls=passage.with_expected(expected))
     suspects = _suspects(model, passage, port_filter, expected)
     result = check_rows_of(model, suspects, lambda item: item.affects(path))
     problems = [*result.problems, *result.passing]
-    difference = next(
-        (item for item in problems if isinstance(item, PolicyDifference) and item.affects(path)), None
-    )
     may_be_dropped_later = passage.is_dropped and passage.direction is EGRESS  # by the receiver's rules
     is_wrong = port_filter.is_certain and should_drop != passage.is_dropped and not may_be_dropped_later
-    if difference is not None:
+    affecting = [item for item in problems if isinstance(item, PolicyDifference) and item.affects(path)]
+    difference = next(iter(affecting if is_wrong else harmful(model, affecting)), None)
+    if isinstance(difference, PolicyDifference):
         finding = difference.connection_finding()
         return (
             replace(finding, title=join(" ", (finding.title, _consequence(passage)))) if is_wrong else finding

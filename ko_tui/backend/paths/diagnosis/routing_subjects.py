@@ -43,12 +43,12 @@ def routing_difference(trace: TracedPacket, model: Model, decision: Diagnosis) -
     suspects = list(_suspects(trace, model, routing))
     if not suspects:
         return None
-    from ko_tui.backend.network.row_checks import check_rows_of  # loads all writers
+    from ko_tui.backend.network.row_checks import check_rows_of, harmful  # loads all writers
 
     routing = replace(routing, needs_other_network=_needs_other_network(trace, model))
     path = replace(packet_path(trace, model), routing=routing)
     result = check_rows_of(model, suspects, lambda problem: problem.affects(path))
-    problems = [problem for problem in result.problems if problem.affects(path)]
+    problems = harmful(model, (problem for problem in result.problems if problem.affects(path)))
     if not problems:
         return None
     findings = cluster_findings(problems, {}, model.namespace)

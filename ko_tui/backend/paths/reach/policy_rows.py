@@ -17,6 +17,7 @@ from ko_tui.backend.model.current import whole_model
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import AclPassage
+from ko_tui.backend.model.reviews import reviewed
 from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.model.session_state import session_state
 from ko_tui.backend.model.shared_facts import question_fact
@@ -45,9 +46,10 @@ def read_policy_differences(cluster: Cluster) -> PolicyDifferences:
         cluster, is_repeated=cluster.options.is_long_lived, update=Model.update_objects
     ) as model:
         result = check_subjects(model, filter_subjects(model), waits=False)
+        in_progress = reviewed(model, result.passing).problems
     differences = defaultdict(list)
-    for problem in (*result.problems, *result.passing):
-        if isinstance(problem, PolicyDifference):
+    for problem in (*result.problems, *in_progress):
+        if isinstance(problem, PolicyDifference) and problem.is_fault:
             for end in _ends(problem):
                 differences[end].append(problem)
     failure = next((item.reason for item in uncompared(result) if item.is_error), "")

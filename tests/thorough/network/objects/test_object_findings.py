@@ -10,6 +10,7 @@ from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.access.snapshot.source import SnapshotSource
 from ko_tui.backend.access.source import Listing, Resource
 from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.checks import check_all
 from ko_tui.backend.model.finding import Finding
@@ -20,6 +21,7 @@ from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.objects.subject import ObjectStatus
 from tests.support.changed_model import changed_model
 from tests.support.changed_rows import ChangedCluster
+from tests.support.row_changes import ROUTE, SWITCH_PORT, Change, altered
 from tests.support.saved import MODEL_FILE
 
 
@@ -132,42 +134,37 @@ def test_what_the_controller_could_not_apply(monkeypatch: pytest.MonkeyPatch) ->
     ]
 
 
-GONE = {"name": "gone", "external_ids": ["map", []]}
-
-
+@pytest.mark.flows
 @pytest.mark.parametrize(
-    ("table", "record", "columns", "evidence"),
+    ("change", "packet", "evidence"),
     [
         (
-            "Logical_Switch_Port",
-            "localnet.vlan100",
-            {"tag": 200},
+            altered(SWITCH_PORT, "localnet.vlan100", tag=200, tag_request=200),
+            "from default/underlay",
             "switch port localnet.vlan100 has tag=200, expected 100",
         ),
         (
-            "Logical_Switch_Port",
-            "dhcp-net-ovn-cluster",
-            GONE,
+            lambda cluster: cluster.delete(SWITCH_PORT, "dhcp-net-ovn-cluster"),
+            "from default/dhcp-pod",
             "switch port dhcp-net-ovn-cluster is missing",
         ),
         (
-            "Logical_Router_Static_Route",
-            "100.64.0.1",
-            {"nexthop": "100.10.0.1"},
+            altered(ROUTE, '"0.0.0.0/0"', nexthop="100.10.0.1"),
+            "",
             "0.0.0.0/0 → 100.10.0.1: no network of the router contains the next hop",
         ),
     ],
 )
-def test_the_status_names_what_connects_no_subnet(
-    table: str, record: str, columns: dict[str, Any], evidence: str
-) -> None:
-    session = changed_model()
-    if table == "Logical_Router_Static_Route":
-        (row,) = session.rows("nb", table, ("_uuid",), where=("ip_prefix=0.0.0.0/0",)).value
-        record = str(row["_uuid"])
-    session = changed_model(("nb", table, record, columns))
-    (finding,) = collect_health(session).findings
-    assert finding.evidence == evidence
+def test_the_status_names_what_connects_no_subnet(change: Change, packet: str, evidence: str) -> None:
+    cluster = ChangedCluster(MODEL_FILE)
+    scope = StatusScope(queried="none")
+    before = collect_health(cluster.session, scope).findings
+    change(cluster)
+    cluster.run_northd()
+    findings = collect_health(cluster.session, scope).findings
+    finding, *_ = (each for each in findings if each not in before)
+    assert finding.evidence.endswith(evidence)
+    assert packet in finding.evidence
 
 
 def test_gateways_and_vpcs_that_do_not_work(monkeypatch: pytest.MonkeyPatch) -> None:

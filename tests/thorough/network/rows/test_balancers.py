@@ -26,7 +26,7 @@ def split(cluster: ChangedCluster) -> None:
     """Replace the load balancers of the default VPC by one for each address, also on its router."""
     for row in list(cluster.database.table(BALANCER).containing('"cluster-')):
         switches = [switch["name"] for switch in cluster.database.table(SWITCH).containing(row["_uuid"])]
-        for address in {split_port(vip)[0] for vip in row["vips"]}:
+        for address in sorted({split_port(vip)[0] for vip in row["vips"]}):
             columns = {
                 "name": f"{row['protocol']}-{address}",
                 "protocol": row["protocol"],
@@ -59,6 +59,13 @@ def cluster(shared: ChangedCluster) -> Iterator[ChangedCluster]:
     shared.restore(database)
 
 
+def leave_unbalanced(cluster: ChangedCluster) -> None:
+    """Take a load balancer from a switch, and from the router that would balance its packets instead."""
+    detached(SWITCH, "ovn-default", OWN)(cluster)
+    detached("Logical_Router", "ovn-cluster", OWN)(cluster)
+    cluster.run_northd()
+
+
 def differences(cluster: ChangedCluster) -> set[tuple[str, str, str]]:
     items = row_differences(cluster.session)
     return {(item.key, item.case, item.label) for item in items if item.table in (BALANCER, SWITCH)}
@@ -86,8 +93,9 @@ def test_fault_names_the_service(cluster: ChangedCluster, case: str, change: Cha
     assert differences(cluster) == {("drift.service", case, "shop/web")}
 
 
+@pytest.mark.flows
 def test_pod_depends_on_a_service_that_its_switch_lacks(cluster: ChangedCluster) -> None:
-    detached(SWITCH, "ovn-default", OWN)(cluster)
+    leave_unbalanced(cluster)
     nics = [nic for nic in cluster.session.inventory().endpoints if nic.key == "default/client"]
     findings = FewEndpoints(cluster.session, nics, cluster.session.inventory()).check().findings(nics[0])
     assert "drift.service" in {finding.key for finding in findings}
@@ -96,7 +104,7 @@ def test_pod_depends_on_a_service_that_its_switch_lacks(cluster: ChangedCluster)
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("part", range(PARTS))
 def test_failed_read_does_not_hide_a_detached_balancer(cluster: ChangedCluster, part: int) -> None:
-    detached(SWITCH, "ovn-default", OWN)(cluster)
+    leave_unbalanced(cluster)
     assert not hiding_reads(cluster.session, Why("default/client"), slice(part, None, PARTS))
 
 

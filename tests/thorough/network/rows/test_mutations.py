@@ -16,6 +16,7 @@ from tests.support.drift.mutation_run import (
     Judged,
     names_any,
     open_saved,
+    problems,
     status_after,
 )
 from tests.support.drift.probes import Network, Probe, read_hosts
@@ -31,7 +32,7 @@ def _sample() -> list[Judged]:
 def test_status_names_the_owner() -> None:
     mutations = [mutation for mutation in _sample() if mutation.kind in QUICK_KINDS]
     results = status_after(SAMPLE_SNAPSHOT, mutations)
-    assert sorted(item.kind for item, findings in results if names_any(findings, item.owners)) == [
+    assert sorted(item.kind for item, findings in results if names_any(problems(findings), item.owners)) == [
         *QUICK_KINDS
     ]
 

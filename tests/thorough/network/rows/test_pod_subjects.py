@@ -50,7 +50,7 @@ def _compare_affected(changed: ChangedCluster, mutations: Iterable[Mutation]) ->
         count += bool(affected)
         for nics in {*affected[:1], *affected[-1:]}:
             model = Model(changed.session, is_narrow=True)
-            narrow = check_subjects(model, pod_subjects(model, nics), waits=False)
+            narrow = check_subjects(model, pod_subjects(model, nics), waits=False, reviews=False)
             assert _affecting(narrow, nics) == _affecting(whole, nics), (mutation.kind, nics[0].key)
     return count
 

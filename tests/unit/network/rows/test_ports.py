@@ -167,19 +167,20 @@ def test_the_port_of_a_node_is_corrected_in_place(cluster: ChangedCluster, colum
     assert f"{command} node-{NODE}" in finding.next_step and "lsp-del" not in finding.next_step
 
 
+@pytest.mark.flows
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
-    ("fault", "binding", "cause", "effect"),
+    ("fault", "cause", "effect"),
     [
-        (lambda c: c.delete(PORTS, PORT), {"logical_port": "other"}, NoPort, Missing),
-        (lambda c: c.set(PORTS, PORT, addresses=OTHER), {"mac": OTHER}, WrongAddresses, WrongMac),
+        (lambda c: c.delete(PORTS, PORT), NoPort, Missing),
+        (lambda c: c.set(PORTS, PORT, addresses=OTHER), WrongAddresses, WrongMac),
     ],
 )
 def test_a_difference_is_the_cause_of_what_northd_makes_of_it(
-    cluster: ChangedCluster, fault: Fault, binding: dict[str, str], cause: type, effect: type
+    cluster: ChangedCluster, fault: Fault, cause: type, effect: type
 ) -> None:
     fault(cluster)
-    cluster.set_south("Port_Binding", f'logical_port="{PORT}"', **binding)
+    cluster.run_northd()
     result = check_subjects(
         Model(cluster.session), [nic_of(cluster, POD), row_subject("Pod", POD)], waits=False
     )

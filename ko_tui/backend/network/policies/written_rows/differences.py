@@ -47,16 +47,23 @@ def _advice(kind: str, item: HasMetadata, namespace: str) -> str:
     )
 
 
+def match_in(acl: str) -> str:
+    """Return the match of an ACL that is written as ``ovn-nbctl acl-list`` does."""
+    return acl.partition(" (")[2].rpartition(") ")[0]
+
+
 class FilterScope(NamedTuple):
     """The connections that a difference can change: those in these ACL ``directions``.
 
     Without a ``peer``, they are those of its affected pods. With that address or CIDR, they are those between it and
-    the pods ``members``; None stands for the pods of any security group.
+    the pods ``members``; None stands for the pods of any security group. ``examples`` are addresses that
+    a missing set should have.
     """
 
     directions: frozenset[str]
     peer: str = ""
     members: frozenset[str] | None = None
+    examples: tuple[str, ...] = ()
 
 
 class PolicyDifference(Difference, frozen=True, kw_only=True):
@@ -107,7 +114,7 @@ class PolicyDifference(Difference, frozen=True, kw_only=True):
             )
         if self.table != "ACL" or not (self.expected or self.actual):
             return True
-        match = self.actual.partition(" (")[2].rpartition(") ")[0]
+        match = match_in(self.actual)
         has_matched = any(match and match in text for text in passage.matches)
         return has_matched or self.expected in passage.expected or self.expected.endswith(" pass")
 
@@ -177,6 +184,7 @@ class NoBasicAcl(PolicyDifference, frozen=True):
 
 class StaleAddress(PolicyDifference, frozen=True):
     key = "drift.policy_stale_address"
+    severity = Severity.INFO
     title = N_("{kind} {name} has a peer address that no pod has")
     many = N_("{count} objects of kind {kind} have a peer address that no pod has")
     impact = N_("The rule will apply to the next pod that gets this address.")
@@ -193,6 +201,7 @@ class DenyAllMember(PolicyDifference, frozen=True):
 
 class UnusedSubnetAcls(PolicyDifference, frozen=True):
     key = "drift.subnet_acls_unused"
+    severity = Severity.INFO
     title = N_("The ACLs of Subnet {name} in OVN differ from its spec")
     many = N_("The ACLs of {count} subnets in OVN differ from their spec")
     impact = N_("It has no pods yet. New pods would get the wrong rules.")

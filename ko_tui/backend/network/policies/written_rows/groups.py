@@ -39,6 +39,7 @@ from ko_tui.texts.i18n import tr
 
 GROUPS = "Port_Group"
 SETS = "Address_Set"
+_MAX_EXAMPLES = 4
 _OPPOSITE: Mapping[type[PolicyDifference], type[PolicyDifference]] = {TooOpen: TooClosed, TooClosed: TooOpen}
 
 SET_USERS = Index(
@@ -216,7 +217,7 @@ class GroupComparison:
             yield self._difference(
                 problem,
                 "missing",
-                FilterScope(directions),
+                FilterScope(directions, examples=tuple(sorted(needed)[:_MAX_EXAMPLES])),
                 table=SETS,
                 row=wanted.name,
                 seen=seen,

@@ -75,6 +75,7 @@ class UnusedOrphan(OrphanRow, frozen=True):
 
 
 class OrphanInUse(OrphanRow, frozen=True):
+    severity = Severity.INFO
     impact = N_("Ports are still connected to them. Removing the rows would disconnect those ports.")
     advice = N_("Create {kind} {name} again, or check what still uses it.")
 
