@@ -169,6 +169,20 @@ def test_a_silent_connection_is_given_up(lab: ApiOnlyLab) -> None:
         assert watcher.error is None
 
 
+def test_a_quiet_watch_is_renewed_before_it_counts_as_lost(lab: ApiOnlyLab) -> None:
+    usual = Backoff()
+    assert usual.reset_after <= usual.server_timeout < usual.read_timeout / 1.25
+    with opened(
+        lab, backoff=Backoff(initial=0.02, reset_after=1, read_timeout=10, server_timeout=1)
+    ) as source:
+        count = lambda: len([a for a in lab.audit if a.verb == "watch" and a.path.endswith("nodes")])  # noqa: E731
+        before = count()
+        watcher = Watcher(source, NODES, source.list(NODES).resource_version)
+        until(lambda: count() >= before + 3, "three connections")
+        watcher.stop()
+        assert "LOST" not in [event.type for event in watcher.events]
+
+
 def test_close_ends_a_quiet_watch_at_once(lab: ApiOnlyLab) -> None:
     with opened(lab) as source:
         watcher = Watcher(source, NODES)
