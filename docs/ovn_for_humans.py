@@ -8,7 +8,7 @@ from itertools import groupby
 
 from ko_tui.ovn.explain.catalogue import meaning_of, purpose_parts, section_text
 from ko_tui.ovn.explain.registers import RegisterField, all_fields
-from ko_tui.ovn.explain.releases import releases
+from ko_tui.ovn.explain.releases import Release, releases
 from ko_tui.ovn.versions import KNOWN
 from ko_tui.texts.catalog import read_texts
 
@@ -77,10 +77,14 @@ def _stages(pipeline: str) -> Iterator[str]:
         yield ""
 
 
+def _released() -> list[Release]:
+    return [release for release in releases() if not release.is_alternative]
+
+
 def _order(pipeline: str) -> list[str]:
     """Return a pipeline's stages in the newest release's order, with older names after their neighbour."""
     names: list[str] = []
-    for release in reversed(releases()):
+    for release in reversed(_released()):
         tables = release.tables[pipeline]
         for at, name in enumerate(tables):
             if name not in names:
@@ -92,7 +96,7 @@ def _order(pipeline: str) -> list[str]:
 def _numbers(name: str, pipeline: str) -> str:
     """Return the number of a stage in each release: ``table 8 in 24.03, 9 in 26.03``."""
     found: dict[str, int] = {}
-    for release in releases():
+    for release in _released():
         tables = release.tables[pipeline]
         if name in tables:
             found[release.version] = tables.index(name)

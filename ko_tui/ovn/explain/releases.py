@@ -26,6 +26,7 @@ class Release(Struct, frozen=True):
     build: str
     tables: dict[str, tuple[str, ...]]  # the stages of each pipeline, such as switch_ingress, in order
     numbers: dict[str, int]  # the table of each stage
+    is_alternative: bool = False  # the build before it is in use too
 
     @property
     def is_upstream(self) -> bool:
@@ -40,7 +41,7 @@ def releases() -> tuple[Release, ...]:
     for entry in read_data("tables")["release"]:
         tables = {pipeline: tuple(stages) for pipeline, stages in entry.items() if isinstance(stages, list)}
         numbers = {stage: number for stages in tables.values() for number, stage in enumerate(stages)}
-        builds.append(Release(entry["version"], entry["build"], tables, numbers))
+        builds.append(Release(entry["version"], entry["build"], tables, numbers, "is_alternative" in entry))
     return tuple(builds)
 
 
@@ -49,21 +50,29 @@ def pipeline_of(stage: str) -> str:
     return next((pipeline for prefix, pipeline in _PIPELINES.items() if stage.startswith(prefix)), "")
 
 
-def stage_at(version: OvnVersion, pipeline: str, table: int) -> str:
-    """Return the stage of a table in the newest upstream build of a release; "" if it has no such table."""
+def stages_at(version: OvnVersion, pipeline: str, table: int) -> tuple[str, ...]:
+    """Return the stages that a table has in the current upstream builds of a release, the oldest build first."""
+    found: list[str] = []
     for release in reversed(releases()):
         if release.version == version and release.is_upstream:
-            stages = release.tables.get(pipeline, ())
-            return stages[table] if 0 <= table < len(stages) else ""
-    return ""
+            found[:0] = release.tables.get(pipeline, ())[table : table + 1] if table >= 0 else ()
+            if not release.is_alternative:
+                break
+    return tuple(dict.fromkeys(found))
+
+
+def stage_at(version: OvnVersion, pipeline: str, table: int) -> str:
+    """Return the stage of a table in a release; "" if it has no such table, or if its current builds differ."""
+    stages = stages_at(version, pipeline, table)
+    return stages[0] if len(stages) == 1 else ""
 
 
 def stage_position(version: OvnVersion, stage: str) -> tuple[Literal["ingress", "egress"], int] | None:
-    """Return the pipeline and table of a stage in the newest build of a release that has it, or None."""
+    """Return the pipeline and table of a stage in the newest released build that has it, or None."""
     pipeline = pipeline_of(stage)
     for release in reversed(releases()):
         stages = release.tables.get(pipeline, ())
-        if release.version == version and stage in stages:
+        if release.version == version and stage in stages and not release.is_alternative:
             return "egress" if pipeline.endswith("egress") else "ingress", stages.index(stage)
     return None
 

@@ -11,7 +11,7 @@ from docs.ovn_for_humans import document
 from ko_tui.ovn.explain.catalogue import meaning_of, read_data
 from ko_tui.ovn.explain.openflow.tables import openflow_table
 from ko_tui.ovn.explain.registers import find_register
-from ko_tui.ovn.explain.releases import infer_version, releases, stage_at
+from ko_tui.ovn.explain.releases import infer_version, releases, stage_at, stages_at
 from ko_tui.ovn.explain.values import describe_value
 from ko_tui.ovn.language import action_parser, symbols
 from ko_tui.ovn.language.action_forms import ALL_FORMS
@@ -166,7 +166,6 @@ def test_tables_are_numbered_as_in_the_release():
         "22.03": "v22.03.8",
         "25.03": "v25.03.3",
         "26.03": "v26.03.2",
-        "26.09": "v26.09.0",
         "23.03": "v23.03.1",
     }
     for _, build in newest.items():
@@ -175,6 +174,17 @@ def test_tables_are_numbered_as_in_the_release():
                 assert stage_at(nearest(build.lstrip("v")), f"{row[1]}_{row[2]}", int(row[3])) == row[4]
     assert stage_at("25.03", "switch_ingress", 99) == ""
     assert len(releases()) >= 10
+
+
+def test_a_table_on_which_current_builds_differ_has_the_stages_of_both():
+    listed: dict[tuple[str, int], dict[str, None]] = {}
+    for build, datapath, pipeline, table, stage in table_rows("stages.tsv"):
+        if build.startswith("v26.09"):
+            listed.setdefault((f"{datapath}_{pipeline}", int(table)), {})[stage] = None
+    assert sum(len(stages) > 1 for stages in listed.values()) == 10
+    for place, stages in listed.items():
+        assert stages_at("26.09", *place) == tuple(stages)
+        assert stage_at("26.09", *place) == ("" if len(stages) > 1 else next(iter(stages)))
 
 
 def test_openflow_tables_are_named():

@@ -30,8 +30,8 @@ def stage_of(dump: NodeFlows, flow: OpenFlow) -> str:
     table = openflow_table(flow.table or 0, None if dump.unnamed else dump.version)
     datapath = dump.datapaths.get(logical_keys(flow.match).get("metadata", -1), "")
     prefix = "lr_" if datapath.startswith("router") else "ls_"
-    stages = (stage for stage in table.stages if datapath and stage.startswith(prefix))
-    return table.key or next(stages, f"table={flow.table}")
+    stages = [stage for stage in table.stages if datapath and stage.startswith(prefix)]
+    return table.key or (stages[0] if len(stages) == 1 else f"table={flow.table}")
 
 
 def openflow_tables(dump: NodeFlows, rates: Iterable[Rate]) -> list[RuleTable[Rate]]:

@@ -147,8 +147,8 @@ def _classify_datapaths(flows: Sequence[FlowOrLookup], version: OvnVersion) -> d
 def _is_router(tables: Iterable[int], version: OvnVersion) -> bool | None:
     """Return whether a datapath with flows in these tables is a router. A switch has more tables."""
     candidates = [openflow_table(number, version).stages for number in tables]
-    if any(len(stages) == 1 for stages in candidates):
+    if any(stages and stages[-1].startswith("ls_") for stages in candidates):
         return False
-    if any(stages[1:] == (last_router_stage(version),) for stages in candidates):
+    if any(stages[-1:] == (last_router_stage(version),) for stages in candidates):
         return True
     return None

@@ -7,7 +7,7 @@ from functools import cache
 from msgspec import Struct
 
 from ko_tui.ovn.explain.catalogue import meaning_of, read_data, section_text
-from ko_tui.ovn.explain.releases import stage_at
+from ko_tui.ovn.explain.releases import stage_at, stages_at
 from ko_tui.ovn.versions import DEFAULT, OvnVersion, is_within
 from ko_tui.texts.i18n import tr
 
@@ -17,7 +17,10 @@ _DATAPATH_KINDS = {True: ("router",), False: ("switch",), None: ("switch", "rout
 
 
 class OpenFlowTable(Struct, frozen=True):
-    """A table of br-int. ``stages`` are the logical tables that it may implement: of a switch, then of a router."""
+    """A table of br-int. ``stages`` are the logical tables that it may implement: of a switch, then of a router.
+
+    There are two of a switch where the builds of a release differ.
+    """
 
     number: int
     title: str
@@ -46,8 +49,8 @@ def openflow_table(
 def _logical_stages(number: int, version: OvnVersion, router: bool | None) -> tuple[str, ...]:
     for pipeline in ("egress", "ingress"):
         logical_table = number - table_numbers(version)[pipeline]
-        names = (stage_at(version, f"{kind}_{pipeline}", logical_table) for kind in _DATAPATH_KINDS[router])
-        if stages := tuple(filter(None, names)):
+        names = (stages_at(version, f"{kind}_{pipeline}", logical_table) for kind in _DATAPATH_KINDS[router])
+        if stages := sum(names, ()):
             return stages
     return ()
 
