@@ -10,6 +10,8 @@ from ko_tui import JSON_SCHEMA, __version__
 from ko_tui.cli.help import exit_status_help
 from ko_tui.cli.messages import note
 from ko_tui.cli.parser import screen_parser
+from ko_tui.command_line.global_options import COMMON_OPTIONS, without_options
+from ko_tui.command_line.plugin_aliases import FIRST_WORDS
 from ko_tui.command_line.queries import QUERIES
 from ko_tui.errors import UsageError
 from ko_tui.texts.i18n import tr
@@ -50,7 +52,7 @@ def _is_value(previous: str, word: str, following: str) -> bool:
     """Return whether a word stands between an unknown option and a command, and is not a verb such as ``get``."""
     is_unknown = previous.startswith("--") and "=" not in previous and previous not in screen_parser().flags
     is_verb = any(word in command.synonyms for command in QUERIES.values())
-    return is_unknown and following in QUERIES and not is_verb
+    return is_unknown and following in (*QUERIES, *FIRST_WORDS) and not is_verb
 
 
 def _version_text(args: Sequence[str]) -> str:
@@ -71,6 +73,8 @@ def _completion_script(args: Sequence[str]) -> str:
     if not args or {"-h", "--help"} & set(args):
         heading = tr("To enable completion, add the line for your shell to its startup file:")
         return "\n  ".join([heading, *SHELL_SETUP.values()])
+    if unknown := [arg for arg in without_options(args[1:], COMMON_OPTIONS) if arg.startswith("-")]:
+        raise UsageError(tr("Unknown option: {name}.", name=unknown[0].partition("=")[0]))
     if args[0] not in SHELL_SETUP:
         raise UsageError(tr("Unknown shell: {shell}.", shell=args[0]), tr("Use bash, zsh or fish."))
     from argcomplete.shell_integration import shellcode  # only this word needs it

@@ -22,6 +22,7 @@ from ko_tui.command_line.queries import QUERIES
 from ko_tui.command_line.removed import refuse_removed
 from ko_tui.errors import KoError, UsageError
 from ko_tui.texts.i18n import pick_language, set_language, tr
+from ko_tui.util.concealed import conceal
 
 _DISK_FULL = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
 
@@ -54,6 +55,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 def _dispatch(args: list[str]) -> int:
     if args[:1] == ["__complete"] or "_ARGCOMPLETE" in os.environ:
         return _complete(args)
+    args = conceal(args)
     refuse_removed(args)
     if aliases := group_help(args):
         print(
@@ -99,6 +101,8 @@ def _run_screen(args: list[str]) -> int:
         from ko_tui.cli.parser import parse_screen_args  # plain "ko-tui" does not wait for argparse
 
         options = parse_screen_args(args)
+    if options.timeout:
+        raise UsageError(tr("--timeout needs a command."), tr("Omit it to start the terminal UI."))
     if not (sys.stdin.isatty() and sys.stderr.isatty()):  # it paints on standard error
         raise UsageError(
             tr("The terminal UI needs a terminal."),

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from ko_tui.backend.access.cluster.audit import AuditLog
-from ko_tui.backend.access.cluster.options import session_options
+from ko_tui.backend.access.cluster.options import optional_seconds, session_options
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.kube.stall import StallDetector
 from ko_tui.backend.access.source import PodRef, SourceInfo
@@ -13,7 +13,7 @@ from ko_tui.backend.commands.query import Query, Result, check_query
 from ko_tui.cli.command_parser import parse_command
 from ko_tui.cli.frontend import TerminalFrontend
 from ko_tui.cli.messages import note
-from ko_tui.cli.signals import handle_signals
+from ko_tui.cli.signals import handle_signals, time_limit
 from ko_tui.command_line.global_options import COMMON_OPTIONS, peek_option
 from ko_tui.command_line.queries import QUERIES
 from ko_tui.errors import KoError, PolicyRefusal
@@ -42,7 +42,7 @@ def _run_parsed(name: str, query: Query[Result], args: Any) -> int:
     if query.prints_json:
         set_language(ENGLISH)
     try:
-        with handle_signals():
+        with handle_signals(), time_limit(optional_seconds(args.timeout, "--timeout")):
             return _run_query(name, query, args)
     except KoError as error:
         error.exit_code = query.error_status or error.exit_code

@@ -15,6 +15,8 @@ from typing import TYPE_CHECKING
 from ko_tui.backend.access.kube.cancel import Abort
 from ko_tui.backend.access.source import Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.cli.messages import note
+from ko_tui.errors import ClusterError, KoError
+from ko_tui.texts.i18n import N_, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
@@ -36,6 +38,12 @@ class Terminated(KeyboardInterrupt):
     def __init__(self, number: int) -> None:
         super().__init__(number)
         self.number = number
+
+
+class TimeLimitError(ClusterError):
+    """A command has reached the limit of ``--timeout``."""
+
+    title = N_("No response in time")
 
 
 def _handle(number: int, frame: FrameType | None) -> None:
@@ -109,6 +117,32 @@ def handle_signals() -> Iterator[None]:
         for number in handled:
             signal.signal(number, previous[number])
         sys.unraisablehook = default_hook
+
+
+@contextlib.contextmanager
+def time_limit(seconds: float) -> Iterator[None]:
+    """Stop the block as SIGTERM does after ``seconds``, and then raise TimeLimitError. 0 is no limit."""
+    expired = threading.Event()
+
+    def expire() -> None:
+        expired.set()
+        os.kill(os.getpid(), signal.SIGTERM)
+
+    timer = threading.Timer(seconds, expire)
+    timer.daemon = True
+    if seconds:
+        timer.start()
+    try:
+        yield
+    except Terminated, KoError:
+        if not expired.is_set():
+            raise
+    finally:
+        timer.cancel()
+    if expired.is_set():
+        raise TimeLimitError(
+            tr("Stopped after {seconds:g} s.", seconds=seconds), tr("Raise --timeout, or omit it.")
+        )
 
 
 @contextlib.contextmanager

@@ -36,7 +36,11 @@ class GlobalOption(NamedTuple):
     @property
     def is_for_live(self) -> bool:
         """Whether it only selects a live cluster, or changes how that is read."""
-        return self.group == _REQUESTS or self.flag in ("--context", "--kubeconfig", "--central-context")
+        return self.group in (_REQUESTS, _OVERRIDES) or self.flag in (
+            "--context",
+            "--kubeconfig",
+            "--central-context",
+        )
 
     @property
     def dest(self) -> str:
@@ -54,6 +58,7 @@ class GlobalOption(NamedTuple):
 
 
 _REQUESTS = N_("requests")
+_OVERRIDES = N_("in place of the kubeconfig, as in kubectl")
 _INSTALLATION = N_("installation")
 _HISTORY = N_("history")
 _DISPLAY = N_("display")
@@ -94,12 +99,46 @@ COMMON_OPTIONS = (
     ),
     GlobalOption("--as-uid", N_("UID to impersonate"), "UID", _REQUESTS),
     GlobalOption(
+        "--as-user-extra",
+        N_("extra field to impersonate; may be repeated"),
+        "KEY=VALUE",
+        _REQUESTS,
+        repeated=True,
+    ),
+    GlobalOption(
         "--request-timeout",
         N_("time limit for a request (default: 60s) and a read in a pod (8s)"),
         "TIME",
         _REQUESTS,
     ),
+    GlobalOption(
+        "--discovery-timeout",
+        N_("time to wait for a database leader or a node's OVS pod (default: 0)"),
+        "TIME",
+        _REQUESTS,
+    ),
+    GlobalOption("--timeout", N_("time limit for a whole command (default: none)"), "TIME"),
+    GlobalOption(
+        "--kuberc",
+        N_("file with kubectl's policy for credential plugins (default: KUBERC)"),
+        "FILE",
+        _REQUESTS,
+    ),
+    GlobalOption("--cache-dir", N_("directory of the disk cache"), "DIR", _REQUESTS),
     GlobalOption("--no-cache", N_("do not read or write the disk cache of OVN's databases"), group=_REQUESTS),
+    GlobalOption("--cluster", N_("kubeconfig cluster to use"), "CLUSTER", _OVERRIDES),
+    GlobalOption("--user", N_("kubeconfig user to use"), "USER", _OVERRIDES),
+    GlobalOption("--server", N_("address of the API server"), "URL", _OVERRIDES, short="-s"),
+    GlobalOption("--tls-server-name", N_("name to verify in the server's certificate"), "NAME", _OVERRIDES),
+    GlobalOption("--certificate-authority", N_("CA certificates for the API server"), "FILE", _OVERRIDES),
+    GlobalOption(
+        "--insecure-skip-tls-verify", N_("do not verify the server's certificate"), group=_OVERRIDES
+    ),
+    GlobalOption("--proxy-url", N_("proxy for the API server"), "URL", _OVERRIDES),
+    GlobalOption("--disable-compression", N_("request uncompressed responses"), group=_OVERRIDES),
+    GlobalOption("--client-certificate", N_("client certificate for TLS"), "FILE", _OVERRIDES),
+    GlobalOption("--client-key", N_("key of the client certificate"), "FILE", _OVERRIDES),
+    GlobalOption("--token", N_("bearer token for the API server"), "TOKEN", _OVERRIDES),
     GlobalOption(
         "--kube-ovn-namespace",
         N_("namespace of Kube-OVN (default: KUBE_OVN_NS, else detected)"),
@@ -157,6 +196,10 @@ _VALUE_FLAGS = frozenset(flag for option in SCREEN_OPTIONS if option.takes_value
     "--sort-by",
 }
 
+_SWITCHES = [
+    option.flag for option in COMMON_OPTIONS if option.group == _OVERRIDES and not option.takes_value
+]
+
 
 def optional_options(flags: Sequence[str]) -> list[GlobalOption]:
     """Return the options that a query names in its ``cluster_options``."""
@@ -182,9 +225,25 @@ def find_command(args: Sequence[str]) -> int | None:
 def peek_option(args: Sequence[str], flag: str) -> str:
     """Return the value of an option before the arguments are parsed; "" if it is not given."""
     for index, arg in enumerate(args):
-        if arg.startswith(flag):
+        if arg.partition("=")[0] == flag:
             return arg.partition("=")[2] or "".join(args[index + 1 : index + 2])
     return ""
+
+
+def in_long_form(args: Sequence[str]) -> list[str]:
+    """Return a command line with kubectl's other spellings of its global options replaced.
+
+    These are ``--FLAG=true`` and ``--FLAG=false``, and ``-s`` before the command, which may have a ``-s`` of its own.
+    """
+    position = find_command(args)
+    words = []
+    for index, arg in enumerate(args):
+        flag, _, value = arg.partition("=")
+        if flag in _SWITCHES and value in ("true", "false") and "--" not in args[:index]:
+            words += [flag] if value == "true" else []
+        else:
+            words.append(f"--server{arg[2:]}" if flag == "-s" and index < (position or 0) else arg)
+    return words
 
 
 def select_options(args: Sequence[str], options: Sequence[GlobalOption]) -> list[str]:

@@ -7,11 +7,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from itertools import takewhile
 from typing import NamedTuple
 
-from ko_tui.command_line.global_options import COMMON_OPTIONS, select_options, without_options
+from ko_tui.command_line.global_options import COMMON_OPTIONS, in_long_form, select_options, without_options
+from ko_tui.command_line.plugin_targets import capture_words, inspect_words, trace_words
 from ko_tui.errors import UsageError
-from ko_tui.texts.i18n import N_, tr
+from ko_tui.texts.i18n import tr
 
 
 class Flag(NamedTuple):
@@ -25,10 +27,15 @@ class Flag(NamedTuple):
 
 
 class Alias(NamedTuple):
-    """The words of a ``command``, and the flags that differ from its own. One without a value maps to a word."""
+    """The words of a ``command``, and the flags that differ from its own. One without a value maps to a word,
+    or to "" if the command always does that.
+    """
 
     command: str
     flags: Mapping[str, Flag | str] = {}
+    rewrite: Callable[[Sequence[str], Sequence[str]], list[str]] | None = (
+        None  # of the words before and after --
+    )
 
 
 def _endpoint(url: str) -> str:
@@ -50,6 +57,9 @@ ALIASES: Mapping[str, Alias] = {
         for words in ("nb status", "sb status", "nb kick", "sb kick", "nb restore")
     },
     **{f"db {words}": Alias(words, {"--output": Flag()}) for words in ("nb backup", "sb backup")},
+    "trace": Alias("trace", rewrite=trace_words),
+    "capture": Alias("tcpdump", rewrite=capture_words),
+    "network inspect": Alias("whois", rewrite=inspect_words),
     "diagnose cluster": Alias("diagnose all", _READ_ONLY),
     "diagnose node": Alias("diagnose node", _READ_ONLY),
     "diagnose subnet": Alias("diagnose subnet", _READ_ONLY),
@@ -57,37 +67,33 @@ ALIASES: Mapping[str, Alias] = {
         "diagnose IPPorts", {"--target": Flag(convert=_endpoint, is_required=True, is_repeated=True)}
     ),
     "diagnose environment": Alias("env-check"),
-    "logs": Alias(
-        "log", {"--component": Flag(default="all"), "--output-dir": Flag("--output", "{}/".format)}
-    ),
+    "logs": Alias("log", {"--component": Flag(default="all"), "--strict": ""}),
     "restart": Alias("reload"),
     "acl decode": Alias("acl-sample decode"),
     "acl listen": Alias("acl-sample listen"),
 }
-_UNSUPPORTED = {
-    "--dry-run": N_(
-        "Omit it and --yes: ko-tui shows its plan, and changes the cluster only after you confirm."
-    ),
-    "--source-node": N_("Omit it: the restore uses the most recent member, or a backup file."),
-    "--skip-kube-proxy": N_("Set WITHOUT_KUBE_PROXY=true instead."),
-}
-_GROUPS = ("db", "acl", "exec")  # first words that are not commands themselves
+FIRST_WORDS = tuple(name.split()[0] for name in ALIASES)
+_GROUPS = ("db", "acl", "exec", "network")  # first words that are not commands themselves
 _HELP = {"-h", "--help"}
 
 
 def expand_alias(args: Sequence[str]) -> list[str]:
     """Return a command line in the words of ko-tui; unchanged if it has no alias. Raises UsageError."""
+    args = in_long_form(args)
     end = args.index("--") if "--" in args else len(args)
     words = sorted(without_options(args[:end], COMMON_OPTIONS), key=_HELP.__contains__)
     name = _alias_name(words)
     if not name:
+        _refuse_exec_in_pod(words, is_complete=end < len(args))
         return list(args)
     alias = ALIASES[name]
     command = alias.command.split()
     options = select_options(args[:end], COMMON_OPTIONS)
     if _HELP.intersection(words):
         return [*options, "--help", command[0]]
-    _refuse_unsupported(args[:end])
+    _refuse_bare_yes(args[:end])
+    if alias.rewrite:
+        return [*options, *alias.rewrite(words[len(name.split()) :], args[end + 1 :])]
     translated, others = _translate_flags(name, words[len(name.split()) :])
     if name == "logs" and _is_for_pod(others):
         return list(args)
@@ -95,7 +101,7 @@ def expand_alias(args: Sequence[str]) -> list[str]:
         return [*options, *command, *translated, *others, *args[end:]]
     if others:
         raise UsageError(
-            tr("{command} does not take {word}.", command=name, word=others[0]),
+            tr("{command} does not take {word}.", command=name, word=others[0].partition("=")[0]),
             tr("Put the arguments of the tool after --."),
         )
     return [*options, *command, *translated, *args[end + 1 :]]
@@ -117,23 +123,31 @@ def _is_for_pod(words: Sequence[str]) -> bool:
     return bool(words) and words[0] != "-o" and not words[0].startswith("--")
 
 
-def _alias_name(words: Sequence[str]) -> str:
+def _alias_name(words: list[str]) -> str:
+    if words[:1] == ["trace"] and not any(word.partition("=")[0] == "--target" for word in words):
+        return ""  # ko-tui's own form
     for name in ALIASES:
         if list(words[: name.count(" ") + 1]) == name.split():
             return name
-    if words and words[0] in ("db", "acl"):
+    if words and words[0] in ("db", "acl", "network"):
         names = ", ".join(name for name in ALIASES if name.startswith(f"{words[0]} "))
         raise UsageError(
-            tr("Unknown command: {words}.", words=" ".join(words)), tr("Use one of: {names}.", names=names)
+            tr("Unknown command: {words}.", words=" ".join(takewhile(str.isalpha, words))),
+            tr("Use one of: {names}.", names=names),
         )
     return ""
 
 
-def _refuse_unsupported(args: Sequence[str]) -> None:
+def _refuse_exec_in_pod(words: Sequence[str], *, is_complete: bool) -> None:
+    if is_complete and words[:1] == ["exec"]:
+        raise UsageError(
+            tr("ko-tui does not run commands in pods."),
+            tr("Use kubectl exec. To check a connection: ko-tui trace SOURCE DESTINATION:PORT"),
+        )
+
+
+def _refuse_bare_yes(args: Sequence[str]) -> None:
     for word, following in zip(args, [*args[1:], "-"], strict=True):
-        flag = word.partition("=")[0]
-        if flag in _UNSUPPORTED:
-            raise UsageError(tr("ko-tui does not support {option}.", option=flag), tr(_UNSUPPORTED[flag]))
         if word == "--yes" and following.startswith("-"):
             raise UsageError(
                 tr("--yes needs the name of the target."), tr("Omit it to see the plan and that name.")
@@ -156,7 +170,7 @@ def _translate_flags(name: str, words: Sequence[str]) -> tuple[list[str], list[s
     for key, flag in flags.items():
         if isinstance(flag, Flag):
             translated += _flag_words(key, flag, values.get(key, []))
-    return translated, others
+    return translated, list(filter(None, others))
 
 
 def _flag_words(key: str, flag: Flag, values: Sequence[str]) -> Iterator[str]:

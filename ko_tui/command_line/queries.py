@@ -283,7 +283,6 @@ QUERIES: dict[str, CommandEntry] = {
         N_("capture packets of pods, VMs and nodes"),
         query="ko_tui.backend.commands.ko.tcpdump.query:Tcpdump",
         renderer="ko_tui.render.ko.tcpdump:render_tcpdump",
-        synonyms=("capture",),
         examples={"default/client -c 10 udp port 53": "", "default/client -w client.pcap": ""},
     ),
     "diagnose": CommandEntry(

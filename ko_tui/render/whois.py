@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
+from ko_tui.backend.commands.whois.interfaces import Interface, Interfaces
 from ko_tui.backend.commands.whois.query import kinds_to_list
-from ko_tui.render.lines import Line, text_lines
+from ko_tui.render.lines import Line, table_lines, text_lines
 from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.escaping import one_line
 
@@ -26,12 +27,50 @@ _NO_OWNER = {
 
 def render_whois(result: WhoisResult, query: Whois, page: Page) -> list[Line]:
     """Render ``ko-tui whois``."""
+    if result.interfaces:
+        return _interface_lines(result.interfaces)
     kind = "/".join(kinds_to_list(query.text))
     if result.ok is False and kind:
         if namespace := page.options.namespace:
             return text_lines(tr("No {kind} found in namespace {name}.", kind=kind, name=namespace))
         return text_lines(tr("No {kind} found.", kind=kind))
     return [*whois_lines(result), *([] if kind else _next_steps(result, page))]
+
+
+def _interface_lines(found: Interfaces) -> list[Line]:
+    """Return a table of devices. The peer of each follows it."""
+    place = found.netns or tr("the node's network")
+    heading = tr("{key} on {node}, in {place}", key=found.endpoint, node=found.node, place=place)
+    rows = []
+    for device in found.devices:
+        rows.append(_interface_row(device.name, device))
+        if device.peer:
+            rows.append(_interface_row("  " + tr("node: {name}", name=device.peer.name), device.peer))
+    headings = [
+        tr("DEVICE"),
+        tr("STATE"),
+        "MTU",
+        "MAC",
+        "RX",
+        "TX",
+        tr("DROPS RX/TX"),
+        tr("ERRORS RX/TX"),
+        tr("ADDRESSES"),
+    ]
+    return [*text_lines(heading), *table_lines(headings, rows)]
+
+
+def _interface_row(label: str, device: Interface) -> list[str]:
+    def count(*names: str) -> str:
+        return "/".join(str(device.counters.get(name, "?")) for name in names)
+
+    counts = [
+        count("rx_packets"),
+        count("tx_packets"),
+        count("rx_drop", "tx_drop"),
+        count("rx_errs", "tx_errs"),
+    ]
+    return [label, device.state, str(device.mtu), device.mac, *counts, " ".join(device.addresses)]
 
 
 def _next_steps(result: WhoisResult, page: Page) -> Iterator[Line]:

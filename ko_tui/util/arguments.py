@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import argparse
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from typing import Any
 
 from ko_tui.texts.i18n import N_, tr
@@ -34,6 +34,18 @@ class GroupedParser(argparse.ArgumentParser):
         if title not in self._groups_by_title:
             self._groups_by_title[title] = self.add_argument_group(str(tr(title)))
         return self._groups_by_title[title]
+
+    def parse_args(self, args: Any = None, namespace: Any = None) -> Any:
+        return self._without_unknown(*self.parse_known_args(args, namespace))
+
+    def parse_intermixed_args(self, args: Any = None, namespace: Any = None) -> Any:
+        return self._without_unknown(*self.parse_known_intermixed_args(args, namespace))
+
+    def _without_unknown(self, parsed: Any, unknown: Sequence[str]) -> Any:
+        """Name unknown options without their values: a mistyped option may have a secret."""
+        if options := [word.partition("=")[0] for word in unknown if word.startswith("-")] or unknown:
+            self.error(f"unrecognized arguments: {' '.join(options)}")
+        return parsed
 
     def print_help(self, file: Any = None) -> None:
         """Print the help. Unlike argparse, raise if it cannot be written."""

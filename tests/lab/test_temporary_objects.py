@@ -18,7 +18,8 @@ from ko_tui.backend.access.guard.rbac import rbac_objects
 from ko_tui.backend.access.kube.client import open_live
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.ko.diagnose.probes import TCP_PORT, UDP_PORT, diagnose_with_probes, plan_probe
+from ko_tui.backend.commands.ko.diagnose.probes import diagnose_with_probes, plan_probe
+from ko_tui.backend.commands.ko.diagnose.settings import DEFAULTS
 from ko_tui.backend.commands.temporary.journal import (
     ObjectKey,
     RunJournal,
@@ -195,7 +196,10 @@ def test_diagnose_tries_servers_in_the_subnet_and_a_node_port(lab: RunningLab) -
     assert len(pingers) == 3
     for query in pingers:
         for _, address, _ in reached:
-            assert f"tcp-{address}-{TCP_PORT}" in query and f"udp-{address}-{UDP_PORT}" in query
+            assert (
+                f"tcp-{address}-{DEFAULTS.tcp_port}" in query
+                and f"udp-{address}-{DEFAULTS.udp_port}" in query
+            )
         assert "tcp-172.18.0.2-30" in query
     nothing_left(lab)
 
@@ -204,7 +208,7 @@ def serves(lab: RunningLab, node: str, address: str) -> bool:
     """Whether a node reaches it, some seconds after it is ready at the latest: its flows come to each node later."""
     # Its network alone: a node has a /tmp of its own, where this Python may be.
     net = ("nsenter", f"--net=/proc/{lab.cluster.node_place(node).pid}/ns/net", "--")
-    argv = (*net, sys.executable, "-c", _CONNECT, address, str(TCP_PORT), str(UDP_PORT))
+    argv = (*net, sys.executable, "-c", _CONNECT, address, str(DEFAULTS.tcp_port), str(DEFAULTS.udp_port))
     with suppress(LabFailed):
         until(lambda: subprocess.run(argv, capture_output=True).returncode == 0, address)
         return True

@@ -20,7 +20,7 @@ from ko_tui.backend.access.guard import capture
 from ko_tui.backend.access.guard.check import check_argv
 from ko_tui.backend.access.guard.modes import ALLOW_WRITE, READ_ONLY, Mode
 from ko_tui.backend.access.guard.probe import PROGRAM
-from ko_tui.backend.access.guard.tables import PINGER_WITH_TARGETS, POLICY_TEST
+from ko_tui.backend.access.guard.tables import PINGER_WITH_BOTH, PINGER_WITH_TARGETS, POLICY_TEST
 from ko_tui.backend.access.kube.exec import with_time_limit
 from ko_tui.backend.access.kube.exec_stream import ExecRequest
 from ko_tui.backend.access.source import ExecResult, PodRef, Source, program_name
@@ -43,7 +43,7 @@ def _expressions(profile: str) -> list[tuple[int, Any]]:
 def is_admitted(argv: Sequence[str]) -> bool:
     """Return whether the read-only policy admits a command; for captures and the probe, whether theirs does."""
     profile = "capture" if program_name(argv) == "tcpdump" or capture.PROGRAM[-1] in argv else "read-only"
-    if PROGRAM[-1] in argv or PINGER_WITH_TARGETS.matches(argv[4:]):
+    if PROGRAM[-1] in argv or PINGER_WITH_TARGETS.matches(argv[4:]) or PINGER_WITH_BOTH.matches(argv[4:]):
         profile = "probe"
     line = "\x1f".join(argv)
     return any(

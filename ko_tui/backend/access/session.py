@@ -12,6 +12,7 @@ from ko_tui.backend.access.cluster.audit import AuditLog
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kube.kubeconfig import Impersonation
+from ko_tui.backend.access.kube.overrides import Overrides
 from ko_tui.backend.access.source import Source
 from ko_tui.util.login import LoginTerminal
 
@@ -50,25 +51,34 @@ def _open_one(options: SessionOptions) -> Cluster:
         )  # a live cluster does without it
 
         return Cluster(open_snapshot(options.snapshot or demo_path(), *options.more_files), options)
-    source = _open_context(options, options.context)
+    source = _open_context(options, options.context, options.overrides)
     if central := options.central_context or _configured_central(source.info.label, options.config):
         options = replace(options, central_context=central)
         from ko_tui.backend.access.cluster.remote_central import RemoteCentralSource  # few clusters need it
 
         source = cast(
-            "Source", RemoteCentralSource(source, _open_context(options, central), options.central_namespace)
+            "Source",
+            RemoteCentralSource(
+                source, _open_context(options, central, Overrides()), options.central_namespace
+            ),
         )
     return Cluster(source, options, audit=AuditLog(source.info))
 
 
-def _open_context(options: SessionOptions, context: str) -> Source:
+def _open_context(options: SessionOptions, context: str, overrides: Overrides) -> Source:
     from ko_tui.backend.access.kube.client import open_live  # a saved cluster does without HTTP and TLS
 
-    impersonation = None
-    if options.as_user or options.as_groups or options.as_uid:
-        impersonation = Impersonation(options.as_user, options.as_groups, options.as_uid)
+    extra: dict[str, tuple[str, ...]] = {}
+    for key, _, value in (pair.partition("=") for pair in options.as_user_extra):
+        extra[key] = (*extra.get(key, ()), value)
+    impersonation = Impersonation(options.as_user, options.as_groups, options.as_uid, extra)
     source = open_live(
-        options.kubeconfig or None, context or None, impersonation, request_timeout=options.request_timeout
+        options.kubeconfig or None,
+        context or None,
+        impersonation,
+        overrides=overrides,
+        kuberc=options.kuberc,
+        request_timeout=options.request_timeout,
     )
     if LoginTerminal.current and not LoginTerminal.current.has_screen:
         source.log_in()  # before any time limit starts

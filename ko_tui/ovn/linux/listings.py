@@ -96,3 +96,16 @@ def parse_virtual_servers(text: str) -> dict[tuple[str, str], list[str]]:
             if "-r" in options and options.get("-w") != "0":
                 real.append(options["-r"])
     return servers
+
+
+def parse_device_counters(text: str) -> dict[str, dict[str, int]]:
+    """Return the counters of each device in /proc/net/dev, such as ``rx_bytes``. Other files may precede it."""
+    heading, _, rows = text.partition("\n face |")[2].partition("\n")
+    received, _, sent = heading.partition("|")
+    names = [*(f"rx_{name}" for name in received.split()), *(f"tx_{name}" for name in sent.split())]
+    devices = (row.rpartition(":") for row in rows.splitlines())
+    return {
+        device.strip(): dict(zip(names, map(int, values.split()), strict=True))
+        for device, _, values in devices
+        if len(values.split()) == len(names) and all(map(str.isdecimal, values.split()))
+    }

@@ -15,6 +15,7 @@ from ko_tui.screens.console.completion import complete_tool_call
 from ko_tui.screens.console.runner import ToolRunner
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.prompt.completion_names import request_names
+from ko_tui.screens.frame.prompt.words import without_secrets
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.commands import SCREEN_MODES, Command, bindings
 from ko_tui.widgets.input_history import InputHistory
@@ -134,6 +135,7 @@ class ConsoleScreen(BaseScreen):
             self.action_type()
 
     def _start(self, line: str) -> None:
+        line = without_secrets(line)
         self._history.add(line)
         self.last = line
         self._runner.start(line)

@@ -13,6 +13,7 @@ from typing import Any, Unpack
 
 from ko_tui.backend.access.cluster.cache import Cached, TtlCache
 from ko_tui.backend.access.cluster.context_pool import ContextPool
+from ko_tui.backend.access.cluster.discovery import discover
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.inventory import ENDPOINTS_OF, Inventory, list_inventory
 from ko_tui.backend.access.cluster.inventory_updates import InventoryEvent, InventoryWatcher
@@ -261,7 +262,11 @@ class Cluster:
 
     def ovs(self, node: str, *, max_age: float = PODS_AGE) -> PodRef:
         """Return the Open vSwitch container of a node, with or without DPDK. Raises ComponentNotFoundError."""
-        return tool_container(running_pod(self.app_pods(*OVS_LABELS, max_age=max_age), node))
+
+        def find(age: float) -> PodRef:
+            return tool_container(running_pod(self.app_pods(*OVS_LABELS, max_age=age), node))
+
+        return discover(self.options.discovery_timeout, find, max_age)
 
     def cni(self, node: str) -> PodRef:
         """Return the kube-ovn-cni container of a node. Raises ComponentNotFoundError."""
@@ -282,8 +287,8 @@ class Cluster:
     def leader(self, database: DatabaseName, *, max_age: float = LEADER_AGE) -> DatabaseLeader:
         """Return the pod that leads a database. Raises ComponentNotFoundError if no server responds."""
 
-        def fetch() -> DatabaseLeader:
-            central = self.app_pods(CENTRAL)
+        def find(age: float) -> DatabaseLeader:
+            central = self.app_pods(CENTRAL, max_age=age)
             pool = ContextPool(8, thread_name_prefix="ko-leader")
             try:
                 run = partial(self.runner.run, timeout=8)
@@ -299,6 +304,7 @@ class Cluster:
             finally:
                 pool.shutdown(wait=False, cancel_futures=True)
 
+        fetch = partial(discover, self.options.discovery_timeout, find, PODS_AGE, lambda found: found.certain)
         search = partial(
             unless_just_failed, self.cache, self.runner.responsiveness, ("no leader", database), fetch
         )

@@ -13,9 +13,10 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.backend.access.guard.modes import Mode
+from ko_tui.backend.access.kube.overrides import Overrides
 from ko_tui.command_line.queries import QUERIES
-from ko_tui.errors import ConflictingOptionsError
-from ko_tui.texts.i18n import Phrase
+from ko_tui.errors import ConflictingOptionsError, UsageError
+from ko_tui.texts.i18n import Phrase, tr
 from ko_tui.util.durations import parse_duration
 from ko_tui.util.regex import regex
 
@@ -78,6 +79,11 @@ class SessionOptions(Struct, frozen=True):
     as_user: str = ""
     as_groups: tuple[str, ...] = ()
     as_uid: str = ""
+    as_user_extra: tuple[str, ...] = ()  # KEY=VALUE
+    overrides: Overrides = field(default_factory=Overrides)  # of ``context`` only
+    kuberc: str = ""
+    cache_dir: str = ""
+    discovery_timeout: float = 0.0  # seconds to wait for a leader or a pod that is missing
     request_timeout: float = 0.0  # seconds; with 0, each request and command has its own limit
     config: str = ""  # the configuration file, if not the default one
     no_cache: bool = False  # keep no copy of the databases on disk
@@ -106,20 +112,25 @@ class SessionOptions(Struct, frozen=True):
         if not (is_saved and _NEEDS_LIVE_CLUSTER.match(program.string, program.end())):
             return self._with_cluster(program)
         live = replace(self, snapshot="", more_files=(), history=(), demo=False, context=_ANY_LIVE_CONTEXT)
+        live = replace(live, overrides=Overrides())
         return live._with_cluster(program)
 
     def _with_cluster(self, program: re.Match[str]) -> str:
         context = self.context
+        overrides = self.overrides
         central = self.central_context
         if central and program[0] == "kubectl" and _TARGETS_OVN_CENTRAL.match(program.string, program.end()):
             context = central
+            overrides = Overrides()
         values = {
             "--kubeconfig": self.kubeconfig,
             "--context": context,
             "--as": self.as_user,
             "--as-uid": self.as_uid,
+            "--kuberc": self.kuberc,
         }
         words = _as_words([*values.items(), *(("--as-group", group) for group in self.as_groups)])
+        words += _as_words(("--as-user-extra", extra) for extra in self.as_user_extra) + overrides.words()
         if program[0] == "ko-tui":
             words += self._ko_tui_options(is_tool=bool(_TOOL.match(program.string, program.end())))
         return shlex.join([program[0], *words])
@@ -152,14 +163,19 @@ def kube_ovn_namespace(args: argparse.Namespace) -> str:
     return os.environ.get("KUBE_OVN_NS", "") if given is None else given
 
 
-def _request_timeout(text: str) -> float:
-    return 0.0 if text in ("", "0", "0s", "0m", "0h") else parse_duration(text, "--request-timeout")
+def optional_seconds(text: str, option: str) -> float:
+    """Return a duration in seconds; 0 for "" and for zero. Raises UsageError."""
+    return 0.0 if text in ("", "0", "0s", "0m", "0h") else parse_duration(text, option)
 
 
 def session_options(args: argparse.Namespace) -> SessionOptions:
     """Return the options of a session from those of the command line. Raises UsageError."""
     if args.demo and args.snapshot:
         raise ConflictingOptionsError("--demo", "--snapshot")
+    if args.certificate_authority and args.insecure_skip_tls_verify:
+        raise ConflictingOptionsError("--certificate-authority", "--insecure-skip-tls-verify")
+    if not all(extra.find("=") > 0 for extra in args.as_user_extra):
+        raise UsageError(tr("--as-user-extra needs KEY=VALUE."))
     mode: Mode = "allow-write" if args.allow_write else "read-only"
     if args.read_only_strict:
         mode = "strict"
@@ -178,7 +194,12 @@ def session_options(args: argparse.Namespace) -> SessionOptions:
         as_user=args.as_user,
         as_groups=tuple(args.as_group),
         as_uid=args.as_uid,
-        request_timeout=_request_timeout(args.request_timeout),
+        as_user_extra=tuple(args.as_user_extra),
+        overrides=Overrides(*(getattr(args, name) for name in Overrides.__struct_fields__)),
+        kuberc=args.kuberc,
+        cache_dir=args.cache_dir,
+        discovery_timeout=optional_seconds(args.discovery_timeout, "--discovery-timeout"),
+        request_timeout=optional_seconds(args.request_timeout, "--request-timeout"),
         config=args.config,
         no_cache=args.no_cache,
     )

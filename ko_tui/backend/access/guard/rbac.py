@@ -125,7 +125,10 @@ def profile_patterns(profile: Profile) -> list[ArgvPattern]:
     """Return the patterns of the commands that a profile's policy admits."""
     patterns = []
     if profile == "probe":
-        patterns += [script_pattern(probe.PROGRAM, tables.PROBE), pinger_pattern(tables.PINGER_WITH_TARGETS)]
+        patterns += [
+            script_pattern(probe.PROGRAM, tables.PROBE),
+            *map(pinger_pattern, (tables.PINGER_WITH_TARGETS, tables.PINGER_WITH_BOTH)),
+        ]
     if profile in ("capture", "probe"):
         patterns += [script_pattern(capture.PROGRAM, tables.CAPTURE), capture_pattern()]
     return patterns + read_only_patterns()

@@ -272,7 +272,10 @@ CAPTURE = FixedCommand(
     in_pods=True,
 )
 PINGER = FixedCommand(("/kube-ovn/kube-ovn-pinger", "--mode=job"), probe=True)
-PINGER_WITH_TARGETS = FixedCommand((*PINGER.words, "--target-ip-ports=[A-Za-z0-9.:,-]+"), probe=True)
+PINGER_WITH_TARGETS = FixedCommand(
+    (*PINGER.words, "--(target-ip-ports|external-address)=[A-Za-z0-9.:,-]+"), probe=True
+)
+PINGER_WITH_BOTH = FixedCommand((*PINGER_WITH_TARGETS.words, PINGER_WITH_TARGETS.words[-1]), probe=True)
 POLICY_REVISION = "revision 2"
 """Part of the policy's refusal. Raise it when the policy stops admitting something, so that preflight notices."""
 POLICY_TEST = FixedCommand(("echo", "ko-tui", "preflight"), strict=True)
@@ -281,5 +284,5 @@ POLICY_TEST = FixedCommand(("echo", "ko-tui", "preflight"), strict=True)
 
 def find_fixed(argv: Sequence[str]) -> FixedCommand | None:
     """Return the fixed command that matches ``argv``, or None."""
-    commands = (*FIXED, PROBE, CAPTURE, PINGER, PINGER_WITH_TARGETS, POLICY_TEST)
+    commands = (*FIXED, PROBE, CAPTURE, PINGER, PINGER_WITH_TARGETS, PINGER_WITH_BOTH, POLICY_TEST)
     return next((command for command in commands if command.matches(argv)), None)

@@ -28,6 +28,7 @@ from ko_tui.ovn.ovsdb.file import read
 from ko_tui.ovn.ovsdb.growing_log import LogPosition
 from ko_tui.ovn.ovsdb.records import DatabaseFileError
 from ko_tui.ovn.ovsdb.writer import small_records
+from ko_tui.util.concealed import reveal
 from ko_tui.util.decoders import convert
 from ko_tui.util.files import NewFile, private_folder, xdg_path
 
@@ -45,10 +46,13 @@ class _Header(Struct, frozen=True):
 
 def cache_path(info: SourceInfo, options: SessionOptions, database: DatabaseName) -> Path:
     """Return the file for a database of one cluster and user. It is named by a hash of the local settings."""
-    user = (info.user, options.as_user, options.as_groups, options.as_uid)
+    user: tuple[object, ...] = (info.user, options.as_user, options.as_groups, options.as_uid)
+    given = options.overrides
+    user += tuple(filter(None, (*options.as_user_extra, reveal(given.token), given.client_certificate)))
     cluster = (info.server, info.cluster, options.central_context, options.central_namespace)
     name = hashlib.sha256(repr((cluster, user)).encode()).hexdigest()[:32]
-    return xdg_path("XDG_CACHE_HOME", ".cache") / "databases" / f"{name}.{database}"
+    folder = Path(options.cache_dir, "ko-tui") if options.cache_dir else xdg_path("XDG_CACHE_HOME", ".cache")
+    return folder / "databases" / f"{name}.{database}"
 
 
 def is_cached(path: Path) -> bool:

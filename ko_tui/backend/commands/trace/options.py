@@ -17,6 +17,7 @@ from ko_tui.backend.commands.query import (
     option,
 )
 from ko_tui.backend.commands.trace.reports import AnyTraceReport
+from ko_tui.backend.model.names.syntax import PORT_PREFIXES
 from ko_tui.backend.paths.trace.request import (
     GRAMMAR,
     SETTINGS,
@@ -121,6 +122,11 @@ class TraceOptions(Query[AnyTraceReport], frozen=True):
     def is_offline(self) -> bool:
         """Whether the packet is given as ovn-trace takes it, and traced on the southbound database alone."""
         return bool(self.batch) or self.microflow is not None
+
+    @property
+    def starts_at_port(self) -> bool:
+        """Whether the source is named as a logical port, such as ``lsp/web.app``."""
+        return "".join(self.words).startswith(PORT_PREFIXES)
 
     @property
     def is_round_trip(self) -> bool:

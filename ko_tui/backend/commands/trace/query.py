@@ -18,6 +18,13 @@ class TraceQuery(TraceOptions, frozen=True):
     __doc__ = TraceOptions.__doc__  # the text of --help
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> AnyTraceReport:
+        if self.starts_at_port:
+            from ko_tui.backend.commands.trace.port_sources import from_port  # few traces need it
+
+            return from_port(self, cluster, frontend)._trace(cluster, cancel, frontend)
+        return self._trace(cluster, cancel, frontend)
+
+    def _trace(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> AnyTraceReport:
         if self.is_offline:
             from ko_tui.backend.commands.trace.offline import trace_offline  # loads the simulator
 

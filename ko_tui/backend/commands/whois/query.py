@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Annotated, ClassVar
 
-from msgspec import Struct
+from msgspec import UNSET, Struct, UnsetType
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -19,8 +19,9 @@ from ko_tui.backend.access.kinds.services import ServiceCIDR, rule_of_service
 from ko_tui.backend.access.kinds.subnets import ProviderNetwork, Subnet, Vlan
 from ko_tui.backend.access.progress import cancellable
 from ko_tui.backend.access.source import NODES, Cancel, NotFoundError, NotInSnapshotError, UnknownNameError
-from ko_tui.backend.commands.query import Frontend, Query, Result, argument
+from ko_tui.backend.commands.query import Frontend, Live, Need, Query, Result, argument, option
 from ko_tui.backend.commands.whois.candidates import inventory_near
+from ko_tui.backend.commands.whois.interfaces import Interfaces, list_interfaces
 from ko_tui.backend.commands.whois.owners import (
     Owner,
     OwnerIndex,
@@ -83,13 +84,14 @@ class WhoisResult(Result, frozen=True):
     exits: Sequence[VpcExit] = ()
     problems: Sequence[str] = ()  # what could not be read
     service_cidrs: Sequence[str] = ()
+    interfaces: Interfaces | UnsetType = UNSET  # with --interfaces, in place of the owners
 
     also_in_json: ClassVar = ("state",)
 
     @property
     def state(self) -> str:
         """A stable key: found, free, excluded, outside, no_match, or unknown if not all objects could be read."""
-        if self.owners:
+        if self.owners or self.interfaces:
             return "found"
         if self.problems:
             return "unknown"
@@ -107,11 +109,22 @@ class Whois(Query[WhoisResult], frozen=True):
     3: not all objects could be read."""
 
     text: Annotated[str, argument("an IPv4, IPv6 or MAC address, a name, or KIND[/NAME]", metavar="ADDRESS")]
+    interfaces: Annotated[
+        bool, option("list the network devices of a pod, VM or node, with their counters and peers")
+    ] = False
 
     cluster_options: ClassVar = ("--namespace",)
 
+    def needs(self) -> Iterator[Need]:
+        if self.interfaces:
+            yield Live("whois --interfaces")
+
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> WhoisResult:
         text = split_destination(self.text)[0]
+        if self.interfaces:
+            with cancellable(cancel):
+                found = list_interfaces(cluster, text, frontend)
+            return WhoisResult(text, (), interfaces=found, ok=True)
         with cancellable(cancel):
             result = _objects_of_kind(cluster, text, cancel) or whois(cluster, text, cancel=cancel)
             if result.state == "no_match" and (key := _endpoint_key(cluster, text, frontend)):

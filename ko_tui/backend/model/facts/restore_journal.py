@@ -58,6 +58,7 @@ class RestoreJournal(msgspec.Struct):
     members: list[CentralNode]
     source: str = ""
     given: str = ""
+    required_source: str = ""  # of --source-node
     file: str = ""
     sha256: str = ""
     events: list[StepEvent] = []
@@ -79,6 +80,10 @@ class RestoreJournal(msgspec.Struct):
     def kept(self) -> Path:
         """The local folder with the original files."""
         return Path(self.path).with_suffix("") / self.stamp
+
+    def may_restore(self, node: str) -> bool:
+        """Return whether the file of a node can be the source."""
+        return self.required_source in ("", node)
 
     def begun(self, step: str) -> bool:
         """Return whether a step was started, whatever its outcome."""

@@ -22,6 +22,7 @@ NO_ROUTE = ("unreachable", "No route to host", "Invalid argument", "Permission d
 _LINK = regex(r"(\d+): ([^:@\s]+)[:@].* mtu (\d+)")
 _UP = regex(r"[^\n]*[<,]UP[,>]")
 _MAC = regex(r"\blink/ether (\S+)")
+_PEER = regex(r"@if(\d{1,10}):")
 _MASTER = regex(r" master (\S+)")
 _ADDRESS = regex(r"^ +inet6? ([0-9a-f.:]+)", re.MULTILINE)
 
@@ -59,6 +60,7 @@ class Link(NamedTuple):
     uses_arp: bool = True
     has_xdp: bool = False
     deprecated: tuple[str, ...] = ()  # the addresses that IPv6 avoids as a source
+    peer_number: int = 0  # of its veth peer or parent, if that is in another network namespace
 
 
 def parse_links(text: str) -> list[Link]:
@@ -85,6 +87,7 @@ def parse_links(text: str) -> list[Link]:
                     "NOARP" not in line,
                     f" mtu {mtu} xdp" in line,
                     tuple(re.findall(r"inet6 ([\da-f:]+).* deprecated", section)),
+                    int("".join(_PEER.findall(line)[:1]) or 0),
                 )
             )
     return links

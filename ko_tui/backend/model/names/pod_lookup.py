@@ -9,11 +9,12 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint, pod_endpoints, workload_of
 from ko_tui.backend.access.cluster.opening import start_reads
 from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.kinds.vms import VirtualMachine
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import PODS, SERVICES, VMIS, NotFoundError, UnknownNameError
 from ko_tui.backend.model.names.name_suggestions import suggest_pod
-from ko_tui.backend.model.names.syntax import WORKLOADS, ResourceName, is_abbreviation, parse_resource
+from ko_tui.backend.model.names.syntax import ResourceName, is_abbreviation, parse_pod_group
 from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import UsageError
 from ko_tui.ovn.row_names import short_provider
@@ -65,11 +66,15 @@ def workload_pods(cluster: Cluster, text: str, namespace: str) -> list[Endpoint]
     Raises UnknownNameError if the workload has no pods.
     """
     path, _, provider = text.partition("@")
-    workload = parse_resource(path, namespace)
-    if workload is None or workload.kind not in WORKLOADS or _is_pod_key(cluster, path):
+    workload = parse_pod_group(path, namespace)
+    if workload is None or is_pod_key(cluster, path):
         return []
     listed = cluster.source.list(PODS, namespace=workload.namespace).items
-    pods = [pod for pod in listed if _is_owned_by(pod, workload)]
+    if workload.kind == "Service":
+        selector = Service(cluster.source.get(SERVICES, workload.namespace, workload.name)).selector.items()
+        pods = [pod for pod in listed if selector and selector <= pod.labels.items()]
+    else:
+        pods = [pod for pod in listed if _is_owned_by(pod, workload)]
     if not pods:
         raise UnknownNameError(
             tr("No pods of {kind} {name!r} found in namespace {namespace!r}.", **workload._asdict()),
@@ -96,7 +101,7 @@ def _suggest_unowned(pods: Sequence[KubeObject], workload: ResourceName) -> str:
     return ""
 
 
-def _is_pod_key(cluster: Cluster, path: str) -> bool:
+def is_pod_key(cluster: Cluster, path: str) -> bool:
     """Return whether the first part of a path is a namespace, although it looks like a kind, such as ``jobs``."""
     namespace, _, name = path.partition("/")
     return "/" not in name and read_or(None, cluster.source.get, PODS, namespace, name) is not None

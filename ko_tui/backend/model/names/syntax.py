@@ -58,6 +58,8 @@ KINDS_BY_ALIAS = {
     for alias in (*_SHORT_NAMES.get(kind, ()), kind.lower(), f"{kind.lower()}s")
     if alias != "vms"  # also a common namespace: see lookup.with_vm_kind
 }
+PORT_PREFIXES = ("lsp/", "lrp/", "localnet/")
+POD_GROUPS = {"svc-pod": "Service", "replicationcontroller": "ReplicationController"}
 _KEY_PREFIXES = {"Pod": "", "Service": "svc/", "Node": "node/"}
 _NAT_KINDS = {
     "eip": ("OvnEip", "IptablesEIP"),
@@ -102,6 +104,16 @@ def parse_resource(text: str, namespace: str) -> ResourceName | None:
     kind = KINDS_BY_ALIAS.get(alias.partition(".")[0].lower())  # kubectl prints deployment.apps/api
     given, _, name = path.rpartition("/")
     return ResourceName(kind, given or namespace, name) if kind and name else None
+
+
+def parse_pod_group(text: str, namespace: str) -> ResourceName | None:
+    """Return the parts of a name that stands for several pods: a workload, or ``svc-pod/NAME`` for a Service's."""
+    alias, _, path = text.partition("/")
+    given, _, name = path.rpartition("/")
+    if name and alias in POD_GROUPS:
+        return ResourceName(POD_GROUPS[alias], given or namespace, name)
+    resource = parse_resource(text, namespace)
+    return resource if resource and resource.kind in WORKLOADS else None
 
 
 def with_key_prefix(text: str) -> str:
@@ -215,13 +227,14 @@ def is_indirect_name(text: str) -> bool:
     """Return whether a text is a workload, a URL, a DNS name, an address or ``NAME:PORT``, and so not a key."""
     if error_target(text) or is_shortened(text) or is_url(text) or is_address(text) or split_port(text)[1]:
         return True
-    resource = parse_resource(text, "")
-    return resource.kind in WORKLOADS if resource else text[:1].isalpha() and is_hostname(text)
+    if parse_pod_group(text, ""):
+        return True
+    return not parse_resource(text, "") and text[:1].isalpha() and is_hostname(text)
 
 
 def namespace_of(text: str) -> str:
     """Return the namespace in ``[KIND/]NAMESPACE/NAME``; "" if there is none."""
-    resource = parse_resource(text, "")
+    resource = parse_resource(text, "") or parse_pod_group(text, "")
     return resource.namespace if resource else text.rpartition("/")[0]
 
 

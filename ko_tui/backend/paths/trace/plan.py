@@ -41,6 +41,7 @@ from ko_tui.backend.network.services.proxy import (
 from ko_tui.backend.paths.diagnosis.places import endpoints_decide
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS
 from ko_tui.backend.paths.trace.default_port import with_default_port
+from ko_tui.backend.paths.trace.localnet_sender import localnet_sender
 from ko_tui.backend.paths.trace.model import FieldReason, InvalidAddressError, TracePlan
 from ko_tui.backend.paths.trace.name_errors import reporting_both_names
 from ko_tui.backend.paths.trace.next_hop import ChosenMac, NoDestinationMacError, choose_mac
@@ -107,7 +108,8 @@ def _find_endpoints(cluster: Cluster, request: TraceRequest) -> tuple[Endpoint, 
         cluster.pool.submit(controller_flags, cluster)
     destination = cluster.pool.submit(find_destination, cluster, request.destination, request.namespace)
     with reporting_both_names(cluster, request):
-        return find_source(cluster, request.source, request.namespace), destination.result()
+        source = localnet_sender(cluster, request) or find_source(cluster, request.source, request.namespace)
+        return source, destination.result()
 
 
 def prefetch_path(
@@ -216,7 +218,7 @@ class _Planner:
         self.receiver = destination.key if _may_share_address(source, destination) else ""
 
     def plan(self, headless: Endpoint | None) -> TracePlan:
-        if self.source.kind == "address":
+        if self.source.kind == "address" and not self.source.lsp:
             self._enter_from_outside()
         _require_valid(self.source.key, self.source.ips, is_plain_address)
         _require_valid(self.destination.key, self.destination.ips, is_plain_address)

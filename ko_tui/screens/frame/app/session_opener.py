@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import session_options
+from ko_tui.backend.access.kube.overrides import Overrides
 from ko_tui.backend.access.session import open_session
 from ko_tui.util.memory import limit_heap
 
@@ -16,4 +17,6 @@ def open_app_session(args: argparse.Namespace, context: str = "") -> Cluster:
     """Open a long-lived session for the options of the command line, or for another kubeconfig ``context``."""
     limit_heap()
     options = replace(session_options(args), is_long_lived=True)
-    return open_session(replace(options, context=context or options.context))
+    if context and context != options.context:  # --token and its kind are for the first cluster only
+        options = replace(options, context=context, overrides=Overrides())
+    return open_session(options)

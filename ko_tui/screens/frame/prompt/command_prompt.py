@@ -39,9 +39,9 @@ def open_command_prompt(screen: ContentScreen, text: str = "") -> None:
 
 def parse_command(screen: ContentScreen, line: str) -> TypedCommand | None:
     """Return the command of a line, which may be pasted from a shell; None for an empty line."""
-    from ko_tui.screens.frame.prompt.words import split_command  # the first paint must not wait for it
+    from ko_tui.screens.frame.prompt.words import split_command, without_secrets  # not for the first paint
 
-    line = line.strip()
+    line = without_secrets(line.strip())
     if not line:
         return None
     before, name, args = split_command(line)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 from ko_tui.backend.commands.query import query_words
 from ko_tui.backend.model.names.syntax import (
     KINDS_BY_ALIAS,
+    POD_GROUPS,
     WORKLOADS,
     describing_command,
     kind_of,
@@ -68,7 +69,7 @@ def _trace(command: ParsedCommand, query: Any) -> Route:
     """Return the form with the line of a packet, in which ``--ct new`` is ``ct=new``."""
     from ko_tui.backend.paths.trace.request import connection_words  # only a trace needs it
 
-    if not command.sets_only("namespace", "words", *_PACKET_FIELDS):
+    if query.starts_at_port or not command.sets_only("namespace", "words", *_PACKET_FIELDS):
         return None
     words = list(query.words)
     if words and words[0] in FORM_WORDS:
@@ -92,7 +93,7 @@ def qualified(endpoint: str, namespace: str) -> str:
         not namespace
         or is_address(split_port(endpoint)[0])
         or is_dns_name
-        or kind not in ("", *KINDS_BY_ALIAS)
+        or kind not in ("", *KINDS_BY_ALIAS, *POD_GROUPS)
         or KINDS_BY_ALIAS.get(kind) == "Node"
     ):
         return endpoint

@@ -25,17 +25,28 @@ def session_options_in(command: ParsedCommand) -> list[GlobalOption]:
 def check_session_options(command: ParsedCommand, cluster: Cluster) -> None:
     """Raise UsageError for an option that the open session does not have with the same value."""
     options = cluster.options
-    wanted = vars(command.options) | {"request_timeout": session_options(command.options).request_timeout}
-    current = asdict(options) | {
-        "context": options.context or (cluster.info.label if cluster.live else ""),
-        "snapshot": [options.snapshot, *options.more_files],
-        "history": list(options.history),
-        "as_group": list(options.as_groups),
-        "allow_write": options.mode == "allow-write",
-        "read_only_strict": options.mode == "strict",
-        "lang": current_language(),
+    given = session_options(command.options)
+    wanted = vars(command.options) | {
+        "request_timeout": given.request_timeout,
+        "discovery_timeout": given.discovery_timeout,
     }
+    current = (
+        asdict(options)
+        | asdict(options.overrides)
+        | {
+            "as_user_extra": list(options.as_user_extra),
+            "context": options.context or (cluster.info.label if cluster.live else ""),
+            "snapshot": [options.snapshot, *options.more_files],
+            "history": list(options.history),
+            "as_group": list(options.as_groups),
+            "allow_write": options.mode == "allow-write",
+            "read_only_strict": options.mode == "strict",
+            "lang": current_language(),
+        }
+    )
     for option in session_options_in(command):
+        if option.flag in ("--timeout", "--token") or "USER:PASSWORD@" in str(wanted[option.dest]):
+            raise UsageError(tr("{option} needs a shell.", option=option.flag), tr("Omit it."))
         if wanted[option.dest] != current.get(option.dest):
             advice = (
                 tr("Run :ctx NAME first.") if option.dest == "context" else tr("Omit it, or use a shell.")

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import re
+import shlex
 
 from ko_tui.command_line.global_options import find_command
 from ko_tui.screens.frame.prompt.file_names import expand_home
+from ko_tui.util.concealed import conceal
 from ko_tui.util.regex import regex
 
 PROGRAM_PREFIX = regex(r"^(?:\$ )?(?:kubectl[ -]ko(?:[-_]tui)?|ko-tui)(?:\s+|$)")  # of a line from a shell
@@ -22,6 +24,13 @@ def split_words(text: str) -> list[str]:
 
 def _unquoted(quoting: re.Match[str]) -> str:
     return quoting[1] or quoting[3] or (quoting[2] or "").replace('\\"', '"')
+
+
+def without_secrets(line: str) -> str:
+    """Return a line with a placeholder in place of each secret, so that no history or message has it."""
+    words = split_words(line)
+    concealed = conceal(words)
+    return line if concealed == words else shlex.join(concealed)
 
 
 def split_filter(text: str) -> tuple[str, str]:

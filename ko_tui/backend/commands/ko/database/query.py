@@ -35,7 +35,7 @@ from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.control_plane.subject import RaftCluster
 from ko_tui.errors import UsageError
-from ko_tui.texts.i18n import N_, tr
+from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.arguments import OUTPUT
 from ko_tui.util.files import output_path
 
@@ -76,7 +76,7 @@ class BackupResult(Result, frozen=True):
 
 
 class RestoreResult(Result, frozen=True):
-    """The outcome of a restore, or its next steps. ``ok`` is False if it has not ended."""
+    """The outcome of a restore, its next steps, or the plan of a dry run. ``ok`` is False if it has not ended."""
 
     message: str
     events: Sequence[StepEvent] = ()
@@ -104,6 +104,7 @@ class DatabaseQuery(Query[DatabaseResult], frozen=True):
     ] = ""
     raw: Annotated[bool, option("status: raw output of each server, the leader first", group=OUTPUT)] = False
     force: Annotated[bool, option("backup: replace an existing file", group=OUTPUT)] = False
+    dry_run: Annotated[bool, option("kick, restore: print the plan, and change nothing")] = False
 
     database: ClassVar[DatabaseName]
 
@@ -111,17 +112,20 @@ class DatabaseQuery(Query[DatabaseResult], frozen=True):
         "--raw": ("--json",),
         "--resume": ("target", "--abort"),
         "--abort": ("target",),
+        "--source-node": ("target", "--resume", "--abort", "--status"),
+        "--dry-run": ("--status",),
         "--status": ("target", "--resume", "--abort", "--seconds"),
     }
     requires: ClassVar = {
         "--raw": ("status", "dbstatus"),
         "--force": ("backup",),
-        **dict.fromkeys(("--resume", "--abort", "--status", "--seconds"), ("restore",)),
+        "--dry-run": ("kick", "restore"),
+        **dict.fromkeys(("--resume", "--abort", "--status", "--seconds", "--source-node"), ("restore",)),
     }
     judges_network: ClassVar = False
 
     def needs(self) -> Iterator[Need]:
-        if self.action == "kick":
+        if self.action == "kick" and not self.dry_run:
             yield self._write()
         if self.action in ("backup", "kick"):
             yield Live(f"{self.database} {self.action}")
@@ -179,8 +183,10 @@ class DatabaseQuery(Query[DatabaseResult], frozen=True):
             frontend.note(saved.why)
         return BackupResult(str(saved.path), saved.size, saved.sha256, saved.rows, ok=True)
 
-    def _kick(self, cluster: Cluster, frontend: Frontend) -> MembersResult:
+    def _kick(self, cluster: Cluster, frontend: Frontend) -> DatabaseResult:
         plan = plan_kick(cluster, self.database, self.target)
+        if self.dry_run:
+            return RestoreResult(_dry_run_text(plan.effect), ok=True)
         frontend.confirm(plan.effect, target=plan.nick, aliases=(self.target, plan.server_id))
         members = kick(cluster, plan)
         return MembersResult({self.database: members}, describe_kick(plan, members), ok=True)
@@ -195,13 +201,16 @@ class NorthboundQuery(DatabaseQuery, frozen=True):
         bool, option("show the progress of the last restore; works offline", group=_RESTORE)
     ] = False
     seconds: Annotated[float, option("time limit for each step", group=_RESTORE)] = 300.0
+    source_node: Annotated[
+        str, option("restore this node's file (default: the latest)", metavar="NODE", group=_RESTORE)
+    ] = ""
 
     database: ClassVar[DatabaseName] = "nb"
 
     def needs(self) -> Iterator[Need]:
         yield from super().needs()
         if self.action == "restore" and not self.status:
-            yield self._write()
+            yield Live("nb restore") if self.dry_run else self._write()
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> DatabaseResult:
         if self.action != "restore":
@@ -212,7 +221,9 @@ class NorthboundQuery(DatabaseQuery, frozen=True):
         if self.resume or self.abort:
             plan = resume_plan(cluster, undo=self.abort)
         else:
-            plan = plan_restore(cluster, Path(self.target) if self.target else None)
+            plan = plan_restore(cluster, Path(self.target) if self.target else None, self.source_node)
+        if self.dry_run:
+            return RestoreResult(_dry_run_text(plan.effect), ok=True)
         frontend.confirm(plan.effect, target=plan.target)
         outcome = run_restore(cluster, plan, on_text=frontend.note, cancel=cancel, seconds=self.seconds)
         return RestoreResult(outcome, ok=True)
@@ -242,6 +253,10 @@ class SouthboundQuery(DatabaseQuery, frozen=True):
                 tr("ovn-northd rebuilds it from the NB database."),
             )
         return args
+
+
+def _dry_run_text(effect: str) -> str:
+    return join("\n", (effect, tr("Dry run: the cluster was not changed.")))
 
 
 def _is_healthy(member: RaftMember) -> bool | None:

@@ -23,6 +23,7 @@ from ko_tui.backend.commands.ko.diagnose import installation
 from ko_tui.backend.commands.ko.diagnose.check_groups import CheckGroup, run_groups
 from ko_tui.backend.commands.ko.diagnose.node_settings import NODE_CHECKERS, settings_groups
 from ko_tui.backend.commands.ko.diagnose.pinger import run_pingers, validate_targets
+from ko_tui.backend.commands.ko.diagnose.settings import DEFAULTS, DiagnoseSettings
 from ko_tui.backend.commands.ko.node_checks import needs_live_cluster, stopped
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.connection_cache import current_traces
@@ -48,6 +49,7 @@ def diagnose(
     *,
     probes: bool = True,
     targets: str = "",
+    settings: DiagnoseSettings = DEFAULTS,
     on_checks: OnFindings = quiet,
     cancel: Cancel | None = None,
 ) -> Report:
@@ -76,7 +78,7 @@ def diagnose(
     not_saved: list[str] = []
     # The status comes first: it finds the nodes that do not respond, which are then skipped.
     for groups in (
-        _cluster_groups(cluster, nodes, subnet, silent, cancel),
+        [*_cluster_groups(cluster, nodes, subnet, silent, cancel), _system_group(cluster, settings)],
         _node_groups(cluster, nodes, silent, cancel),
     ):
         checks, names = run_groups(groups, on_checks, cancel)
@@ -93,7 +95,16 @@ def diagnose(
         add([needs_live_cluster(join(", ", [*not_saved, PINGER]))])
     else:
         node = target if scope == "node" else ""
-        run_pingers(cluster, add, silent, node=node, targets=targets, probes=probes, cancel=cancel)
+        run_pingers(
+            cluster,
+            add,
+            silent,
+            node=node,
+            targets=targets,
+            external=settings.external_addresses,
+            probes=probes,
+            cancel=cancel,
+        )
     return report
 
 
@@ -163,8 +174,12 @@ def _cluster_groups(
         CheckGroup("status", check_status),
         CheckGroup(tr("CRDs"), partial(installation.check_crds, cluster)),
         CheckGroup(tr("service accounts"), partial(installation.check_accounts, cluster)),
-        CheckGroup(tr("services"), partial(installation.check_system_workloads, cluster)),
     ]
+
+
+def _system_group(cluster: Cluster, settings: DiagnoseSettings) -> CheckGroup:
+    check = partial(installation.check_system_workloads, cluster, skips_kube_proxy=settings.skips_kube_proxy)
+    return CheckGroup(tr("services"), check)
 
 
 def _is_in_scope(nodes: frozenset[str], subnet: str, pod: Endpoint) -> bool:

@@ -81,12 +81,16 @@ def _check_exists(cluster: Cluster, resource: Resource, namespace: str, name: st
     return result(Severity.OK, evidence=tr("present"))
 
 
-def check_system_workloads(cluster: Cluster) -> list[Finding]:
+def check_system_workloads(cluster: Cluster, *, skips_kube_proxy: bool = False) -> list[Finding]:
     """Check CoreDNS and kube-proxy. WITHOUT_KUBE_PROXY=true skips the second, as it does in kubectl ko."""
     no_dns = tr("no Deployment or DaemonSet of this name, so its replicas are not checked")
     no_proxy = tr("no DaemonSet of this name: Services are served by another program, or by Kube-OVN alone")
     dns = _check_workload(cluster, "coredns", (DEPLOYMENTS, DAEMONSETS))
-    proxy = _check_workload(cluster, "kube-proxy", (DAEMONSETS,))
+    if skips_kube_proxy:
+        skipped = tr("--skip-kube-proxy is set")
+        proxy: Finding | None = Finding(Severity.SKIPPED, "workload.available", "kube-proxy", skipped)
+    else:
+        proxy = _check_workload(cluster, "kube-proxy", (DAEMONSETS,))
     return [
         dns or Finding(Severity.SKIPPED, "absent.coredns", "coredns", no_dns),
         proxy or Finding(Severity.OK, "absent.kube-proxy", "kube-proxy", no_proxy),

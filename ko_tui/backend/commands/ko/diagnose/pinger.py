@@ -5,6 +5,8 @@ Each pinger connects to the other nodes, their pods, DNS and any given targets (
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from ko_tui.backend.access.cluster.all_nodes import UnresponsiveNodes, map_parallel
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import PINGER, rbac_command, runs_commands, tool_container
@@ -29,6 +31,7 @@ def run_pingers(
     *,
     node: str = "",
     targets: str = "",
+    external: Sequence[str] = (),
     probes: bool = True,
     cancel: Cancel | None = None,
 ) -> None:
@@ -41,6 +44,8 @@ def run_pingers(
     argv = ["timeout", "-k", "2", str(int(PINGER_SECONDS)), PINGER_PROGRAM, "--mode=job"]
     if targets:
         argv.append(f"--target-ip-ports={targets}")
+    if external:
+        argv.append(f"--external-address={','.join(external)}")
 
     def ping(pod: Pod) -> list[Finding]:
         run = silent.call(

@@ -17,6 +17,7 @@ from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import DAEMONSETS, NODES, PODS, SERVICES, Cancel, JsonObject, NotFoundError
 from ko_tui.backend.commands.ko.diagnose.checks import DiagnoseScope, diagnose, find_nodes, find_subnet
+from ko_tui.backend.commands.ko.diagnose.settings import DEFAULTS, DiagnoseSettings
 from ko_tui.backend.commands.rollout import RolloutStuckError, Waiter
 from ko_tui.backend.commands.temporary.manifests import RUN_LABEL
 from ko_tui.backend.commands.temporary.run import TemporaryObjects, require_write_access
@@ -27,8 +28,6 @@ from ko_tui.ovn.addresses import ip_field
 from ko_tui.texts.i18n import join, tr
 from ko_tui.util.files import fill_manifests
 
-TCP_PORT = 8100  # the ports that kubectl-ko uses
-UDP_PORT = 8101
 READY_SECONDS = 30.0
 LIFETIME_SECONDS = 1800.0
 MAX_TARGET_NODES = 50  # their addresses must fit into one command line
@@ -43,6 +42,7 @@ class ProbePlan(Struct, frozen=True):
     image: str
     account: str
     options: tuple[str, ...]
+    settings: DiagnoseSettings = DEFAULTS
 
     @property
     def target(self) -> str:
@@ -70,7 +70,9 @@ class ProbePlan(Struct, frozen=True):
         return join("\n", lines)
 
 
-def plan_probe(cluster: Cluster, scope: DiagnoseScope, argument: str = "") -> ProbePlan:
+def plan_probe(
+    cluster: Cluster, scope: DiagnoseScope, argument: str = "", settings: DiagnoseSettings = DEFAULTS
+) -> ProbePlan:
     """Return what would be created. Raises UsageError if the node, the subnet or the pinger is missing or unusable."""
     if scope == "node":
         find_nodes(cluster, scope, argument)
@@ -86,6 +88,7 @@ def plan_probe(cluster: Cluster, scope: DiagnoseScope, argument: str = "") -> Pr
         image=str(container.get("image") or ""),
         account=str(pod_spec.get("serviceAccountName") or "ovn"),
         options=tuple(filter(lambda arg: arg.startswith("--ds-namespace="), args)),
+        settings=settings,
     )
 
 
@@ -140,7 +143,13 @@ def diagnose_with_probes(
             on_checks(targets.checks)
             addresses = ",".join(targets.addresses)
             report = diagnose(
-                cluster, plan.scope, plan.argument, targets=addresses, on_checks=on_checks, cancel=cancel
+                cluster,
+                plan.scope,
+                plan.argument,
+                targets=addresses,
+                settings=plan.settings,
+                on_checks=on_checks,
+                cancel=cancel,
             )
     except BaseException:
         if objects.left:
@@ -223,12 +232,15 @@ def _add_servers(targets: ProbeTargets, plan: ProbePlan, pods: Sequence[Pod]) ->
         evidence = tr("listening on {addresses}", addresses=pod.ips)
         targets.checks.append(_server_check(Severity.OK, pod.node, evidence, addresses=", ".join(pod.ips)))
         for ip in pod.ips[:2]:
-            targets.addresses += [f"tcp-{ip}-{TCP_PORT}", f"udp-{ip}-{UDP_PORT}"]
+            targets.addresses += [f"tcp-{ip}-{plan.settings.tcp_port}", f"udp-{ip}-{plan.settings.udp_port}"]
 
 
 def probe_manifests(objects: TemporaryObjects, plan: ProbePlan) -> list[JsonObject]:
     """Return a NodePort Service in front of the pingers, and a DaemonSet of servers in the subnet."""
-    ports = (f"--tcp-conn-check-port={TCP_PORT}", f"--udp-conn-check-port={UDP_PORT}")
+    ports = (
+        f"--tcp-conn-check-port={plan.settings.tcp_port}",
+        f"--udp-conn-check-port={plan.settings.udp_port}",
+    )
     return fill_manifests(
         Path(__file__).with_name("probes.yaml"),
         service=objects.name("node-port"),
@@ -238,7 +250,7 @@ def probe_manifests(objects: TemporaryObjects, plan: ProbePlan) -> list[JsonObje
         account=plan.account,
         image=plan.image,
         args=["--enable-verbose-conn-check=true", *ports, *plan.options],
-        tcp=TCP_PORT,
+        tcp=plan.settings.tcp_port,
     )
 
 

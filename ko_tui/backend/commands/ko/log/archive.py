@@ -21,7 +21,7 @@ from msgspec import Struct
 from ko_tui.backend.access.cluster.all_nodes import UnresponsiveNodes, map_parallel
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import CENTRAL, CNI, OVS_LABELS, runs_commands, tool_container
-from ko_tui.backend.access.cluster.runner import MAX_FILE_OUTPUT
+from ko_tui.backend.access.cluster.runner import MAX_FILE_OUTPUT, MAX_OUTPUT
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import (
     Cancel,
@@ -73,8 +73,22 @@ class CollectedLogs(Struct, frozen=True):
     failed: tuple[MissingLog, ...]
 
 
+class LogLimits(Struct, frozen=True):
+    """The limits of a collection. ``seconds`` and ``size`` are for one directory or command; 0 is the usual limit."""
+
+    parallel: int = 8
+    seconds: float = 0.0
+    size: int = 0  # bytes
+
+
 def collect_logs(
-    cluster: Cluster, part: LogPart, path: Path, *, on_text: OnText = quiet, cancel: Cancel | None = None
+    cluster: Cluster,
+    part: LogPart,
+    path: Path,
+    *,
+    limits: LogLimits | None = None,
+    on_text: OnText = quiet,
+    cancel: Cancel | None = None,
 ) -> CollectedLogs:
     """Collect the logs of all nodes in ``path`` (.tar.gz), which appears only when it is complete.
 
@@ -82,7 +96,7 @@ def collect_logs(
     ExecCancelledError.
     """
     archive = LogArchive(path)
-    collector = _Collector(cluster, archive)
+    collector = _Collector(cluster, archive, limits or LogLimits())
     if cancel is not None:
         cancel.on_cancel(collector.cancel.cancel)
     with archive:
@@ -98,8 +112,9 @@ def collect_logs(
 class _Collector:
     """Copies parts of the logs from the nodes into an archive. Its methods return what is missing."""
 
-    def __init__(self, cluster: Cluster, archive: LogArchive) -> None:
+    def __init__(self, cluster: Cluster, archive: LogArchive, limits: LogLimits) -> None:
         self.cancel = Cancel()
+        self._limits = limits
         self._cluster = cluster
         self._archive = archive
         self._silent_nodes = UnresponsiveNodes()
@@ -118,7 +133,9 @@ class _Collector:
         # One part of all nodes at a time, so that a silent node is known before its second part.
         jobs = [(node, part) for part in parts for node in sorted(self._cni | self._ovs)]
         jobs += [(pod, "ovn") for pod in sorted(self._hosted) if "ovn" in parts]
-        outcomes = map_parallel(jobs, lambda job: self._collect_part(*job), parallel=8, cancel=self.cancel)
+        outcomes = map_parallel(
+            jobs, lambda job: self._collect_part(*job), parallel=self._limits.parallel, cancel=self.cancel
+        )
         with contextlib.closing(outcomes):
             for done, ((node, part), outcome) in enumerate(outcomes, 1):
                 if isinstance(outcome, UsageError):  # The archive cannot be written.
@@ -150,10 +167,10 @@ class _Collector:
             run = self._cluster.run(
                 pod,
                 argv,
-                timeout=FILE_SECONDS,
+                timeout=self._limits.seconds or FILE_SECONDS,
                 cancel=self.cancel,
                 on_stdout=write,
-                max_output=MAX_FILE_OUTPUT,
+                max_output=self._limits.size or MAX_FILE_OUTPUT,
             )
             missing = []
             if run.exit_code not in (0, 1):  # With status 1, a file grew while it was read (tar(1)).
@@ -199,7 +216,13 @@ class _Collector:
                 break
             output += f"$ {' '.join(argv)}\n"
             try:
-                run = self._cluster.run(pod, argv, timeout=COMMAND_SECONDS, cancel=self.cancel)
+                run = self._cluster.run(
+                    pod,
+                    argv,
+                    timeout=self._limits.seconds or COMMAND_SECONDS,
+                    max_output=self._limits.size or MAX_OUTPUT,
+                    cancel=self.cancel,
+                )
             except ProgramStartError as error:
                 is_refused = "not permitted" in error.what  # its file has a capability that the pod lacks
                 reasons.append(tr(_NOT_PERMITTED if is_refused else _NOT_IN_IMAGE, program=argv[0]))

@@ -17,6 +17,7 @@ from ko_tui.backend.commands.ko.tcpdump.merger import PacketMerger
 from ko_tui.backend.commands.ko.tcpdump.options import TimeFormat, translate_options
 from ko_tui.backend.commands.query import Frontend, Live, Need, Probe, Query, Result, argument, option
 from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.names.logical_ports import adjacent_port, find_port, port_owner, provider_interface
 from ko_tui.backend.model.names.lookup import find_nic
 from ko_tui.backend.model.packets.capture import (
     DEFAULT_SECONDS,
@@ -140,8 +141,26 @@ class Tcpdump(Query[Result], frozen=True):
         findings = [Finding(Severity.UNKNOWN, "capture.failed", problem) for problem in problems]
         return Result(ok=None if problems else True, findings=findings)
 
+    def _first_endpoint(self, cluster: Cluster) -> tuple[str, str]:
+        """Return the name of the endpoint and the interface, with the pod or node in place of a logical port."""
+        port = find_port(cluster, self.endpoint)
+        if port is None:
+            return self.endpoint, self.interface
+        if port.binding.is_router_port:
+            port = adjacent_port(cluster, port)
+        if port.is_localnet:
+            node, nic = provider_interface(cluster, port)
+            if self.interface not in ("", nic):
+                raise UsageError(tr("This network uses {nic} on {node}.", nic=nic, node=node), tr("Omit -i."))
+            return f"node/{node}", nic
+        owner = port_owner(cluster, port)
+        if owner is None:
+            raise UsageError(tr("No pod, VM or node has the port {port}.", port=port.binding.name))
+        return owner.key, self.interface or ("ovn0" if owner.kind == "node" else "")
+
     def _request(self, cluster: Cluster) -> CaptureRequest:
-        names = (self.endpoint, *self.also)
+        first, interface = self._first_endpoint(cluster)
+        names = (first, *self.also)
         return CaptureRequest(
             tuple(find_nic(cluster, name, cluster.default_namespace) for name in names),
             check_filter(self.filter),
@@ -149,7 +168,7 @@ class Tcpdump(Query[Result], frozen=True):
             seconds=self.seconds,
             snaplen=self.snaplen,
             file="" if self.write == _STDOUT else self.write,
-            interface=self.interface,
+            interface=interface,
             direction=self.direction,
         )
 

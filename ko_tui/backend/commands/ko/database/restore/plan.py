@@ -62,8 +62,8 @@ class RestorePlan(Struct, frozen=True):
         return self.journal
 
 
-def plan_restore(cluster: Cluster, file: Path | None) -> RestorePlan:
-    """Return the plan to restore from ``file``, or from the member with the latest data. Nothing is changed.
+def plan_restore(cluster: Cluster, file: Path | None, node: str = "") -> RestorePlan:
+    """Return the plan to restore from ``file``, from ``node``, or from the latest member. Nothing is changed.
 
     Raises UsageError if a restore is not possible, or if one is in progress.
     """
@@ -83,6 +83,12 @@ def plan_restore(cluster: Cluster, file: Path | None) -> RestorePlan:
     given = _read_given(file) if file is not None else None
     deployment = _read_deployment(cluster)
     members = _central_nodes(cluster, deployment)
+    names = [member.node for member in members]
+    if node and node not in names:
+        raise UsageError(
+            tr("--source-node names no member of the database."),
+            tr("Use one of: {names}.", names=", ".join(names)),
+        )
     _check_permissions(cluster)
     journal = RestoreJournal(
         path=str(path),
@@ -93,6 +99,7 @@ def plan_restore(cluster: Cluster, file: Path | None) -> RestorePlan:
         # If it is scaled to 0 already, as after a failed kubectl-ko, every member is started.
         replicas=Workload(deployment).spec.replicas or len(members),
         members=members,
+        required_source=node,
     )
     notes = _warnings(cluster, journal, Workload(deployment).spec.replicas or 0)
     content = b""
@@ -310,8 +317,10 @@ def _describe_source(cluster: Cluster, journal: RestoreJournal) -> tuple[str, li
     """
     files, unseen = _examine_running_members(cluster, journal)
     details = "; ".join([*map(str, files), *(tr("{node}: not seen yet", node=node) for node in unseen)])
-    latest = most_recent(files, len(journal.members))
-    if unseen:
+    latest = most_recent([file for file in files if journal.may_restore(file.node)], len(journal.members))
+    if journal.required_source in unseen:
+        return tr("the member on {node} ({details})", node=journal.required_source, details=details), []
+    if unseen and not journal.required_source:
         what = tr("the member with the latest data once all are stopped ({details})", details=details)
         return what, [tr("Its last transactions are restored even if they were never committed.")]
     if latest is None:

@@ -230,7 +230,9 @@ class Restore:
         for file in files:
             self._keep_locally(f"{file.node}-latest-{NB_FILE}", contents[file.node])
             self._on_text(f"  {file}")
-        chosen = most_recent(files, len(self._nodes))
+        chosen = most_recent(
+            [file for file in files if self.journal.may_restore(file.node)], len(self._nodes)
+        )
         if chosen is None:
             raise RestoreStoppedError(
                 tr("No member's file can be used."), tr("Undo it, and restore from a backup FILE.")

@@ -1,0 +1,31 @@
+"""The sender of a trace that starts at ``localnet/SUBNET``: a host on the physical network."""
+
+from __future__ import annotations
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.model.names.logical_ports import find_port, provider_interface
+from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.errors import UsageError
+from ko_tui.texts.i18n import tr
+
+
+def localnet_sender(cluster: Cluster, request: TraceRequest) -> Endpoint | None:
+    """Return the sender behind the localnet port that a request names; None for any other source."""
+    port = find_port(cluster, request.source)
+    if port is None or not port.is_localnet:
+        return None
+    if not (request.src_ip and request.src_mac):
+        raise UsageError(
+            tr("A localnet port has no address."),
+            tr("Add src-ip=IP and src-mac=MAC, or --source-ip and --source-mac."),
+        )
+    node = provider_interface(cluster, port)[0] if port.place else ""
+    return Endpoint(
+        "address",
+        request.src_ip,
+        ips=(request.src_ip,),
+        mac=request.src_mac,
+        lsp=port.binding.name,
+        node=node,
+    )
