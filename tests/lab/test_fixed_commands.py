@@ -40,6 +40,7 @@ CENTRAL = (
     "tail -c +100 /etc/ovn/ovnnb_db.db",
     "ovn-nbctl --version",
     "head -c 100 /etc/ovn/ovnnb_db.db",
+    "df --block-size=1M --output=avail,pcent /etc/ovn",
 )  # fmt: skip
 NODE = (
     "cat /proc/net/snmp",

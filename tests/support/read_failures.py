@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from functools import partial
 from typing import Any
@@ -9,18 +10,29 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.source import ExecTimeoutError
+from ko_tui.backend.access.source import ExecResult, ExecTimeoutError
 from ko_tui.backend.commands.query import Query
 from ko_tui.errors import KoError
 from tests.support.saved import uncached
 
 
+def refused(_: ExecResult) -> ExecResult:
+    """Return the result of a program that lacks an option."""
+    return ExecResult(b"", b"error: unexpected argument found\n", 1, 0.0)
+
+
+def reworded(result: ExecResult) -> ExecResult:
+    """Return the result of a program that prints each word and number in another form."""
+    return ExecResult(re.sub(rb"\w+", rb"~\g<0>x", result.stdout), result.stderr, result.exit_code, 0.0)
+
+
 class ReadFailures:
-    """Records the ``reads`` of a saved cluster, and lets the ``failing`` one time out."""
+    """Records the ``reads`` of a saved cluster, and lets the ``failing`` one time out, or get the ``damage``."""
 
     def __init__(self, cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
         self.reads: dict[str, None] = {}
         self.failing = ""
+        self.damage: Callable[[ExecResult], ExecResult] | None = None  # of a command in a pod
         source = uncached(cluster)
         for method in ("get", "list", "exec", "logs", "database"):
             monkeypatch.setattr(source, method, partial(self._read, method, getattr(source, method)))
@@ -28,6 +40,8 @@ class ReadFailures:
     def _read(self, method: str, read: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
         name = f"{method} {arguments}"
         self.reads[name] = None
+        if name == self.failing and self.damage:
+            return self.damage(read(*arguments, **options))
         if name == self.failing:
             raise ExecTimeoutError("No response.", begun=False)
         return read(*arguments, **options)

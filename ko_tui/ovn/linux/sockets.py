@@ -8,7 +8,11 @@ from typing import NamedTuple
 from ko_tui.util.regex import regex
 
 _NUMBER = regex(r" (\w+):(\d+)")
-_TIMER = regex(r"timer:\((\w+),(?:(\d+)min)?(?:(\d+)(?:sec|\.))?(?:(\d+)ms)?,(\d+)\)")  # 3.500ms is 3.5 s
+# 3.5 s is 3.500ms, and since iproute2 6.11 it is 3.500sec.
+_TIMER = regex(
+    r"timer:\((\w+),(?:(\d+)min)?(?:(\d+)(?:sec|\.(?=\d{3}\D)))?(?:(\d+)(?:ms|(?<=\.\d{3})sec))?,(\d+)\)"
+)
+_UNKNOWN_FORM = regex(r" (?:lastsnd|lastrcv|lastack|data_segs_out|rto):(?!\d+(?:\.\d+)?(?: |$))")
 _TIME_WAIT_SECONDS = 60  # fixed in Linux
 
 
@@ -41,6 +45,8 @@ def parse_sockets(text: str) -> Iterator[Socket]:
         protocol, state, unread, unacknowledged, local, peer, *_ = line.split()
         numbers = {name: int(value) for name, value in _NUMBER.findall(line)}
         timer, *parts = match.groups("0") if (match := _TIMER.search(line)) else ("", 0, 0, 0, 0)
+        if ("timer:" in line and not timer) or _UNKNOWN_FORM.search(line):
+            raise ValueError(line)
         minutes, seconds, milliseconds, retries = map(int, parts)
         remaining = 60 * minutes + seconds + milliseconds / 1000
         sent, received = (numbers.get(name, 0) / 1000 for name in ("lastsnd", "lastack"))

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
+from typing import Any
 
 import pytest
 
 from ko_tui.backend.access.cluster.question import question
+from ko_tui.backend.access.source import ExecResult, PodRef
 from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
 from ko_tui.backend.commands.pods.query import Pods
 from ko_tui.backend.commands.status.query import Status
@@ -18,6 +20,7 @@ from ko_tui.backend.model.dependencies import object_of
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.control_plane.disks import DiskNearlyFull
 from ko_tui.backend.network.nodes.daemons import NoFlows
 from ko_tui.backend.network.nodes.devices import NoBridgeMapping
 from ko_tui.backend.network.ports.row_differences import NoPort
@@ -28,7 +31,8 @@ from ko_tui.backend.paths.trace.request import EVERY_SOURCE, parse_words
 from tests.support.changed_rows import ChangedCluster
 from tests.support.pod_states import summary, surveyed
 from tests.support.problem_examples import Example, all_examples, subclasses_in_network
-from tests.support.read_failures import ReadFailures, hiding_reads
+from tests.support.read_failures import ReadFailures, hiding_reads, refused, reworded
+from tests.support.saved import uncached
 from tests.support.sources import reach_all, reach_from
 from tests.unit.network.questions import check_everything, check_its_subject, make
 
@@ -192,6 +196,62 @@ def test_failed_read_keeps_the_problem_or_is_unknown(
             continue  # the same error, without the object that could not be read
         assert found <= known, read
         assert problem.key in found or any(error.is_error for error in result.errors), read
+
+
+def test_a_full_disk_is_found_with_a_df_that_lacks_the_short_option(
+    cluster: ChangedCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    source = uncached(cluster.session)
+    saved = source.exec
+
+    def run(pod: PodRef, argv: Sequence[str], **options: Any) -> Any:
+        result = ExecResult(b"Avail Use%\n   12 100%\n", b"", 0, 0.0)
+        if argv[0] != "df":
+            return saved(pod, argv, **options)
+        return refused(result) if "-m" in argv else result
+
+    monkeypatch.setattr(source, "exec", run)
+    cluster.session.cache.forget()
+    (example,) = (each for each in EXAMPLES if each.problem is DiskNearlyFull)
+    assert problem_of(example, check_everything(Model(cluster.session), example))
+
+
+@pytest.mark.sample(cases=20)
+@each_example
+def test_failed_or_reworded_command_keeps_the_problem_or_is_unknown(
+    cluster: ChangedCluster, example: Example, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    example.change(cluster)
+    session = cluster.session
+    whole = check_everything(Model(session), example)
+    problem = problem_of(example, whole)
+    others = {each.key for each in whole.problems} - {problem.key}
+    failures = ReadFailures(session, monkeypatch)
+
+    def is_green() -> bool:
+        session.cache.forget()
+        with question():
+            result = check_subjects(Model(session, is_narrow=True), [problem.subject])
+        if problem.key in {each.key for each in result.problems} or any(
+            each.is_error for each in result.errors
+        ):
+            return False
+        result = check_everything(Model(session), example)  # another subject may report the command
+        return {each.key for each in result.problems} <= others and not any(
+            each.is_error for each in result.errors
+        )
+
+    with question():
+        session.cache.forget()
+        check_subjects(Model(session, is_narrow=True), [problem.subject])
+    hiding = []
+    for read in [read for read in failures.reads if read.startswith("exec")]:
+        for damage in (refused, reworded):
+            failures.failing = read
+            failures.damage = damage
+            if is_green():
+                hiding.append(f"{damage.__name__}: {read}")
+    assert not hiding, "\n".join(["", *hiding])
 
 
 _WHOLE_NODE = pytest.mark.long  # why checks a whole node, once for each read

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ko_tui.backend.access.cluster.output_forms import unknown_line
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.output.daemon_errors import STUCK, daemon_of, tool_timed_out
@@ -35,9 +36,19 @@ def lacks_file(run: CommandRun) -> bool:
     return run.exit_code != 0 and "No such file or directory" in run.stderr
 
 
+def unknown_format(run: CommandRun) -> ToolFailedError:
+    """Return the error for an output that is not understood."""
+    return ToolFailedError(
+        tr("The output of {program} has an unknown format.", program=run.tool),
+        tr("Try it manually: {run}", run=run.kubectl()),
+    )
+
+
 def require_success(run: CommandRun) -> CommandRun:
-    """Return the run if its command succeeded. Raises ToolFailedError with the tool's last line."""
+    """Return the run if its command succeeded, with an output of the known form. Raises ToolFailedError."""
     if run.exit_code == 0:
+        if unknown_line(run.argv, run.stdout):
+            raise unknown_format(run)
         return run
     if tool_timed_out(run.stderr):
         tool = "ovs-ofctl" if run.tool == "sh" else run.tool  # the script DROPPING runs that tool

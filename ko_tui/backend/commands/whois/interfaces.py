@@ -11,10 +11,11 @@ from ko_tui.backend.access.cluster.tool_errors import lacks_file, require_succes
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.workloads import choose_pod
 from ko_tui.backend.model.names.lookup import find_nic
+from ko_tui.backend.model.packets.errors import NoInterface
 from ko_tui.errors import UsageError
 from ko_tui.texts.i18n import tr
 lazy from ko_tui.backend.model.current import current_model
-lazy from ko_tui.backend.model.facts.pods import pod_netns
+lazy from ko_tui.backend.model.facts.nodes import bridge
 lazy from ko_tui.backend.model.facts.routes import Link
 lazy from ko_tui.backend.model.facts.stack import Stack
 lazy from ko_tui.ovn.linux.listings import parse_device_counters
@@ -52,7 +53,19 @@ def list_interfaces(cluster: Cluster, text: str, frontend: Frontend) -> Interfac
             tr("{key} is not on any node.", key=endpoint.key), tr("Choose a running pod, VM or node.")
         )
     model = current_model(cluster)
-    netns = "" if endpoint.kind == "node" or endpoint.host_network else pod_netns(model, endpoint)
+    netns = ""
+    if endpoint.kind != "node" and not endpoint.host_network:
+        port = bridge(model, endpoint.node).by_port.get(endpoint.lsp)
+        netns = port.netns if port else ""
+        if not netns:
+            raise NoInterface(
+                tr(
+                    "No interface on node {node} carries the port {lsp}.",
+                    node=endpoint.node,
+                    lsp=endpoint.lsp,
+                ),
+                tr("Find the reason: ko-tui why {key}", key=endpoint.key),
+            )
     on_node = _read(Stack(model, endpoint.node, "", 4), {})
     found = _read(Stack(model, endpoint.node, netns, 4), on_node) if netns else on_node
     return Interfaces(endpoint.key, endpoint.node, netns, list(found.values()))

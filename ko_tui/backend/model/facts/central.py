@@ -5,9 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import CENTRAL
 from ko_tui.backend.access.cluster.question import THIS_QUESTION
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.replicas.database_size import SIZE_AGE, max_flows
+from ko_tui.backend.access.source import NotInSnapshotError
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.members import PodRuns, member_commands, query_pods
@@ -17,6 +21,8 @@ from ko_tui.backend.model.unread import SkippedError
 from ko_tui.texts.i18n import N_
 
 DISK_SPACE = ("df", "-m", "--output=avail,pcent", "/etc/ovn")
+# For the Rust coreutils of Kube-OVN 1.17, which lack -m. Older snapshots and admission policies have only the first.
+DISK_SPACE_IN_BLOCKS = ("df", "--block-size=1M", *DISK_SPACE[2:])
 
 
 def query_daemons(model: Model, *needed: str) -> Sequence[PodRuns]:
@@ -28,9 +34,27 @@ def query_daemons(model: Model, *needed: str) -> Sequence[PodRuns]:
     for daemon in daemons:
         commands += [NORTHD_STATUS, DISK_SPACE] if daemon == "northd" else member_commands(daemon)
     cluster = model.cluster
-    query = partial(query_pods, cluster, cluster.current_pods(CENTRAL), commands)
+    query = partial(_query_central, cluster, cluster.current_pods(CENTRAL), commands)
     max_age = model.central_max_age("daemons", THIS_QUESTION)
     return cluster.cache.get((query_daemons, daemons), query, max_age=max_age).value
+
+
+def _query_central(
+    cluster: Cluster, pods: Sequence[KubeObject], commands: Sequence[tuple[str, ...]]
+) -> Sequence[PodRuns]:
+    """Return :func:`query_pods`. Where DISK_SPACE fails, its result is that of the other spelling."""
+    queried = query_pods(cluster, pods, commands)
+    failed = [
+        each.pod
+        for each in queried
+        if isinstance(run := each.runs.get(DISK_SPACE), CommandRun) and run.exit_code
+    ]
+    again = {
+        each.pod.name: {DISK_SPACE: each.runs[DISK_SPACE_IN_BLOCKS]}
+        for each in query_pods(cluster, failed, [DISK_SPACE_IN_BLOCKS])
+        if not isinstance(each.runs[DISK_SPACE_IN_BLOCKS], NotInSnapshotError)
+    }
+    return [PodRuns(each.pod, {**each.runs, **again.get(each.pod.name, {})}) for each in queried]
 
 
 @fact(N_("MAC bindings"))

@@ -163,7 +163,9 @@ def controller_status(cluster: Cluster, node: str) -> str | NoResponse:
 def is_controller_paused(cluster: Cluster, node: str) -> bool:
     """Return whether ovn-controller was paused with debug/pause. It then still reports that it is connected."""
     with suppress(NotInSnapshotError):
-        return cluster.run(cluster.ovs(node), _DEBUG_STATUS, timeout=TIMEOUT).stdout.strip() == "paused"
+        run = cluster.run(cluster.ovs(node), _DEBUG_STATUS, timeout=TIMEOUT)
+        is_silent = run.exit_code and silence_kind(run.stdout, run.stderr)  # controller_status reports that
+        return not is_silent and require_success(run).stdout.strip() == "paused"
     return False
 
 
@@ -172,7 +174,7 @@ def flow_count(cluster: Cluster, node: str) -> int | NoResponse:
     """Return the number of flows in br-int."""
     ovs = cluster.ovs(node)
     run = cluster.run(ovs, COUNT_FLOWS, timeout=TIMEOUT)
-    if flows := re.search(r"flow_count=(\d+)", run.stdout):
+    if not run.exit_code and (flows := re.search(r"flow_count=(\d+)", require_success(run).stdout)):
         return int(flows[1])
     silence = NoResponse.of(run)
     if silence.is_stopped or silence.is_stuck:

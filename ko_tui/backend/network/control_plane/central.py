@@ -10,6 +10,7 @@ from msgspec import Struct
 
 from ko_tui.backend.access.cluster.pods import CENTRAL, why_not_running
 from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.cluster.tool_errors import require_success, unknown_format
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.replicas.databases import DatabaseName
 from ko_tui.backend.access.source import (
@@ -21,12 +22,14 @@ from ko_tui.backend.access.source import (
 )
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.central import DISK_SPACE, query_daemons
-from ko_tui.backend.model.facts.members import RaftMember, members_in
+from ko_tui.backend.model.facts.members import RaftMember, member_commands, members_in
 from ko_tui.backend.model.facts.northd import NORTHD_STATUS
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.control_plane.raft_state import accepts_writes
 from ko_tui.errors import KoError
+from ko_tui.ovn.output.cluster_status import parse_status
+from ko_tui.ovn.output.daemon_errors import silence_kind
 from ko_tui.ovn.output.northd_status import parse_northd
 from ko_tui.texts.i18n import N_, tr
 
@@ -95,6 +98,21 @@ def require_responses(model: Model) -> None:
                 continue  # older roles and snapshots lack it
             if isinstance(run, KoError) and is_inconclusive(run):
                 raise UnreadError.of(run, CENTRAL, Pod(queried.pod).node)
+        for status, storage in map(member_commands, ("nb", "sb")):
+            _require_known_reply(queried.runs.get(status), queried.runs.get(storage))
+
+
+def _require_known_reply(status: CommandRun | KoError | None, storage: CommandRun | KoError | None) -> None:
+    """Raise ClusterError if a database server's reply is neither its state nor a sign that it is down."""
+    if not isinstance(status, CommandRun) or silence_kind(status.stdout, status.stderr):
+        return
+    kind = parse_status(status.stdout, status.stderr).kind
+    if kind in ("silent", "unreadable"):
+        raise unknown_format(require_success(status))
+    if isinstance(storage, CommandRun) and not (
+        status.exit_code or silence_kind(storage.stdout, storage.stderr)
+    ):
+        require_success(storage)
 
 
 @fact("northd")

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.model.names.logical_ports import find_port, provider_interface
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import UsageError
@@ -28,4 +31,18 @@ def localnet_sender(cluster: Cluster, request: TraceRequest) -> Endpoint | None:
         mac=request.src_mac,
         lsp=port.binding.name,
         node=node,
+        switch=port.binding.name.removeprefix("localnet."),
     )
+
+
+def with_next_hop(
+    cluster: Cluster, request: TraceRequest, sender: Endpoint, destination: Endpoint
+) -> TraceRequest:
+    """Return a request with its destination MAC address: of a port on the sender's switch, else of its router."""
+    bindings = port_bindings(cluster)
+    router = bindings.gateway(sender.lsp, "")
+    is_neighbour = bindings.localnet_of(destination.lsp) == sender.lsp
+    mac = request.dst_mac or (destination.mac if is_neighbour else router and router.mac)
+    if not mac:
+        raise UsageError(tr("A trace from this port needs {name}=VALUE.", name="dst-mac"))
+    return replace(request, dst_mac=mac)

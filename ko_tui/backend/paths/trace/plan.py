@@ -41,7 +41,7 @@ from ko_tui.backend.network.services.proxy import (
 from ko_tui.backend.paths.diagnosis.places import endpoints_decide
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS
 from ko_tui.backend.paths.trace.default_port import with_default_port
-from ko_tui.backend.paths.trace.localnet_sender import localnet_sender
+from ko_tui.backend.paths.trace.localnet_sender import localnet_sender, with_next_hop
 from ko_tui.backend.paths.trace.model import FieldReason, InvalidAddressError, TracePlan
 from ko_tui.backend.paths.trace.name_errors import reporting_both_names
 from ko_tui.backend.paths.trace.next_hop import ChosenMac, NoDestinationMacError, choose_mac
@@ -218,7 +218,9 @@ class _Planner:
         self.receiver = destination.key if _may_share_address(source, destination) else ""
 
     def plan(self, headless: Endpoint | None) -> TracePlan:
-        if self.source.kind == "address" and not self.source.lsp:
+        if self.source.kind == "address" and self.source.lsp:
+            self.request = with_next_hop(self.cluster, self.request, self.source, self.destination)
+        elif self.source.kind == "address":
             self._enter_from_outside()
         _require_valid(self.source.key, self.source.ips, is_plain_address)
         _require_valid(self.destination.key, self.destination.ips, is_plain_address)
