@@ -32,7 +32,7 @@ def parse_screen_args(args: Sequence[str]) -> argparse.Namespace:
     if {"-h", "--help"} & set(args):
         print(overview(), flush=True)
         parser.exit()
-    options = parser.parse_args(args)
+    options: argparse.Namespace = parser.parse_args(args)
     if "version" in options:
         print(f"ko-tui {__version__}", flush=True)
         parser.exit()

@@ -121,7 +121,7 @@ def handle_signals() -> Iterator[None]:
 
 @contextlib.contextmanager
 def time_limit(seconds: float) -> Iterator[None]:
-    """Stop the block as SIGTERM does after ``seconds``, and then raise TimeLimitError. 0 is no limit."""
+    """Stop the block as SIGTERM does after ``seconds``, and then raise TimeLimitError. 0 means no limit."""
     expired = threading.Event()
 
     def expire() -> None:

@@ -21,9 +21,10 @@ from ko_tui.backend.access.guard.tables import LIST_NAT_CHAINS, LIST_NFT_TABLES,
 
 FOLDER = Path(__file__).parents[1] / "fixtures" / "programs"
 SUITES = ("bookworm", "trixie", "forky")
-_SHARED = """iproute2 libc6 libsystemd0 libselinux1 libpcre2-8-0 libgcc-s1 libcap2 libbpf1 libelf1t64 libmnl0 libtirpc3t64
-    libssl3t64 libzstd1 zlib1g iptables libxtables12 libnftnl11 libip4tc2 libip6tc2 ipset libipset13t64 nftables
-    libnftables1 libjansson4 libgmp10 libedit2 ethtool openssl procps libonig5 rust-coreutils"""
+_SHARED = """iproute2 libc6 libsystemd0 libselinux1 libpcre2-8-0 libgcc-s1 libcap2 libbpf1 libelf1t64 libmnl0
+    libtirpc3t64 libssl3t64 libzstd1 zlib1g iptables libxtables12 libnftnl11 libip4tc2 libip6tc2 ipset
+    libipset13t64 nftables libnftables1 libjansson4 libgmp10 libedit2 ethtool openssl procps
+    libonig5 rust-coreutils"""
 _PACKAGES = {"trixie": f"{_SHARED} libproc2-0", "forky": f"{_SHARED} libproc2-1"}  # bookworm is this machine
 _PROGRAMS = "ip ss tc ipset nft ethtool openssl ps sysctl iptables-nft iptables-nft-save iptables-legacy-save"
 _COREUTILS = "cat df head ls nice sha256sum stat tail timeout"
@@ -41,15 +42,17 @@ tc qdisc add dev eth0 root tbf rate 1mbit burst 32kbit latency 400ms
 ipset create ovn40subnets hash:net; ipset add ovn40subnets 10.16.0.0/16
 iptables-nft -t nat -A POSTROUTING -m set --match-set ovn40subnets src -j MASQUERADE --random-fully
 iptables-nft -A INPUT -p tcp --dport 81 -m conntrack --ctstate NEW -j DROP
-nft 'add table inet own; add chain inet own in { type filter hook input priority 0; }; add rule inet own in udp dport 53 drop'
+nft 'add table inet own; add chain inet own in { type filter hook input priority 0; }'
+nft 'add rule inet own in udp dport 53 drop'
 mount -t tmpfs -o size=64m none /mnt; mkdir /mnt/up /mnt/work
 mount -t overlay -o lowerdir=/etc,upperdir=/mnt/up,workdir=/mnt/work none /etc; mkdir -p /etc/ovn
 mount -t tmpfs -o size=64m none /etc/ovn; printf 0123456789 > /etc/ovn/ovnnb_db.db
 mount -t tmpfs none /run; mkdir /run/tls
 openssl req -x509 -newkey rsa:2048 -nodes -keyout /dev/null -subj /CN=x -days 10 -out /run/tls/cert 2>/dev/null
 """
-_LINES = """ip addr show; ip link show; ip -4 route show table all; ip -6 route show table all; ip -4 rule show; ip -4 neigh
-ip -4 netconf; ip -6 netconf; ip xfrm policy; ip -j route get 192.0.2.1; ss -Hlntu; tc -s qdisc show; ipset save
+_LINES = """ip addr show; ip link show; ip -4 route show table all; ip -6 route show table all; ip -4 rule show
+ip -4 neigh; ip -4 netconf; ip -6 netconf; ip xfrm policy; ip -j route get 192.0.2.1; ss -Hlntu; tc -s qdisc show
+ipset save
 iptables-nft-save -c; iptables-nft-save -c -t nat; iptables-nft -v -S -t filter; iptables-legacy-save -c
 nft -j list table inet own; ethtool -k eth0; ethtool -i eth0; cat /proc/sys/net/ipv4/ip_default_ttl
 cat /proc/net/netstat /proc/net/snmp /proc/net/snmp6 /proc/net/dev; openssl x509 -noout -dates -in /var/run/tls/cert

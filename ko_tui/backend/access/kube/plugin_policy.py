@@ -83,9 +83,9 @@ def _read(path: Path, *, is_optional: bool) -> _Preference:
     try:
         documents = list(filter(None, read_yaml(path.read_bytes(), path)))
         for document in documents:
-            if isinstance(document, dict) and document.get("kind") == "Preference":
-                if document.get("apiVersion") in _VERSIONS:
-                    return convert_without_nulls(document, _Preference)
+            is_preference = isinstance(document, dict) and document.get("kind") == "Preference"
+            if is_preference and document.get("apiVersion") in _VERSIONS:
+                return convert_without_nulls(document, _Preference)
         if not documents:
             return _Preference()
         reason: str = tr("it has no Preference of a known version")

@@ -20,7 +20,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import SkippedError
 from ko_tui.texts.i18n import N_
 
-DISK_SPACE = ("df", "-m", "--output=avail,pcent", "/etc/ovn")
+DISK_SPACE: tuple[str, ...] = ("df", "-m", "--output=avail,pcent", "/etc/ovn")
 # For the Rust coreutils of Kube-OVN 1.17, which lack -m. Older snapshots and admission policies have only the first.
 DISK_SPACE_IN_BLOCKS = ("df", "--block-size=1M", *DISK_SPACE[2:])
 

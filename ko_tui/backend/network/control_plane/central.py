@@ -98,7 +98,7 @@ def require_responses(model: Model) -> None:
                 continue  # older roles and snapshots lack it
             if isinstance(run, KoError) and is_inconclusive(run):
                 raise UnreadError.of(run, CENTRAL, Pod(queried.pod).node)
-        for status, storage in map(member_commands, ("nb", "sb")):
+        for status, storage in (member_commands("nb"), member_commands("sb")):
             _require_known_reply(queried.runs.get(status), queried.runs.get(storage))
 
 

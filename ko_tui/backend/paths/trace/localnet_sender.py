@@ -6,8 +6,10 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.model.names.logical_ports import find_port, provider_interface
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import UsageError
 from ko_tui.texts.i18n import tr
@@ -24,6 +26,8 @@ def localnet_sender(cluster: Cluster, request: TraceRequest) -> Endpoint | None:
             tr("Add src-ip=IP and src-mac=MAC, or --source-ip and --source-mac."),
         )
     node = provider_interface(cluster, port)[0] if port.place else ""
+    switch = port.binding.name.removeprefix("localnet.")
+    subnet = read_or(None, cluster.source.get, Subnet.resource, "", switch)
     return Endpoint(
         "address",
         request.src_ip,
@@ -31,7 +35,8 @@ def localnet_sender(cluster: Cluster, request: TraceRequest) -> Endpoint | None:
         mac=request.src_mac,
         lsp=port.binding.name,
         node=node,
-        switch=port.binding.name.removeprefix("localnet."),
+        switch=switch,
+        vpc=Subnet(subnet).vpc if subnet else "",
     )
 
 

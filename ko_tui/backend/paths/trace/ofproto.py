@@ -210,6 +210,13 @@ class _Tracer:
         self._passes.append(replace(node_pass, continuation=why, assumed=True, lookups=lookups))
         return ""
 
+    def _vlan_field(self, port: SwitchPort) -> str:
+        """Return the VLAN of a packet that starts on the physical network, as a further field; otherwise ""."""
+        if port.kind != "patch":
+            return ""
+        sender = known_bindings(self._result.model).ports.get(self._result.plan.packet.inport)
+        return f",dl_vlan={sender.tag}" if sender and sender.tag else ""
+
     def _trace(
         self,
         ports: SwitchPorts,
@@ -219,7 +226,7 @@ class _Tracer:
     ) -> NodePass:
         flow = packet.openflow(port.number)
         if isinstance(packet, Packet):
-            flow += _connection_fields(packet, self._result.flows)
+            flow += _connection_fields(packet, self._result.flows) + self._vlan_field(port)
         # Beyond the given states ovn-trace assumes "est" (ovn-trace(8), --ct), and ofproto/trace "new".
         states = [
             *(self._ct_states(self._ct_lookups) if ct_states is None else ct_states),
