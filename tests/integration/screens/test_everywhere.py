@@ -90,6 +90,10 @@ async def test_the_words_of_kubectl_ko_are_taken_on_the_command_line(running: Ru
         await driven.sees("Console › nbctl ls-list", "ovn-default")
         await driven.command("kubectl ko db nb kick ab12")
         await driven.sees("runs only in a shell")
+        await driven.command("kubectl ko trace -n default po/client --target 10.16.0.11 --engine ovn")
+        await driven.sees("default/server")
+        await driven.command("kubectl ko --token s3cr3t db health")
+        await driven.sees("--token needs a shell")
 
 
 async def test_what_was_commanded_is_remembered_in_the_next_run(running: Running) -> None:

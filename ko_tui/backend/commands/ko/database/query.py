@@ -104,7 +104,7 @@ class DatabaseQuery(Query[DatabaseResult], frozen=True):
     ] = ""
     raw: Annotated[bool, option("status: raw output of each server, the leader first", group=OUTPUT)] = False
     force: Annotated[bool, option("backup: replace an existing file", group=OUTPUT)] = False
-    dry_run: Annotated[bool, option("kick, restore: print the plan, and change nothing")] = False
+    dry_run: Annotated[bool, option("print the plan of a change, and do not run it")] = False
 
     database: ClassVar[DatabaseName]
 
