@@ -10,6 +10,7 @@ from unittest.mock import Mock
 import msgspec
 import pytest
 
+from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.guard.probe import HOST_NAME
 from ko_tui.backend.access.kinds.pods import PodSpec
 from ko_tui.backend.access.source import Cancel, ExecCancelledError, ExecResult
@@ -75,7 +76,8 @@ def test_lookup(monkeypatch: pytest.MonkeyPatch, spec: dict[str, Any], name: str
         monkeypatch.setattr(resolver, function, lambda *_: pod)
     monkeypatch.setattr(resolver, "tool_container", lambda *_: "pinger")
     cluster = Mock(
-        node_container=lambda *_: "cni", run=lambda ref, *_, **__: Mock(stdout=FILES[ref], exit_code=0)
+        node_container=lambda *_: "cni",
+        run=lambda ref, argv, **_: CommandRun(argv, ref, FILES[ref], exit_code=0),
     )
     monkeypatch.setattr(resolver, "_resolve", unwrap(resolver._resolve))
     monkeypatch.setattr(resolver, "find_destination", lambda *_: Mock(ips=(WEB,)))

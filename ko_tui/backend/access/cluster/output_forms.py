@@ -26,7 +26,7 @@ _LINES = {
     r"cat /proc/sys/\S+": r"-?\d+$",
     r"stat -c %s \S+": r"\d+$",
     r"ovs-ofctl (?:-\S+ )*dump-flows .*": r".*actions=|(?:NX|OFP)ST_FLOW reply",
-    r"ovs-ofctl (?:-\S+ )*dump-aggregate .*": r".* flow_count=\d+$",
+    r"ovs-ofctl (?:-\S+ )*dump-aggregate .*": r".*\bflow_count=\d+$",
     r"ovn-appctl .* debug/status": r"(?:running|paused)$",
     r"ovn-appctl .* ovsdb-server/get-db-storage-status \w+": r"status: ",
     re.escape(" ".join(FAULT_COUNTERS)): any_of(
