@@ -30,6 +30,7 @@ from ko_tui.ovn.packet import Protocol
 from ko_tui.texts.i18n import N_
 
 MAX_PODS = 3  # of those that a difference concerns
+MAX_CANDIDATES = 200  # from which those are chosen
 MAX_PEERS = 24
 MAX_PORTS = 24
 _BLOCKED = N_("{connection} is blocked, although the policies allow it")
@@ -68,9 +69,13 @@ def _pods(search: Search, question: _Question) -> list[Endpoint]:
         nics = (nic for nic in ends.everywhere() if nic.security_groups)
     else:
         nics = ends.of_pods(sorted(scope.members or ()) if scope.peer else difference.affected)
-    networks = networks_in(matches, search.flows.members)
+    networks = networks_in(matches, search.flows.members)[:MAX_PEERS]
+    first = list(islice(nics, MAX_CANDIDATES))
+    within = (end for each in first[:1] for cidr in networks for end in ends.within(ends.vpc_of(each), cidr))
+    of_match = [end for end in within if end.kind != "node" and end.pod_key in difference.affected]
+    of_match += (end for end in nics if any(f'"{end.lsp}"' in match for match in matches if '"' in match))
     distinct: dict[object, tuple[tuple[bool, int, int], Endpoint]] = {}
-    for nic in ends.working(nics):
+    for nic in ends.working((*of_match, *first)):
         groups = frozenset(search.model.lookup(FILTERING_GROUPS, search.model.uuid_of(PORTS, nic.lsp)))
         named = tuple(any(in_networks(ip, network) for ip in nic.ips) for network in networks)
         is_named = any(f'"{nic.lsp}"' in match for match in matches)
@@ -96,6 +101,7 @@ def _connections(
         )
         pairs = product(peers, ports)
         for each in (each for pair in pairs for each in _with_peer(search, pod, direction, *pair)):
+            search.considered += 1
             is_concerned = _has_peer(each, question.scope) and (not own or any(test(each) for test in own))
             if is_concerned and (expected := search.deciding_acls(each)) is not None:
                 yield (
@@ -136,7 +142,7 @@ def _peers(search: Search, question: _Question, pod: Endpoint, matches: Sequence
         named = [end for end in ends.within(vpc, scope.peer) if end.lsp != pod.lsp]
         return named + [end for end in ends.sample(vpc, pod.switch) if "/" in scope.peer]
     networks = [*scope.examples, *networks_in(matches, search.flows.members)]
-    found = (end for network in networks for end in ends.within(vpc, network))
+    found = (end for network in networks[:MAX_CANDIDATES] for end in ends.within(vpc, network))
     named = list(islice(dict.fromkeys(found), MAX_PEERS))
     own_node = [end for end in ends.working(ends.node(pod.node)) if ends.vpc_of(end) == vpc]
     gateways = map(address_end, split_addresses(pod.gateway))

@@ -194,6 +194,7 @@ def _matching_harm(
                 for address in receiver.ips
                 if (":" in address) == (each.family == 6)
             ]
+            search.considered += len(candidates)
             routed = (each for each in filter(matches, candidates) if _enters(search, each, vpc))
             yield from _wrong_ways(search, routed)
 

@@ -22,13 +22,14 @@ class Search:
         self.model = model
         self.flows = Flows(simulator, self._mac_of)
         self.ends = Ends(model, self.flows.is_working)
+        self.considered = 0
         self._filters: dict[Endpoint, PortFilter] = {}
         self._verdicts: dict[Connection, Sequence[tuple[Endpoint, ExpectedAcl]] | None] = {}
 
     @property
     def work(self) -> int:
-        """The number of packets that were evaluated so far."""
-        return self.flows.sent + len(self._verdicts)
+        """The number of packets that were evaluated so far. One that was only ``considered`` costs a tenth."""
+        return self.flows.sent + len(self._verdicts) + self.considered // 10
 
     def _mac_of(self, vpc: str, address: str) -> str:
         return next((end.mac for end in self.ends.within(vpc, address) if parse_mac(end.mac)), "")
