@@ -25,7 +25,7 @@ tests = $(if $(filter tests/%,$(ARGS)),,$(1)) $(ARGS)
 # Chooses the cases of large tables; the default is constant.
 export KO_TUI_TEST_SEED := $(SEED)
 
-.PHONY: demo test test-ci test-long test-cluster record record-flows record-cases lint format translations bench lab differential faults generated-faults \
+.PHONY: demo test test-ci test-long test-cluster record record-flows record-cases record-release lint format translations bench lab differential faults generated-faults \
 	binary dist docs pictures snapshot-demo packages clean
 
 # Exit status 1 and 3 are answers ("no" and "unknown"), as is 2 of status ("critical"), and the demo has faults on purpose.
@@ -68,6 +68,11 @@ record-flows: $(STAMP)
 record-cases: $(STAMP)
 	@./tests/install-packages
 	@$(BIN)/python -m tests.support.lab record $(or $(CASES),tests/fixtures/real/cases) $(ARGS)
+
+## make record-release: record all cases on the version that KUBE_OVN_CONTROLLER and KUBE_OVN_CHART name, and print how its rows differ; resumes
+record-release: $(STAMP)
+	@./tests/install-packages
+	@$(BIN)/python -m tests.support.lab record-release $(ARGS)
 
 ## make lint: style, types, import rules, the limits on complexity, and the translations
 lint: $(STAMP)

@@ -13,7 +13,7 @@ from ko_tui.ovn.ovsdb.file import read
 from ko_tui.ovn.ovsdb.rows import Row
 from tests.support.recordings import FOLDER, Object, Recording, load_recordings, read_records
 
-RELEASE = "1.16"
+RELEASE = "1.16.2"
 
 
 @cache

@@ -147,7 +147,7 @@ def answers(cluster: ChangedCluster, check: Check) -> Iterator[tuple[str, bool]]
 
 def recorded_errors(cluster: ChangedCluster) -> Iterator[tuple[str, bool]]:
     """Repeat each error of a work queue that the real controller has logged, and ask about its object."""
-    for recording in load_recordings("1.16"):
+    for recording in load_recordings("1.16.2"):
         for fields in recording.manifests:
             name = fields["metadata"]["name"]
             key = "/".join(filter(None, (fields["metadata"].get("namespace"), name)))

@@ -112,4 +112,4 @@ def object_findings(objects: Iterable[Object]) -> list[Finding]:
 @cache
 def stuck_objects() -> dict[str, Recording]:
     """Return the recordings of objects that are stuck or refer to what does not exist, by case."""
-    return {recording.case: recording for recording in load_recordings("1.16", folder=FOLDER / "states")}
+    return {recording.case: recording for recording in load_recordings("1.16.2", folder=FOLDER / "states")}

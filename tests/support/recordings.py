@@ -1,7 +1,7 @@
-"""Cases, and what the real kube-ovn-controller did with them. ``make record-cases`` writes the recordings.
+"""Cases, and what the real kube-ovn-controller did with them. ``make record-release`` writes the recordings.
 
 ``cases/NAME.yaml`` is a list of cases. Each starts from the cluster in ``base.yaml``, which lies beside ``cases/``.
-``recordings/RELEASE/NAME.jsonl.xz`` has the base in its first line, then one line for each case, as differences.
+``recordings/VERSION/NAME.jsonl.xz`` has the base in its first line, then one line for each case, as differences.
 Reading needs neither OVN nor a child process.
 """
 
@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import json
 import lzma
+import os
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
@@ -19,11 +20,13 @@ from typing import Any, Literal
 import msgspec
 import yaml
 
+from ko_tui.backend.model.releases import RECORDED_VERSIONS
 from tests.support.folders import FIXTURES
 
 FOLDER = FIXTURES / "real"
 _REGISTRY_HOST = re.compile(r"(?<=Image:)[\w-]+(?:\.[\w-]+)+/")  # in the settings that the controller logs
-RELEASES = ("1.14", "1.15", "1.16", "1.17")
+RELEASES = tuple(".".join(map(str, version)) for version in reversed(RECORDED_VERSIONS))
+"""The folders in ``recordings/``, oldest first."""
 SUFFIX = ".jsonl.xz"
 CRDS = "crds.json.xz"
 
@@ -172,7 +175,7 @@ def write_records(path: Path, records: Iterable[Object]) -> None:
     """Write a compressed file of JSON lines, with sorted keys."""
     text = "".join(json.dumps(record, sort_keys=True, separators=(",", ":")) + "\n" for record in records)
     path.parent.mkdir(parents=True, exist_ok=True)
-    partial = path.with_suffix(".partial")
+    partial = path.with_suffix(f".{os.getpid()}.partial")
     partial.write_bytes(lzma.compress(_REGISTRY_HOST.sub("", text).encode()))
     partial.replace(path)
 

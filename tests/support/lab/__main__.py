@@ -4,6 +4,7 @@ up [--dir D] [--api-only] [--port N]    start it and stay until Ctrl-C or SIGTER
 run [--api-only] -- CMD ...             start it, run a command with KUBECONFIG set, tear it down
 api --pods N [--nodes M]                an API with made pods, for tests of size
 record CASES [--only PATTERN]           record what the real kube-ovn-controller does with cases
+record-release [--jobs N]               record all cases, and compare the rows with the version before
 shell DIR PLACE COMMAND                 run a command in a lab that was started with --kernel
 clean                                   remove what labs left behind whose process is gone
 
@@ -29,6 +30,7 @@ from tests.support.lab.kube_ovn.installs import INSTALLS, install_lab
 from tests.support.lab.kube_ovn.lab import BASE, QUIET, ControllerLab
 from tests.support.lab.kube_ovn.programs import has_controller
 from tests.support.lab.kube_ovn.recorder import record
+from tests.support.lab.kube_ovn.releases import record_release
 from tests.support.lab.real.server import RealServer
 from tests.support.lab.running import RunningLab
 
@@ -64,7 +66,7 @@ def main(words: list[str]) -> int:
         each.add_argument("--many-rules", action="store_true", help="with --pods: more policies and subnets")
         each.add_argument("--base", type=Path, default=BASE, help="the objects for the real controller")
     recorder = actions.add_parser("record", help="record what the real controller does with cases")
-    recorder.add_argument("cases", type=Path, help="a file of cases, or a folder of such files")
+    recorder.add_argument("cases", type=Path, nargs="+", help="files of cases, or a folder of such files")
     recorder.add_argument(
         "--only",
         default="",
@@ -73,6 +75,8 @@ def main(words: list[str]) -> int:
     recorder.add_argument(
         "--quiet", type=float, default=QUIET, help="seconds without a change that end a step"
     )
+    release = actions.add_parser("record-release", help="record all cases on a version of the controller")
+    release.add_argument("--jobs", type=int, default=3, help="how many labs run at once")
     shell = actions.add_parser("shell", help="run a command in a lab that was started with --kernel")
     shell.add_argument("dir", type=Path, help="where that lab keeps its files")
     shell.add_argument("place", help="a node, a pod (namespace/name), central-N, wire or outside")
@@ -93,6 +97,8 @@ def main(words: list[str]) -> int:
         if asked.action == "record":
             with _ending_on_signals():
                 return 1 if record(asked.cases, asked.only, asked.quiet) else 0
+        if asked.action == "record-release":
+            return 0 if record_release(asked.jobs) else 1
         with _ending_on_signals(), _lab(asked) as lab:
             if asked.action == "run":
                 command = asked.command[1:] if asked.command[:1] == ["--"] else asked.command

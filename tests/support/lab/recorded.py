@@ -32,7 +32,7 @@ from tests.support.recordings import FOLDER, FlatRow, Object, read_records
 RECORDING = FOLDER / "model-rows.json.xz"
 EXTERNAL_SWITCH_FLAG = "--external-gateway-switch=ovn-external"
 ACL_TIER = 2
-_CHART_RECORDING = FOLDER / "recordings" / "1.16" / "lab.jsonl.xz"
+_CHART_RECORDING = FOLDER / "recordings" / "1.16.2" / "lab.jsonl.xz"
 
 
 def topology_rows() -> list[FlatRow]:

@@ -125,7 +125,7 @@ def _values(schema: dict[str, Any], old: object = None) -> st.SearchStrategy[Any
 
 def object_edits(objects: dict[str, list[Any]]) -> st.SearchStrategy[Edit]:
     """Return edits of objects, which are given as JSON by the plural of their kind."""
-    definitions = load_crds("1.16")
+    definitions = load_crds("1.16.2")
     versions = {crd["spec"]["names"]["plural"]: crd["spec"]["versions"][0] for crd in definitions}
     annotations: dict[FieldPath, list[st.SearchStrategy[Edit]]] = {}
     custom: list[st.SearchStrategy[Edit]] = []

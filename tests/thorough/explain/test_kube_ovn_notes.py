@@ -16,7 +16,7 @@ from functools import cache
 
 import pytest
 
-from ko_tui.ovn.explain.priorities import ACL_OFFSET, POLICY_PURPOSES, acl_purpose
+from ko_tui.ovn.explain.priorities import ACL_OFFSET, POLICY_PURPOSES, acl_purpose, policy_purpose
 from ko_tui.texts.catalog import read_texts
 from tests.support.controller_rows import added, all_rows, flows, members, option_names, recorded, rows_after
 from tests.support.recordings import Object, load_crds, load_recordings
@@ -41,10 +41,7 @@ FROM_SOURCE: dict[str, list[Statement]] = {
             "kube-ovn-controller has not programmed it, or the switch lacks the load balancer",
             "ls_in_lb.trouble",
         ),
-        (
-            "A LoadBalancer IP has one only with the prefer-local option and externalTrafficPolicy: Local",
-            "ls_in_lb",
-        ),
+        ("a LoadBalancer IP has one only with the prefer-local option", "ls_in_lb"),
     ],
     "pkg/controller/pod.go": [
         ("pods with the annotation snat or eip", "lr_out_snat"),
@@ -81,7 +78,8 @@ FROM_SOURCE: dict[str, list[Statement]] = {
     ],
     "pkg/ovs/ovs-vsctl.go": [("in OVS, not here", "ls_*_mirror")],
 }
-POLICIES_FROM_SOURCE = {29190, 29200, 29250, 29500}
+POLICIES_FROM_SOURCE = {29190, 29200, 29210, 29250, 29500}
+POLICIES_OF_1_17 = {29800, 29900}  # see own_load_balancers
 
 COMPARISONS: list[Callable[[], list[Statement]]] = []
 
@@ -458,7 +456,10 @@ def router_policies() -> Statements:
     gateways = policies(".*", "vpc-egress-gateway")
     assert only(POLICY_PURPOSES[row["priority"]] for row in gateways) == "policy_egress_gateway"
     yield "VPC egress gateway", "policy_egress_gateway"
-    assert POLICY_PURPOSES.keys() - {row["priority"] for row in policies(".*")} == POLICIES_FROM_SOURCE
+    assert (
+        POLICY_PURPOSES.keys() - {row["priority"] for row in policies(".*")}
+        == POLICIES_FROM_SOURCE | POLICIES_OF_1_17
+    )
     to_subnet, to_node, egress, to_underlay = (priority(rows) for rows, _ in list(found.values())[:4])
     yield f"{to_subnet} traffic to subnets keeps its route; {to_node} traffic to a node", "lr_in_policy"
     yield f"{to_underlay} traffic to an underlay subnet with u2oInterconnection", "lr_in_policy"
@@ -497,13 +498,47 @@ def nat() -> Statements:
 
 @comparison
 def router_load_balancers() -> Statements:
-    since = next(each for each in ("1.16", "1.17") if "RouterLBRule" in str(load_crds(each)))
+    since = next(each for each in ("1.16.2", "1.17.6") if "RouterLBRule" in str(load_crds(each)))
     cases = {recording.case: recording for recording in load_recordings(since, "router-lb-rules")}
     assert ("Logical_Router", "load_balancer") in {(flat[0], flat[2]) for flat in cases["rlr-new"].nb_added}
-    yield f"RouterLBRule (since {since})", "lr_in_defrag", "lr_in_dnat"
+    yield f"RouterLBRule (since {since.rpartition('.')[0]})", "lr_in_defrag", "lr_in_dnat"
     assert cases["rlr-endpoints"].manifests[-1]["spec"]["sessionAffinity"] == "ClientIP"
     assert "affinity_timeout" in str(cases["rlr-endpoints"].nb_added)
-    yield f"RouterLBRule with sessionAffinity (since {since})", "lr_in_lb_aff_*"
+    yield f"RouterLBRule with sessionAffinity (since {since.rpartition('.')[0]})", "lr_in_lb_aff_*"
+
+
+@comparison
+def own_load_balancers() -> Statements:
+    cases = {recording.case: recording.nb_added for recording in load_recordings("1.17.6", "node-ports")}
+
+    def new(case: str, column: str) -> list[Object]:
+        return [flat[3] for flat in cases[case] if flat[2] == column]
+
+    assert {"198.51.100.7:80", "172.18.0.2:30080"} < {
+        vip for each in new("load-balancer-address", "vips") for vip in each
+    }
+    assert all(name.startswith("service:shop/new:") for name in new("node-port", "load_balancer"))
+    yield (
+        "Since 1.17, each Service has its own load balancers, also for its LoadBalancer IP and NodePorts",
+        "ls_in_lb",
+    )
+    assert new("node-port-no-endpoints", "vips") == [{"10.96.1.5:80": []}]
+    assert all(row["options"]["reject"] == "true" for row in new("node-port-no-endpoints", ""))
+    yield "one without endpoints rejects connections", "ls_in_lb"
+    assert {acl_purpose(row["priority"]) for row in new("node-port", "acls")} == {"acl_node_port_guard"}
+    yield "OVN does not balance NodePorts for clients on the physical network", "acl_node_port_guard"
+    for case, action, purpose in (
+        ("node-port-new-subnet", "drop", "policy_unused_service"),
+        ("central-subnet-without-lb", "reroute", "policy_service_proxy"),
+    ):
+        rows = [row for row in new(case, "policies") if "10.96.0.0/12" in row["match"]]
+        assert {(row["action"], policy_purpose(row["priority"], row["match"])) for row in rows} == {
+            (action, purpose)
+        }
+    drop = only(number for number, purpose in POLICY_PURPOSES.items() if purpose == "policy_unused_service")
+    yield f"{drop} untranslated traffic to a cluster IP is dropped (since 1.17)", "lr_in_policy"
+    yield "traffic to a cluster IP and port that no load balancer has is dropped", "policy_unused_service"
+    yield "traffic to Services goes to kube-proxy on the pod's own node", "policy_service_proxy"
 
 
 @cache

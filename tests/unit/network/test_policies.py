@@ -66,7 +66,7 @@ def test_unknown_content_does_not_decode(change: dict[str, Any]) -> None:
     ],
 )
 def test_rules_without_known_rows_are_not_predicted(change: dict[str, Any]) -> None:
-    assert not is_predictable(cluster_policy(egress=[{"action": "Accept", "to": [EDGE], **change}]))
+    assert not is_predictable(cluster_policy(egress=[{"action": "Accept", "to": [EDGE], **change}]), (1, 16))
 
 
 def test_security_group_rule_without_policy_denies() -> None:

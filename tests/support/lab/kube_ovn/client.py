@@ -61,7 +61,8 @@ class Client:
         return self.request("GET", self.path(kind, name, namespace))
 
     def create(self, item: Object) -> Object:
-        collection = self.path_of(item).rpartition("/")[0]
+        preferred = _root(self.kinds[item["kind"]][0])
+        collection = _root(item["apiVersion"]) + self.path_of(item).rpartition("/")[0].removeprefix(preferred)
         return self.request(
             "POST", f"{collection}?fieldManager={_FIELD_MANAGER}&fieldValidation=Strict", item
         )

@@ -19,12 +19,14 @@ from tests.support.lab.central_pods import PARTS, ClusterRuntime
 from tests.support.lab.kube_ovn import cni
 from tests.support.lab.kube_ovn.control_plane import ControlPlane
 from tests.support.lab.kube_ovn.ovn import EmptyOvn
+from tests.support.lab.kube_ovn.programs import Programs
 from tests.support.lab.places import NETNS, environment
 from tests.support.lab.sockets import Servers, inside
 from tests.support.lab.topology import NAMESPACE, NODES, Listener
 
 CONTROLLER = "kube-ovn-controller"
 _RESTART_DELAY = 2.0
+_WITHOUT_DELAYS = ("--endpoint-slice-min-sync-period=0",)  # a controller that waits silently looks settled
 
 
 @dataclass
@@ -62,8 +64,9 @@ def part_of(pod: Object) -> str:
 class Containers:
     """Starts and stops pods. The daemons of OVN run before their first pods, and restart with later ones."""
 
-    def __init__(self, ovn: EmptyOvn, control_plane: ControlPlane, controller: Path) -> None:
-        self._ovn, self._control_plane, self._controller = ovn, control_plane, controller
+    def __init__(self, ovn: EmptyOvn, control_plane: ControlPlane, programs: Programs) -> None:
+        self._ovn, self._control_plane, self._controller = ovn, control_plane, programs.controller
+        self._flags = [flag for flag in _WITHOUT_DELAYS if programs.has_flag(flag.partition("=")[0])]
         self.daemons = ClusterRuntime(ovn)
         self.servers = Servers(ovn, ())
         self.servers.start()
@@ -131,7 +134,7 @@ class Containers:
             pod["spec"]["serviceAccountName"],
         )
         container = pod["spec"]["containers"][0]
-        flags = [word for word in container.get("args", ()) if word.startswith("-")]
+        flags = [word for word in container.get("args", ()) if word.startswith("-")] + self._flags
         for database, (port, _) in central.PORTS.items():
             flags.append(
                 f"--ovn-{database}-addr=" + ",".join(f"tcp:[{n.ip}]:{port}" for n in self._ovn.members)

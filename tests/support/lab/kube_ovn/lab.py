@@ -31,6 +31,7 @@ BASE = FOLDER / "base.yaml"
 QUIET = 0.3
 QUIET_AFTER_RETRY = 1.2  # the controller retries most custom kinds after 1 s
 _CRD = "CustomResourceDefinition"
+_LAST_START_STEP = b"start to gc ips"  # the last step of its garbage collection that every release logs
 _WATCHED_KINDS = [
     "Namespace",
     "Service",
@@ -133,11 +134,26 @@ class ControllerLab:
         )  # fmt: skip
 
     def send(
-        self, verb: Literal["apply", "delete"], manifests: Iterable[Object]
+        self, verb: Literal["apply", "delete"], manifests: Sequence[Object]
     ) -> subprocess.CompletedProcess[str]:
         """Run ``kubectl apply`` or ``kubectl delete`` on objects, without waiting for the result."""
         text = "\n---\n".join(json.dumps(item) for item in manifests)
-        return self.kubectl(verb, "--wait=false", "-f", "-", stdin="---\n" + text)
+        done = self.kubectl(verb, "--wait=false", "-f", "-", stdin="---\n" + text)
+        if verb == "apply" and not done.returncode:
+            for item in manifests:
+                self._assign_address(item)
+        return done
+
+    def create_object(self, item: Object) -> Object:
+        """Create an object as ``kubectl apply`` would, and return it. Raises ApiError."""
+        created = self.client.create(as_applied(item))
+        self._assign_address(item)
+        return created
+
+    def _assign_address(self, item: Object) -> None:
+        """Stand in for the provider of LoadBalancers: give a Service the status that its manifest has."""
+        if item["kind"] == "Service" and "status" in item:
+            self.client.patch(item, {"status": item["status"]}, "status")
 
     def apply(self, *manifests: Object) -> None:
         """Apply objects and wait until the cluster has settled. Raises LabFailed if the API server refuses one."""
@@ -150,7 +166,7 @@ class ControllerLab:
     def create(self, manifests: Iterable[Object]) -> None:
         """Create objects as ``kubectl apply`` would, each after the one before it has got its addresses."""
         for item in manifests:
-            key = object_key(self.client.create(as_applied(item)))
+            key = object_key(self.create_object(item))
             self._wait(lambda key=key: _is_ready(self.objects.get(key), key), key)
 
     def listen(
@@ -219,7 +235,7 @@ class ControllerLab:
         self.control_plane.start_controllers()
 
     def _start_kubelet(self) -> None:
-        self._containers = Containers(self.cluster, self.control_plane, self.programs.controller)
+        self._containers = Containers(self.cluster, self.control_plane, self.programs)
         self._cleanup.callback(self._containers.close)
         self.kubelet = Kubelet(self.client, self.cluster, self._containers)
         self._cleanup.callback(self.kubelet.stop)
@@ -261,9 +277,7 @@ class ControllerLab:
 
     def _completed_starts(self) -> int:
         """Return how often a controller has come to the end of its garbage collection, the last step of its start."""
-        return sum(
-            running.log.read_bytes().count(b"start to gc vips") for running in self.kubelet.controllers
-        )
+        return sum(running.log.read_bytes().count(_LAST_START_STEP) for running in self.kubelet.controllers)
 
     def _wait(self, condition: Callable[[], object], what: str) -> None:
         """Wait for the controller to do something. Raises LabFailed with its log if it does not, or keeps ending."""

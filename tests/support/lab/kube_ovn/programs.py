@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
 import shutil
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -68,6 +67,11 @@ class Programs:
         texts.append(run(self.tool("helm"), *words, *settings).stdout)
         return [item for text in texts for item in yaml.load_all(text, yaml.CSafeLoader) if item]
 
+    def has_flag(self, flag: str) -> bool:
+        """Return whether the controller has a flag, such as ``--enable-lb``."""
+        done = run(str(self.controller), "--help", check=False)
+        return f"{flag} " in done.stdout + done.stderr
+
     @property
     def version(self) -> str:
         """The version of the chart, such as v1.16.2."""
@@ -75,8 +79,8 @@ class Programs:
 
     @property
     def release(self) -> str:
-        """The release of the chart, such as 1.16."""
-        return re.sub(r"v(\d+\.\d+).*", r"\1", self.version)
+        """The name of its folder of recordings, such as 1.16.2."""
+        return self.version.removeprefix("v")
 
 
 def _path_in(variable: str) -> Path:

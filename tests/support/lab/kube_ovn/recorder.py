@@ -13,9 +13,9 @@ from tests.support import recordings
 from tests.support.lab.api.status import ApiError
 from tests.support.lab.api.store import Object, at
 from tests.support.lab.kube_ovn.containers import CONTROLLER, part_of
-from tests.support.lab.kube_ovn.lab import QUIET, QUIET_AFTER_RETRY, ControllerLab, as_applied
+from tests.support.lab.kube_ovn.lab import QUIET, QUIET_AFTER_RETRY, ControllerLab
 from tests.support.lab.kube_ovn.programs import Programs
-from tests.support.lab.kube_ovn.undo import undo
+from tests.support.lab.kube_ovn.undo import are_replaced_pods, undo
 from tests.support.recordings import Case, State, flat_rows, rows_only_in
 
 # The pass that maintains the nodes' port groups runs at the controller's start, and not at random in some case.
@@ -43,14 +43,15 @@ _CHART_KEYS = frozenset(
 _SETTLE_LIMIT = 30
 
 
-def record(cases: Path, only: str = "", quiet: float = QUIET) -> int:
-    """Record a file or a folder of cases. Return the number of cases that could not be recorded.
+def record(paths: Sequence[Path], only: str = "", quiet: float = QUIET) -> int:
+    """Record files or folders of cases in one lab. Return the number of cases that could not be recorded.
 
-    With the pattern ``only``, other cases keep their recordings. The pattern "new" means new and changed cases.
+    With the pattern ``only``, other cases keep their recordings. The pattern "new" means new and changed cases,
+    and those that did not settle.
     """
-    files = [cases] if cases.is_file() else sorted(cases.glob("*.yaml"))
+    files = [file for path in paths for file in ([path] if path.is_file() else sorted(path.glob("*.yaml")))]
     cases_by_file = {file: recordings.load_cases(file) for file in files}
-    root = (cases.parent if cases.is_file() else cases).resolve().parent
+    root = files[0].resolve().parents[1]
     base = root / "base.yaml" if (root / "base.yaml").exists() else recordings.FOLDER / "base.yaml"
     folder = root / "recordings" / Programs.from_environment().release
     with contextlib.closing(Recorder(base, folder, quiet)) as recorder:
@@ -63,6 +64,7 @@ class Recorder:
     """Records into one folder. It starts a lab when it needs one, and another when a case cannot be undone."""
 
     def __init__(self, base: Path, folder: Path, quiet: float) -> None:
+        self._base = State({}, {})
         self._base_file, self._folder, self._quiet = base, folder, quiet
         self._lab: ControllerLab | None = None
         self._is_changed = False
@@ -100,15 +102,16 @@ class Recorder:
         return entry
 
     def _clean_lab(self) -> ControllerLab:
-        if (
-            self._lab is not None
-            and self._is_changed
-            and (residue := undo(self._lab, self._base, self._quiet))
-        ):
-            print(
-                f"  starting a new lab, since these were not restored: {', '.join(residue[:5])}", flush=True
-            )
-            self.close()
+        lab = self._lab
+        if lab is not None and self._is_changed and (residue := undo(lab, self._base, self._quiet)):
+            if are_replaced_pods(lab, self._base, residue):
+                self._base = _state(lab)
+            else:
+                print(
+                    f"  starting a new lab, since these were not restored: {', '.join(residue[:5])}",
+                    flush=True,
+                )
+                self.close()
         if self._lab is None:
             self._lab = ControllerLab(base=self._base_file, edit_chart=_with_flags, datapath=False)
             self._start(self._lab)
@@ -183,7 +186,9 @@ def _inputs(case: Case) -> Object:
 def _is_wanted(case: Case, recorded: Object | None, only: str) -> bool:
     if only != "new":
         return any(fnmatch(case.name, pattern) for pattern in (only or "*").split(","))
-    return recorded is None or any(recorded[key] != value for key, value in _inputs(case).items())
+    if recorded is None or recorded.get("settled") is False:
+        return True
+    return any(recorded[key] != value for key, value in _inputs(case).items())
 
 
 def _setup_steps(case: Case) -> Iterator[list[Object]]:
@@ -207,7 +212,7 @@ def _set_up(lab: ControllerLab, step: Sequence[Object]) -> str:
         return done.stdout.strip() if done.returncode else ""
     try:
         for item in step:
-            lab.client.create(as_applied(item))
+            lab.create_object(item)
     except ApiError as error:
         return error.message
     return ""

@@ -34,7 +34,7 @@ def undo(lab: ControllerLab, base: State, quiet: float) -> list[str]:
     """Restore the objects, and then any rows that the controller left changed. Return the keys that still differ."""
     for attempt in range(_ROUNDS):
         keys = _differing_keys(lab, base)
-        if attempt and not keys:
+        if attempt and (not keys or are_replaced_pods(lab, base, keys)):
             break
         _restore_objects(lab, base, keys, is_forced=attempt > 0)
         lab.settle(QUIET_AFTER_RETRY if attempt else quiet, 20)
@@ -46,6 +46,16 @@ def undo(lab: ControllerLab, base: State, quiet: float) -> list[str]:
         lab.cluster.transact(_restoring_operations(lab.cluster.northbound_rows(), base.rows))
         lab.settle(quiet, 20)
     return []
+
+
+def are_replaced_pods(lab: ControllerLab, base: State, keys: list[str]) -> bool:
+    """Return whether the objects that differ only show that a Deployment has new pods, as many as it had."""
+    items = [base.objects.get(key) or lab.objects.get(key) for key in keys]
+    if not all(item and _is_generated(item) and not at(item, "metadata.deletionTimestamp") for item in items):
+        return False
+    gone = [key for key in keys if lab.objects.get(key) is None]
+    new = [key for key in keys if key not in base.objects]
+    return len(gone) == len(new) == len(keys) / 2
 
 
 def _differing_keys(lab: ControllerLab, base: State) -> list[str]:

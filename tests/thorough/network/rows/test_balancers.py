@@ -1,4 +1,4 @@
-"""A load balancer for each Service. The rows imitate Kube-OVN's pull request 7378, with invented names."""
+"""A load balancer for each Service. The rows have invented names, since the comparison must not depend on those."""
 
 from __future__ import annotations
 

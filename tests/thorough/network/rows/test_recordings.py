@@ -20,15 +20,18 @@ FILES = [
 NO_GATEWAY_NODES = "no external gw nodes"
 """The error of the controller in the set-up of most NAT cases. The Vpc then lacks its external port."""
 LEFT_WRONG = {
-    "1.14/addresses/slr-second": {"drift.service"},
-    "1.14/subnets/subnet-private-dual-stack (before)": {"drift.subnet"},
-    "1.14/subnets/subnet-wider-central (before)": {"drift.subnet"},
-    "1.14/subnets/subnet-wider-vpc (before)": {"drift.subnet"},
-    "1.14/vpcs/vpc-policy-of-subnet": {"drift.vpc"},
-    **{f"{release}/services-new/slice-delete": {"drift.service"} for release in ("1.15", "1.16", "1.17")},
+    "1.14.20/addresses/slr-second": {"drift.service"},
+    "1.14.20/subnets/subnet-private-dual-stack (before)": {"drift.subnet"},
+    "1.14.20/subnets/subnet-wider-central (before)": {"drift.subnet"},
+    "1.14.20/subnets/subnet-wider-vpc (before)": {"drift.subnet"},
+    "1.14.20/vpcs/vpc-policy-of-subnet": {"drift.vpc"},
+    **{
+        f"{release}/services-new/slice-delete": {"drift.service"}
+        for release in ("1.15.24", "1.16.2", "1.16.24")
+    },
     **{
         f"{release}/services-new/svc-selector-moves-vpc": {"drift.old_vip"}
-        for release in ("1.15", "1.16", "1.17")
+        for release in ("1.15.24", "1.16.2", "1.16.24")
     },
 }
 """The states in which the rows differ from the objects, although the controller logged no error."""
@@ -58,7 +61,7 @@ def test_a_step_that_the_controller_has_not_applied_is_noticed(file: str) -> Non
     """Some steps change only what does not affect packets, such as logging. That is not compared."""
     model = Model(None)
     missed = []
-    steps = [item for item in load_recordings("1.16", file) if any(item.record["after"]["rows"].values())]
+    steps = [item for item in load_recordings("1.16.2", file) if any(item.record["after"]["rows"].values())]
     for recording in steps:
         before, after = settled_states(recording)
         if differences(after._replace(northbound=before.northbound), model) == differences(after, model):

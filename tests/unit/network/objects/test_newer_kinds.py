@@ -22,7 +22,7 @@ from tests.support.replay.drift import compare
 from tests.support.replay.states import settled_states
 
 
-def recorded(file: str, case: str, release: str = "1.17") -> Recording:
+def recorded(file: str, case: str, release: str = "1.17.6") -> Recording:
     return next(recording for recording in load_recordings(release, file) if recording.case == case)
 
 
@@ -51,7 +51,7 @@ def test_the_rows_of_a_router_rule_are_compared() -> None:
     assert compare(after) == []
     unwritten = compare(after._replace(northbound=before.northbound))
     columns = {outcome.column for outcome in unwritten if isinstance(outcome, Difference)}
-    assert columns == {"load_balancer", "vips:203.0.113.21:80"}
+    assert columns == {"vips:203.0.113.21:80"}  # the rule has its own load balancer
     assert "RouterLBRule" in {outcome.owner.kind for outcome in unwritten if isinstance(outcome, Difference)}
 
 
@@ -65,7 +65,7 @@ def test_a_bgp_password_is_neither_shown_nor_saved() -> None:
 
 
 def test_an_older_cluster_gets_no_request_for_newer_kinds() -> None:
-    source = ObjectSource(recorded("lab", "policy-deleted", "1.16").after.objects.values())
+    source = ObjectSource(recorded("lab", "policy-deleted", "1.16.2").after.objects.values())
     check_objects(Model(cluster_of(source), budget=Budget()))
     plurals = {kind.resource.plural for kind in (RouterLBRule, ServiceCIDR, BgpConf, EvpnConf)}
     assert plurals.isdisjoint(source.requests)
