@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from ko_tui.util.regex import regex
+
 POLICY_ID_KEYS = {
     "NetworkPolicy": "np",
     "AdminNetworkPolicy": "anp",
@@ -16,6 +18,8 @@ POLICY_ID_KEYS = {
 }
 """The key in ``external_ids`` that marks the rows of each kind of policy."""
 SECURITY_GROUP_PREFIX = "ovn.sg."
+SERVICE_PROXY_PREFIX = "service.proxy."
+_NAMED_PORT_SUFFIX = regex(r"\.named\.[0-9a-f]{12}$")
 
 
 class PolicyNames(NamedTuple):
@@ -63,6 +67,27 @@ def port_group_of(kind: str, namespace: str, name: str) -> str:
     if kind == "SecurityGroup":
         return security_group_port_group(name)
     return PolicyNames.of(kind, namespace, name).port_group
+
+
+def for_named_port(name: str, *key: object) -> str:
+    """Return the name of the port group or address set that Kube-OVN 1.17 adds to ``name`` for one named port."""
+    return f"{name}.named.{_digest('\0'.join(map(str, key)))[:12]}"
+
+
+def service_proxy_group(subnet: str, node: str) -> str:
+    """Return the port group with the pods of a centralized subnet that use the kube-proxy of a node."""
+    return f"{SERVICE_PROXY_PREFIX}{_digest(f'{subnet}/{node}')}"
+
+
+def _digest(text: str) -> str:
+    from hashlib import sha256  # it loads OpenSSL, which most commands on a snapshot do not need
+
+    return sha256(text.encode()).hexdigest()
+
+
+def main_port_group(name: str) -> str:
+    """Return the port group of a policy, given that or the one for a named port."""
+    return _NAMED_PORT_SUFFIX.sub("", name)
 
 
 def may_have_prefix(name: str) -> bool:

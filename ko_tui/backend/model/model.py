@@ -27,7 +27,7 @@ from ko_tui.backend.model.changes import Change, ObjectStore, changed_keys, deco
 from ko_tui.backend.model.facts.controller import controller_flags, controller_image
 from ko_tui.backend.model.facts.controller_flags import ControllerFlags
 from ko_tui.backend.model.readers import Readers, Reads
-from ko_tui.backend.model.releases import NEWEST_RELEASE, OLDEST_RELEASE
+from ko_tui.backend.model.releases import NEWEST_RELEASE, OLDEST_RELEASE, expected_version
 from ko_tui.backend.model.settling import Reading
 from ko_tui.backend.model.slow_reads import SlowRead, list_in_parallel, read_in_parallel
 from ko_tui.backend.model.unread import SkippedError, UnreadError
@@ -287,6 +287,11 @@ class Model:
             name = "{}.{}".format(*release)
             raise UnreadError(tr("The rows of Kube-OVN {release} are not known.", release=name))
         return release
+
+    @property
+    def version(self) -> tuple[int, int, int]:
+        """:attr:`release` with a patch number. Raises UnreadError if it is too old."""
+        return expected_version(self.release, self.image_version)
 
     def has_all(self, kind: str) -> bool:
         """Return whether the whole kind is listed anyway, so that an index of it costs no request."""

@@ -14,7 +14,7 @@ from ko_tui.ovn.explain.other_platforms import other_platform_owner
 from ko_tui.ovn.explain.priorities import admin_tier
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import TRANSPORTS
-from ko_tui.ovn.row_names import POLICY_ID_KEYS, match_name, may_have_prefix
+from ko_tui.ovn.row_names import POLICY_ID_KEYS, main_port_group, match_name, may_have_prefix
 from ko_tui.util.regex import regex
 
 POLICY_KINDS = {key: kind for kind, key in POLICY_ID_KEYS.items()}
@@ -27,6 +27,8 @@ _KINDS_BY_EXTERNAL_ID = {
     "vpc": "Vpc",
     "pod": "Pod",
 }
+_OWNER_ID = "kube-ovn.io/lb-owner-"
+BALANCER_OWNERS = {kind.lower(): kind for kind in ("Service", "SwitchLBRule", "RouterLBRule")}
 _OVN_KUBERNETES_ACL = regex(
     r"^(?:(?P<kind>ANP|BANP|CNP)|(?P<np>NP):(?P<namespace>[^:]+)):(?P<name>[^:]+):(?P<direction>Ingress|Egress)"
     r"(?::(?P<rule>\d+))?"
@@ -64,6 +66,7 @@ class ObjectNames(Struct):
 
     def port_group(self, name: str) -> ObjectRef | None:
         """Return the object behind a port group, or None."""
+        name = main_port_group(name)
         return self.known_port_group(name) or self._if_possible(
             self._subnet_on_node(name) or port_group_object(name) or self._network_policy(name)
         )
@@ -78,6 +81,7 @@ class ObjectNames(Struct):
 
     def known_port_group(self, name: str) -> ObjectRef | None:
         """Return the object behind a port group if that needs no guess, or None."""
+        name = main_port_group(name)
         if owner := self.port_groups.get(name) or self._only_reading(name):
             return owner
         return self.find_port_group(name) if self.find_port_group else None
@@ -150,7 +154,7 @@ def port_group_object(name: str, external_ids: Mapping[str, str] | None = None) 
     if name.startswith("node."):
         node = name.removeprefix("node.")
         return None if "." in node else ObjectRef("Node", node)  # a dot may stand for a dot or for a hyphen
-    parts = name.split(".")
+    parts = main_port_group(name).split(".")
     if len(parts) == 2 and all(parts):
         return ObjectRef("NetworkPolicy", parts[0], namespace=parts[1])
     return other_platform_owner(name, external_ids or {})
@@ -185,6 +189,15 @@ def acl_name_object(name: str) -> ObjectRef | None:
         case [prefix, policy, direction, *_] if prefix in POLICY_KINDS:
             return ObjectRef(POLICY_KINDS[prefix], policy, detail=direction)
     return None
+
+
+def balancer_owner(external_ids: Mapping[str, str]) -> ObjectRef | None:
+    """Return the Service or rule that the external IDs of a load balancer or of its ACL name, since Kube-OVN 1.17."""
+    kind = BALANCER_OWNERS.get(external_ids.get(f"{_OWNER_ID}kind", ""))
+    if kind is None:
+        return None
+    namespace = external_ids.get(f"{_OWNER_ID}namespace", "") if kind == "Service" else ""
+    return ObjectRef(kind, external_ids.get(f"{_OWNER_ID}name", ""), namespace=namespace)
 
 
 def load_balancer_object(name: str) -> ObjectRef | None:

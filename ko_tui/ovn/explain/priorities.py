@@ -15,6 +15,10 @@ ACL_OFFSET = 1000
 """What ovn-northd adds to the priority of an ACL for its flows (northd.c, OVN_ACL_PRI_OFFSET)."""
 NORTHD_PRIORITY = 34000
 """From this priority up, the flows of an ACL stage are northd's own."""
+GROUP_BASE_PRIORITIES = (2005, 18484)
+"""Of a security group's ACLs for ARP, ND, DHCP and VRRP. Since 1.16.22 and 1.17.3, they rank above its rules."""
+GUARD_PRIORITY = 32700
+"""Of the ACL that keeps the physical network from the load balancers of NodePorts, since 1.17.2."""
 ACL_PURPOSES = tuple(map(tuple, read_data("purposes")["acls"]))
 """The lowest priority, highest priority and purpose of northbound ACLs. The first range that fits decides."""
 POLICY_PURPOSES: Mapping[int, str] = {
@@ -30,6 +34,10 @@ _USUAL_POLICY_MATCH = regex(f"{_ADDRESS_TEST}(?: && {_ADDRESS_TEST})?")
 _POLICY_MATCHES = {
     "policy_subnet": regex(r"ip[46]\.dst == [\da-f.:]+/\d+"),
     "policy_node": regex(r"ip[46]\.dst == [\da-f.:]+"),
+    "policy_unused_service": regex(
+        r'inport == "[^"]+" && ip[46]\.dst == [\da-f.:]+/\d+(?: && ip[46]\.dst != \S+)*'
+    ),
+    "policy_service_proxy": regex(r'inport == "[^"]+" && ip[46]\.src == \$service\.proxy\..*'),
 }
 
 
@@ -91,7 +99,7 @@ def acl_use(stage: Stage) -> str | None:
 
     The priority alone proves nothing: Neutron, OVN-Kubernetes and hand-written ACLs use the same numbers.
     """
-    if stage.priority is None or not 2000 <= stage.priority < 32768:
+    if stage.priority is None or not 2000 <= stage.priority < NORTHD_PRIORITY:
         return None
     purpose = acl_purpose(stage.priority - ACL_OFFSET)
     if group := port_group(stage.match):
@@ -116,6 +124,8 @@ def _purpose_on_switch(purpose: str | None, match: str) -> str | None:
             return "acl_nd"
         case "acl_np_allow":
             return "acl_gateway" if _ONE_ADDRESS.fullmatch(match) else purpose
+        case "acl_node_port_guard":
+            return purpose if 'inport == "localnet.' in match else None
         case "acl_subnet_allow" | "acl_east_west" | "acl_node_allow":
             return purpose if _ONE_ADDRESS.search(match) and "port == " not in match else None
     return None

@@ -1,7 +1,7 @@
 """Find the northbound row behind a logical flow, and the Kubernetes object behind that row.
 
 The owner of a row is the object that it comes and goes with, such as the Subnet of a router port. Its parent is the
-Subnet or Vpc whose switch or router contains it. Source: the rows that kube-ovn-controller 1.14 to 1.16 writes.
+Subnet or Vpc whose switch or router contains it. Source: the rows that kube-ovn-controller 1.14 to 1.17 writes.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from ko_tui.ovn.explain.objects import (
     POLICY_KINDS,
     acl_name_object,
     address_set_object,
+    balancer_owner,
     external_id_object,
     load_balancer_object,
     port_group_object,
@@ -267,7 +268,7 @@ def _labelled_owner(row: NbRow) -> ObjectRef | None:
         if path := external_ids.get(key):
             namespace, _, name = path.rpartition("/")
             return ObjectRef(kind, name, namespace=namespace)
-    return other_platform_owner(row.text("name"), external_ids)
+    return balancer_owner(external_ids) or other_platform_owner(row.text("name"), external_ids)
 
 
 def _subnet(name: str) -> ObjectRef | None:

@@ -38,6 +38,12 @@ class Node(TypedObject, frozen=True):
         return ready is not None and ready.is_true
 
     @property
+    def node_port_ips(self) -> list[str]:
+        """The addresses at which it serves NodePorts."""
+        kinds = ("InternalIP", "ExternalIP")
+        return [canonical_text(entry.address) for entry in self.status.addresses if entry.type in kinds]
+
+    @property
     def internal_ips(self) -> list[str]:
         return [
             canonical_text(entry.address) for entry in self.status.addresses if entry.type == "InternalIP"

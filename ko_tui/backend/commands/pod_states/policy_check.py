@@ -24,7 +24,7 @@ from ko_tui.backend.network.policies.written_rows.network_policies import is_nod
 from ko_tui.ovn.explain.objects import external_id_object
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import Database
-from ko_tui.ovn.row_names import POLICY_ID_KEYS, port_group_of
+from ko_tui.ovn.row_names import POLICY_ID_KEYS, main_port_group, port_group_of
 from ko_tui.texts.i18n import N_, abbreviate, tr
 
 BLOCKED = "connection.blocked"
@@ -66,7 +66,8 @@ def _group_owners(cluster: Cluster, northbound: Database) -> dict[str, ObjectRef
     owners = {}
     for row in northbound.table("Port_Group").rows(("name", "external_ids")):
         owner = external_id_object(row["external_ids"], "sg", *POLICY_ID_KEYS.values())
-        if owner and not is_node_group(row) and row["name"] != DENY_ALL_GROUP:
+        is_main = main_port_group(row["name"]) == row["name"] != DENY_ALL_GROUP
+        if owner and is_main and not is_node_group(row):
             owners[row["name"]] = owner
     for kind in POLICY_KINDS:
         with suppress(UnreadError):  # the rows have the same names, except for a prefix or dots for hyphens

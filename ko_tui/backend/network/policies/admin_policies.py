@@ -28,6 +28,7 @@ _HIGHEST_ADMIN_PRIORITY = 30000
 _HIGHEST_BASELINE_PRIORITY = 1800
 _ADMIN_TIER = 1
 _BASELINE_TIER = 3
+_FIRST_RELEASE_WITH_PROTOCOLS = (1, 17)
 
 
 def admin_policy_rows(policy: Policy, workloads: Workloads) -> PolicyRows:
@@ -46,11 +47,12 @@ def admin_policy_rows(policy: Policy, workloads: Workloads) -> PolicyRows:
     return PolicyRows(names.port_group, names.port_group_ids(), members, acls, address_sets, idle_acls)
 
 
-def is_predictable(policy: Policy) -> bool:
+def is_predictable(policy: Policy, release: tuple[int, int]) -> bool:
     """Return whether the rows for all rules of a policy are known. Those for domain names and named ports are not."""
     for rule in policy.all_rules:
         has_names = any(isinstance(port.port, str) for port in rule.ports)
-        if has_names or rule.has_protocols_field or any(isinstance(peer, Domains) for peer in rule.peers):
+        is_too_new = rule.has_protocols_field and release < _FIRST_RELEASE_WITH_PROTOCOLS
+        if has_names or is_too_new or any(isinstance(peer, Domains) for peer in rule.peers):
             return False
     return True
 

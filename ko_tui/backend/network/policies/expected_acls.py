@@ -13,15 +13,16 @@ from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.kinds.containers import image_version
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import NotFoundError, NotInSnapshotError
-from ko_tui.backend.model.facts.controller import controller_flags, controller_release
+from ko_tui.backend.model.facts.controller import controller_flags, controller_image, controller_release
 from ko_tui.backend.model.facts.policies import namespace_labels
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.releases import NEWEST_RELEASE
+from ko_tui.backend.model.releases import NEWEST_RELEASE, expected_version
 from ko_tui.backend.network.policies.acls import DENY_ALL_GROUP, DROPS, AclSpec, TrafficDirection
 from ko_tui.backend.network.policies.admin_policies import admin_policy_rows, is_predictable
 from ko_tui.backend.network.policies.decoding import decode_policy
@@ -64,6 +65,7 @@ class PortFilter:
         self._nic = nic
         self._flags = controller_flags(cluster)
         self._release = controller_release(cluster) or NEWEST_RELEASE
+        self._version = expected_version(self._release, image_version(controller_image(cluster)))
         self.is_certain = self._knows_rules = nic.phase == "Running"
         self._ambiguous_ports: set[int] = set()  # the numbers of a name that has several
         self._pod = self._get("Pod", nic.namespace, nic.name)
@@ -163,16 +165,17 @@ class PortFilter:
         nic = self._nic
         if kind == "NetworkPolicy":
             settings = PolicySettings(self._release, self._flags.np_enforcement == "lax", self._port_number)
-            yield network_policy_rows(decode_policy(kind, item), workloads, settings)
+            rows = network_policy_rows(decode_policy(kind, item), workloads, settings)
+            yield from (rows, *rows.subgroups)
         elif kind == "SecurityGroup":
             addresses = [*nic.ips, *(peer.ips if peer and item.name in peer.security_groups else ())]
-            yield security_group_rows(decode_policy(kind, item), [nic], addresses, self._release)
+            yield security_group_rows(decode_policy(kind, item), [nic], addresses, self._version)
             yield PolicyRows(DENY_ALL_GROUP, {}, [nic], list(deny_all_acls(self._release)))
         elif kind == "Subnet":
             join = self._get("Subnet", "", self._flags.node_switch)
             private = list(private_acls(Subnet(item), Subnet(join).cidrs if join else ()))
             yield PolicyRows("", {}, [nic], [*private, *custom_acls(Subnet(item), private)])
-        elif is_predictable(policy := decode_policy(kind, item)):
+        elif is_predictable(policy := decode_policy(kind, item), self._release):
             yield admin_policy_rows(policy, workloads)
         else:
             self._knows_rules = False

@@ -55,6 +55,7 @@ class PolicyRows(Struct, frozen=True):
     """The rows of one policy. ``members`` are the NICs in its port group.
 
     ``idle_acls`` belong to rules whose address sets are empty. The controller does not write them, but may keep them.
+    ``subgroups`` are further port groups, each with the members that have one number for a named port.
     """
 
     port_group: str
@@ -63,6 +64,7 @@ class PolicyRows(Struct, frozen=True):
     acls: Sequence[AclSpec]
     address_sets: Sequence[AddressSetSpec] = ()
     idle_acls: Sequence[AclSpec] = ()
+    subgroups: Sequence[PolicyRows] = ()
 
 
 def why_ignored(flags: ControllerFlags, kind: str, release: tuple[int, int]) -> str:

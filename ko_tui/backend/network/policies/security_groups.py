@@ -21,6 +21,8 @@ from ko_tui.backend.network.policies.peers import (
 )
 from ko_tui.backend.network.policies.policy import Policy, Rule
 from ko_tui.backend.network.policies.rows import ACL_ACTIONS, FAMILIES, AddressSetSpec, PolicyRows
+from ko_tui.ovn.addresses import split_addresses
+from ko_tui.ovn.explain.priorities import GROUP_BASE_PRIORITIES
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.ovn.row_names import SECURITY_GROUP_PREFIX, security_group_port_group
 
@@ -30,7 +32,8 @@ MEMBER_PREFIX = "associated_sg_"
 DEFAULT_GROUP = "default-securitygroup"
 _DENY_PRIORITY = 2003
 _SAME_GROUP_PRIORITY = 2004
-_BASE_PRIORITY = 2005
+_LOW_BASE_PRIORITY = 2005
+_FIRST_WITH_BASE_ON_TOP = {(1, 16): (1, 16, 22), (1, 17): (1, 17, 3)}  # by release
 _HIGHEST_PRIORITY = 18484
 _HIGHEST_PRIORITY_BEFORE_1_16 = 2300
 FIRST_TIER = 2
@@ -42,21 +45,19 @@ def security_group_rows(
     group: Policy,
     members: Sequence[Endpoint],
     addresses: Sequence[str],
-    release: tuple[int, int],
+    version: tuple[int, int, int],
     existing: Sequence[Row] = (),
 ) -> PolicyRows:
     """Return the rows of a SecurityGroup. After an edit, its rules keep the tier of its ``existing`` ACLs."""
+    release = version[:2]
     highest = highest_priority(release, existing)
     may_keep_tier = release >= FIRST_RELEASE_WITH_TWO_TIERS and group.item.metadata.generation != 1
     acls: list[AclSpec] = []
     for direction in DIRECTIONS:
         tier = current_tier(existing, direction) if may_keep_tier else None
-        acls += group_acls(
-            group,
-            direction,
-            release,
-            tier if tier in _tiers(release) and tier else wanted_tier(group),
-            highest,
+        acls += _base_acls(group, direction, release, _base_priority(version, existing))
+        acls += _rule_acls(
+            group, direction, tier if tier in _tiers(release) and tier else wanted_tier(group), highest
         )
     port_group = security_group_port_group(group.item.name)
     return PolicyRows(
@@ -78,25 +79,40 @@ def member_sets(group: str, addresses: Sequence[str]) -> list[AddressSetSpec]:
 
 
 def port_addresses(port: Row) -> Iterator[str]:
-    """Yield the addresses that a port adds to the address sets of its groups."""
+    """Yield the addresses that a port adds to the address sets of its groups.
+
+    Without port security, its VIPs are only in its external IDs. They count since 1.16.18.
+    """
+    yield from split_addresses(port["external_ids"].get("vips", ""))
     for mac_and_ips in many(port["port_security"]) or many(port["addresses"]):
         yield from mac_and_ips.split()[1:]
 
 
-def group_acls(
-    group: Policy, direction: TrafficDirection, release: tuple[int, int], tier: int, highest: int
+def _base_acls(
+    group: Policy, direction: TrafficDirection, release: tuple[int, int], priority: int
 ) -> Iterator[AclSpec]:
-    """Yield the ACLs of a group for one direction. Its rules are in ``tier``, and below the priority ``highest``."""
-    at_member = f"{direction.port_field} == @{security_group_port_group(group.item.name)}"
     for match in _base_matches(direction):
-        for base_tier in _tiers(release):
-            yield AclSpec(
-                direction.acl_direction,
-                _BASE_PRIORITY,
-                f"{at_member} && {match}",
-                tier=base_tier,
-                is_basic=True,
-            )
+        for tier in _tiers(release):
+            of_members = f"{_at_member(group, direction)} && {match}"
+            yield AclSpec(direction.acl_direction, priority, of_members, tier=tier, is_basic=True)
+
+
+def _base_priority(version: tuple[int, int, int], acls: Iterable[Row]) -> int:
+    """Return the priority of the base ACLs: that of most existing ones, else that of the version."""
+    in_use = [acl["priority"] for acl in acls if acl["priority"] in GROUP_BASE_PRIORITIES]
+    first = _FIRST_WITH_BASE_ON_TOP.get(version[:2], max(_FIRST_WITH_BASE_ON_TOP.values()))
+    return max(
+        in_use, key=in_use.count, default=_HIGHEST_PRIORITY if version >= first else _LOW_BASE_PRIORITY
+    )
+
+
+def _at_member(group: Policy, direction: TrafficDirection) -> str:
+    return f"{direction.port_field} == @{security_group_port_group(group.item.name)}"
+
+
+def _rule_acls(group: Policy, direction: TrafficDirection, tier: int, highest: int) -> Iterator[AclSpec]:
+    """Yield the ACLs of a group's rules for one direction. They are in ``tier``, and below the priority ``highest``."""
+    at_member = _at_member(group, direction)
     if group.allows_same_group:
         for ip in IP_FIELDS:
             match = f"{at_member} && {ip} && {ip}.{direction.remote} == ${member_set(group.item.name, ip)}"
@@ -133,7 +149,7 @@ def current_tier(acls: Iterable[Row], direction: TrafficDirection) -> int | None
     rules = (
         acl
         for acl in acls
-        if acl["direction"] == direction.acl_direction and acl["priority"] != _BASE_PRIORITY
+        if acl["direction"] == direction.acl_direction and acl["priority"] not in GROUP_BASE_PRIORITIES
     )
     return next((acl.get("tier") for acl in rules), None)
 

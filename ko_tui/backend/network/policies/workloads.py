@@ -134,6 +134,16 @@ class Workloads(Struct, frozen=True):
         """Return the numbers that a port name has in all pods of a namespace, that of the oldest pod first."""
         return self.model.shared(_port_numbers, namespace).get(name, ())
 
+    def by_port_number(self, pods: Pods, name: str, protocol: str) -> dict[int, list[Pod]]:
+        """Return those of the selected pods that have a named port, by its number."""
+        groups: dict[int, list[Pod]] = {}
+        for pod in self._select(pods).pods:
+            if not pod.host_network and (pod.is_running or not self.running_only):
+                ports = (port for container in (*pod.sidecars, *pod.containers) for port in container.ports)
+                for number in {port.port for port in ports if (port.name, port.protocol) == (name, protocol)}:
+                    groups.setdefault(number, []).append(pod)
+        return groups
+
     def _select(self, pods: Pods) -> _Selection:
         if self.among is not None:
             labels_of = partial(namespace_labels, self.model.cluster)

@@ -46,7 +46,7 @@ from ko_tui.ovn.addresses import canonical_networks, canonical_port_entry, in_ne
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.packet import MAC
-from ko_tui.ovn.row_names import gateway_group
+from ko_tui.ovn.row_names import SERVICE_PROXY_PREFIX, gateway_group
 from ko_tui.texts.i18n import tr
 
 PORTS = "Logical_Switch_Port"
@@ -175,7 +175,7 @@ class _PodPort:
         groups = dict(list(self._model.lookup(_GROUPS_OF_PORT, self._uuid)))
         gateway = gateway_group(nic.switch, nic.node)
         for group, is_gateway in groups.items():
-            if is_gateway and group != gateway:
+            if is_gateway and group != gateway and not group.startswith(SERVICE_PROXY_PREFIX):
                 yield self._membership(InOtherGatewayGroup, "stale", group)
         for node_group in self._model.lookup(_GROUP_OF_NODE, nic.node):
             lacks_gateway = subnet.in_gateway_group and gateway not in groups and self._lacks_gateway(gateway)

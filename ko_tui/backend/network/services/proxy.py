@@ -1,4 +1,4 @@
-"""Services that OVN does not translate: NodePorts, for nodes as clients, and all with ``--enable-lb=false``.
+"""Services that OVN does not translate: for nodes as clients, with ``--enable-lb=false``, and NodePorts before 1.17.2.
 
 Cilium translates a cluster IP at the sender's socket or interface, so OVN only sees a packet to the endpoint.
 kube-proxy translates it on the node that OVN hands the packet to. Kube-OVN masquerades such packets with that node's
@@ -14,7 +14,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.endpoints import Endpoint, logical_port, service_endpoint
+from ko_tui.backend.access.cluster.endpoints import Endpoint, format_port, logical_port, service_endpoint
 from ko_tui.backend.access.cluster.pods import SERVICE_PROXIES
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
@@ -24,6 +24,7 @@ from ko_tui.backend.model.names.lookup import find_endpoint, known_port, node_wi
 from ko_tui.backend.model.shared_facts import object_fact
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.services.endpoints import ReadyEndpoint, published_backends, ready_endpoints
+from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import Packet, host_of, with_port
 
 _NODE_PORTS = range(30000, 32768)  # the default; a live trace finds others in the rules of the node
@@ -113,6 +114,43 @@ def proxied_service(
         endpoints[0].address if endpoints else "",
         node.name if node else "",
     )
+
+
+def balanced_node_port(
+    cluster: Cluster, client: Endpoint, destination: Endpoint, packet: Packet
+) -> Endpoint | None:
+    """Return the Service whose NodePort the client's own switch translates, with that address and port as its own.
+
+    Returns None for any other packet. Raises ClusterError.
+    """
+    if (
+        client.kind == "node"
+        or "rpl" in "".join(packet.ct)
+        or not _addressed_node(cluster, destination, packet)
+    ):
+        return None
+    service, number = service_at_node_port(cluster, packet.protocol, packet.dst_port) or (None, 0)
+    if service is None or not read_or(False, _is_balanced_on, cluster, client.switch, packet):
+        return None
+    ports = (
+        format_port(packet.dst_port, port.protocol.upper(), port.name)
+        for port in service_ports(service)
+        if (port.protocol, port.number) == (packet.protocol, number)
+    )
+    return replace(service, ips=(packet.ip_dst,), ports=tuple(ports))
+
+
+def _is_balanced_on(cluster: Cluster, switch: str, packet: Packet) -> bool:
+    vip = with_port(packet.ip_dst, packet.dst_port)
+    balancers = {
+        row["_uuid"]
+        for row in cluster.rows("nb", "Load_Balancer", ("_uuid", "protocol", "vips")).value
+        if vip in row["vips"] and (row["protocol"] or "tcp") == packet.protocol
+    }
+    if not balancers:
+        return False
+    rows = cluster.rows("nb", "Logical_Switch", ("load_balancer",), where=(f'name="{switch}"',)).value
+    return any(not balancers.isdisjoint(many(row["load_balancer"])) for row in rows)
 
 
 def headless_service(cluster: Cluster, client: Endpoint, service: Endpoint, packet: Packet) -> ProxiedService:

@@ -42,7 +42,12 @@ from ko_tui.backend.network.writers.load_balancers import BALANCER, balancer_nam
 from ko_tui.backend.network.writers.northbound_draft import has_ids
 from ko_tui.backend.network.writers.reconciliation import VENDOR_IDS, Reconciliation
 from ko_tui.backend.network.writers.service_backends import listed_backends
-from ko_tui.backend.network.writers.services import ServiceVip, owned_addresses, service_vips
+from ko_tui.backend.network.writers.services import (
+    ServiceVip,
+    node_port_addresses,
+    owned_addresses,
+    service_vips,
+)
 from ko_tui.backend.network.writers.topology_rows import SWITCH
 from ko_tui.ovn.addresses import canonical_text
 from ko_tui.ovn.explain.wording import first_names
@@ -118,8 +123,14 @@ def _slice_entries(item: EndpointSlice) -> Iterator[tuple[str, str]]:
 
 
 def _service_entries(service: Service) -> Iterator[tuple[str, str]]:
-    """Yield the key of a Service under each of its addresses, and under each ``ADDRESS:PORT/PROTOCOL``."""
+    """Yield the key of a Service under each of its addresses, and under each ``ADDRESS:PORT/PROTOCOL``.
+
+    A NodePort has no address there.
+    """
     ports = service.ports
+    yield from (
+        (f":{port.node_port}/{port.protocol.lower()}", service.key) for port in ports if port.node_port
+    )
     for address in {*owned_addresses(service), *service.load_balancer_ips}:
         yield address, service.key
         yield from (
@@ -204,7 +215,7 @@ def _compare_vip(
     internal = (*service.cluster_ips, canonical_text(service.ovn_annotation("switch_lb_vip")))
     if not entry.targets or host_of(entry.vip) not in internal:  # an external address may be only on a router
         return
-    for switch in unserved_switches(model, service.ovn_annotation("vpc"), written):
+    for switch in _switches_without(model, service, written):
         name = written[0].name or written[0].uuid
         seen = tr("{row} lacks load balancer {name}", row=row_title(NetworkRowKey(SWITCH, switch)), name=name)
         difference = _difference(service, entry, switch, "switch", "missing", seen)
@@ -217,6 +228,16 @@ def _compare_vip(
             affected=model.shared(pods_in, SWITCH, switch),
             fix=restart_advice(model),
         )
+
+
+def _switches_without(model: Model, service: Service, written: Sequence[WrittenVip]) -> list[str]:
+    """Return the switches that lack a Service's own load balancer. That of a SwitchLBRule serves only its subnet."""
+    switches = unserved_switches(model, service.ovn_annotation("vpc"), written)
+    if not service.ovn_annotation("switch_lb_vip"):
+        return switches
+    if own := service.ovn_annotation("logical_switch"):
+        return [switch for switch in switches if switch == own]
+    return [] if any(switches_with(model, item.uuid) for item in written) else switches
 
 
 def _unmapped(
@@ -313,13 +334,24 @@ def _service_in(model: Model, balancer: Row, address: str) -> Service | None:
     return None
 
 
+def _is_service_port(model: Model, balancer: Row, vip: str) -> bool:
+    """Return whether ``ADDRESS:PORT`` is a port or a NodePort of a Service."""
+    address, port = split_port(vip)
+    protocol = protocol_of(balancer)
+    if _service_in(model, balancer, f"{vip}/{protocol}"):
+        return True
+    return bool(model.lookup(_SERVICES, f":{port}/{protocol}")) and address in model.shared(
+        node_port_addresses
+    )
+
+
 @TableRow.check_table(BALANCER, "name", "vips", "protocol", "external_ids", owners=(Service.kind,))
 def check_balancer(model: Model, subject: TableRow, row: Row) -> Iterator[Difference]:
     """Yield the addresses in a load balancer for Services that are no port of a Service."""
     if not _is_for_services(model, row):
         return
     for vip in row["vips"]:
-        if VARIABLE not in vip and not _service_in(model, row, f"{vip}/{protocol_of(row)}"):
+        if VARIABLE not in vip and not _is_service_port(model, row, vip):
             item = _service_in(model, row, host_of(vip))
             title = _title(vip, protocol_of(row))
             yield OldVip(

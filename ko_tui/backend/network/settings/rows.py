@@ -180,7 +180,7 @@ def _policy_rows(model: Model, item: TypedObject) -> Iterator[tuple[str, bool]]:
     policy = decode_policy(item.kind, item.raw)
     workloads = Workloads(model, running_only=True)
     if item.kind == "SecurityGroup":
-        rows = security_group_rows(policy, (), (), model.release, ())
+        rows = security_group_rows(policy, (), (), model.version, ())
     elif item.kind == "NetworkPolicy":
         rows = network_policy_rows(policy, workloads, policy_settings(model, policy))
     else:
@@ -189,7 +189,8 @@ def _policy_rows(model: Model, item: TypedObject) -> Iterator[tuple[str, bool]]:
         actual = set(map(canonical_networks, address_set(model, wanted.name) or ()))
         text = f"${wanted.name}: {abbreviate(sorted(wanted.addresses), MAX_SHOWN)}"
         yield text, actual.issuperset(map(canonical_networks, wanted.addresses))
-    yield from _acls(model, model.named(PORT_GROUP, rows.port_group, ("acls",)), rows.acls)
+    for part in (rows, *rows.subgroups):
+        yield from _acls(model, model.named(PORT_GROUP, part.port_group, ("acls",)), part.acls)
 
 
 def _vips(model: Model, service: Service) -> Iterator[tuple[str, bool]]:

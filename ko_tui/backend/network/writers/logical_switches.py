@@ -1,6 +1,6 @@
 """Write the logical switch of a Subnet, in the controller's order of steps.
 
-Source: Kube-OVN 1.14 to 1.16, pkg/controller/subnet.go.
+Source: Kube-OVN 1.14 to 1.17, pkg/controller/subnet.go.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.network.writers.load_balancers import vpc_balancers
 from ko_tui.backend.network.writers.northbound_draft import link
 from ko_tui.backend.network.writers.reconciliation import VENDOR_IDS, Reconciliation
+from ko_tui.backend.network.writers.service_policies import put_range_policies
 from ko_tui.backend.network.writers.subnet_acls import put_subnet_acls
 from ko_tui.backend.network.writers.subnet_gateways import (
     put_gateway,
@@ -93,6 +94,7 @@ def _put_routing(work: Reconciliation, subnet: Subnet, router: Row) -> None:
     elif subnet.name == work.flags.node_switch:
         put_subnet_policies(work, subnet, router)
     elif not is_underlay:
+        put_range_policies(work, subnet, router)
         put_gateway(work, subnet, router)
     else:
         put_service_policies(work, subnet, router)

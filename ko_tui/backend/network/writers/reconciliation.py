@@ -10,7 +10,7 @@ from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.releases import NEWEST_RELEASE, OLDEST_RECORDED
+from ko_tui.backend.model.releases import NEWEST_RELEASE, OLDEST_RECORDED, expected_version
 from ko_tui.backend.network.writers.northbound_draft import Columns, NorthboundDraft
 from ko_tui.backend.network.writers.stable_objects import stable_object, stable_objects
 
@@ -28,6 +28,7 @@ class Reconciliation:
     def __init__(self, model: Model) -> None:
         self.model = model
         self.release = max(model.image_release or NEWEST_RELEASE, OLDEST_RECORDED)
+        self.version = expected_version(self.release, model.image_version)
         self.flags = model.flags
         self.draft = NorthboundDraft(model.shared(_table_columns))
 

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 
-from ko_tui.backend.access.kinds.services import ServiceCIDR, ready_cidrs
 from ko_tui.backend.access.kinds.subnets import Subnet, Vlan
 from ko_tui.backend.network.writers.reconciliation import VENDOR_IDS, Reconciliation
+from ko_tui.backend.network.writers.service_policies import service_ranges
 from ko_tui.backend.network.writers.subnet_gateways import (
     GATEWAY_PRIORITY,
     SUBNET_PRIORITY,
@@ -111,7 +111,7 @@ def put_service_policies(work: Reconciliation, subnet: Subnet, router: Row) -> N
     has_balancers = work.flags.enable_lb and subnet.spec.enable_lb
     if has_balancers or not subnet.spec.u2o_interconnection:
         return
-    service_cidrs = _service_cidrs(work)
+    service_cidrs = service_ranges(work)
     put_node_groups(work, subnet, lambda _: {**work.vendor_ids_since_1_15, **group_ids})
     for node in work.nodes:
         ids = {"subnet": subnet.name, "node": node.name, **U2O_IDS, **_SERVICE_IDS}
@@ -126,12 +126,6 @@ def put_service_policies(work: Reconciliation, subnet: Subnet, router: Row) -> N
                     RouterPolicy(_U2O_PRIORITY, match, "reroute", (next_hop,)),
                     ids | range_ids,
                 )
-
-
-def _service_cidrs(work: Reconciliation) -> list[str]:
-    """Return the Service ranges that the controller uses. Since 1.17, ready ServiceCIDRs replace its flag."""
-    cidrs = ready_cidrs(work.objects(ServiceCIDR)) if work.release >= (1, 17) else []
-    return cidrs or (work.flags.service_cluster_ip_range or "10.96.0.0/12").split(",")
 
 
 def routes_overlay_only(subnet: Subnet) -> bool:

@@ -36,9 +36,9 @@ def put_router(work: Reconciliation, vpc: Vpc, router: Row) -> None:
         create_vpc_balancers(work, vpc.name)
 
 
-def learns_from_peers(release: tuple[int, int]) -> bool:
+def learns_from_peers(version: tuple[int, int, int]) -> bool:
     """Return whether a peering makes a router learn from ARP requests."""
-    return release == (1, 15) or release >= (1, 17)
+    return version[:2] == (1, 15) or version >= (1, 16, 3)
 
 
 def _learns_from_arp_requests(work: Reconciliation, vpc: Vpc) -> bool:
@@ -46,7 +46,7 @@ def _learns_from_arp_requests(work: Reconciliation, vpc: Vpc) -> bool:
         subnet.spec.vlan and subnet.spec.u2o_interconnection for subnet in work.subnets_of(vpc.name)
     )
     return bool(
-        vpc.spec.enable_external or has_u2o or (vpc.spec.vpc_peerings and learns_from_peers(work.release))
+        vpc.spec.enable_external or has_u2o or (vpc.spec.vpc_peerings and learns_from_peers(work.version))
     )
 
 

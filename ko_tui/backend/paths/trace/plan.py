@@ -34,6 +34,7 @@ from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.network.services.endpoints import NoEndpoints, backend_nodes, published_backends
 from ko_tui.backend.network.services.proxy import (
     ProxiedService,
+    balanced_node_port,
     chosen_receiver,
     headless_service,
     proxied_service,
@@ -427,6 +428,10 @@ class _Planner:
 
     def _through_proxy(self, packet: Packet, headless: Endpoint | None) -> Packet:
         """Return the packet as it enters OVN. A proxy at its sender has then replaced the address of a Service."""
+        if service := balanced_node_port(self.cluster, self.source, self.destination, packet):
+            self.destination = service
+            self._because(N_("dst port"), packet.dst_port, tr("The NodePort of {key}.", key=service.key))
+            return packet
         proxied = (
             headless_service(self.cluster, self.source, headless, packet)
             if headless

@@ -9,7 +9,7 @@ from functools import cached_property
 from msgspec.structs import replace
 
 from ko_tui.ovn.explain.northbound import NbRow, NbRows
-from ko_tui.ovn.explain.objects import load_balancer_object
+from ko_tui.ovn.explain.objects import BALANCER_OWNERS, load_balancer_object
 from ko_tui.ovn.explain.row_owners import describe_row
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
@@ -47,6 +47,8 @@ class HistoryRows(NbRows):
     def vip_owner(self, vip: str, balancer_owner: ObjectRef | None) -> ObjectRef | None:
         """OVN does not keep the name of a deleted Service, so in a load balancer of a Vpc the address is its name."""
         address = host_of(vip)
+        if balancer_owner is not None and balancer_owner.kind in BALANCER_OWNERS.values():
+            return balancer_owner
         if (
             known := self._services.get(vip)
             or self._services.get(address)

@@ -19,7 +19,7 @@ from ko_tui.ovn.explain.changes.row_details import DetailReader
 from ko_tui.ovn.explain.changes.row_facts import STATUS_COLUMNS, FactReader, RowFact, existence
 from ko_tui.ovn.explain.changes.row_filter import RowFilter
 from ko_tui.ovn.explain.northbound import HINT_LENGTH, NbRow
-from ko_tui.ovn.explain.objects import describe_object
+from ko_tui.ovn.explain.objects import balancer_owner, describe_object
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.history import History, Transaction
@@ -37,7 +37,8 @@ _FOLLOWING_SECONDS = {  # where that takes longer, by the form of the fact and w
     ("placement", True): inf,  # it must be scheduled
 }
 # The ACLs of every node follow the first and the last NetworkPolicy. The set of overlay networks follows any Subnet.
-_DERIVED_FORMS = ("node_acl", "overlay")
+# The guards of NodePorts follow Subnets, nodes and Services.
+_DERIVED_FORMS = ("node_acl", "overlay", "guard")
 _CONNECTION_OPTION = regex(r" --(?:db|timeout|wait|(?:no-)?leader-only)(?:=\S+)?")
 _ADDRESS_OR_NAME = regex(r"[\da-f:]*:[\da-f]*:[\da-f]+|\w[\w.-]*")
 _COLUMNS_DECODER = json_decoder(dict[str, msgspec.Raw] | None)
@@ -153,8 +154,11 @@ class _Log:
 
         created_or_deleted = {row.uuid for row, other, _ in _versions(updates) if other is None}
         reader = DetailReader(self.rows, self._schema, created_or_deleted, bool(_nbctl_command(transaction)))
+        with_service = _attachments_with_service(updates)
         for row, other, sign in _versions(each for each in updates if any(map(is_read, filter(None, each)))):
-            for owner, fact in self.reader.facts(row, other):
+            for owner, fact in (
+                each for each in self.reader.facts(row, other) if each[1] not in with_service
+            ):
                 delta_of(owner).balance[fact] += sign
                 delta_of(owner).rows.update(_row_keys(row, fact))
             for port in reader.moved_ports(row, other):
@@ -178,6 +182,15 @@ class _Log:
             seconds = 0.0
         times = self._port_events[is_new].get(fact.port, ())
         return any(abs(transaction.time - time) <= seconds for time in times)
+
+
+def _attachments_with_service(updates: Iterable[_RowUpdate]) -> set[RowFact]:
+    """Return the facts that a switch gains or loses only because a Service's own load balancer comes or goes."""
+    return {
+        RowFact("balancer", "", row.text("name"))
+        for row, other, _ in _versions(updates)
+        if other is None and row.table == "Load_Balancer" and balancer_owner(row.mapping("external_ids"))
+    }
 
 
 def find_changes(

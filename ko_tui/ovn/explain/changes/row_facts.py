@@ -13,10 +13,12 @@ from msgspec import Struct
 from ko_tui.ovn.explain.changes.history_rows import HistoryRows
 from ko_tui.ovn.explain.northbound import NbRow, policy_next_hops
 from ko_tui.ovn.explain.objects import describe_object
+from ko_tui.ovn.explain.priorities import GROUP_BASE_PRIORITIES
 from ko_tui.ovn.explain.traffic import describe_traffic
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import host_of
+from ko_tui.ovn.row_names import main_port_group
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import english, join, tr
 from ko_tui.util.regex import regex
@@ -46,11 +48,10 @@ _OBJECT_KINDS = {  # the kinds whose objects exist as long as one row of a table
 _CONTENT_FORMS = ("address", "balancer", "column", "distributed", "endpoint", "member", "priority")
 _IMPLIED_TABLES = ("Gateway_Chassis", "Load_Balancer_Health_Check")
 _UUID_LENGTH = 36
-_MAX_LISTED = {"address": 8, "member": 8, "distributed": 3}  # values, by form
+_MAX_LISTED = {"address": 8, "balancer": 8, "member": 8, "distributed": 3}  # values, by form
 _FORM_RANKS = {"object": -2, "private": -1, "security_group": -1, "address": 1}  # the order of phrases
 _DENY_ALL_GROUP = "ovn.sg.kubeovn_deny_all"
 _OVERLAY_SET = ".u2o_overlay_cidrs."
-_SECURITY_GROUP_BASE_PRIORITY = "2005"  # of the ACLs for ARP, ND, DHCP and VRRP that every group has
 _PRIVATE_DROP_PRIORITY = "1000"
 _GATEWAY_PRIORITY = "29000"  # of the router policies that send a subnet's traffic to its gateway nodes
 _RULE_IN_SET_NAME = regex(r"\.(ingress|egress)\.(?:(?:allow|except)\.IPv[46]\.(\d+)|(\d+)\.[\w.]*IPv[46])")
@@ -121,9 +122,9 @@ class FactReader(Struct, frozen=True):
             case "Address_Set":
                 yield from self._address_facts(row, other, owner)
             case _:
-                yield from ((owner, fact) for fact in self._own_facts(row, owner))
+                yield from ((owner, fact) for fact in self._own_facts(row, other, owner))
 
-    def _own_facts(self, row: NbRow, owner: ObjectRef) -> Iterator[RowFact]:
+    def _own_facts(self, row: NbRow, other: NbRow | None, owner: ObjectRef) -> Iterator[RowFact]:
         match row.table:
             case "ACL":
                 yield from self._acl_facts(row, owner)
@@ -141,7 +142,7 @@ class FactReader(Struct, frozen=True):
                 yield from _switch_port_facts(row, owner)
             case "Logical_Switch":
                 yield from _generic_facts(row, owner)
-                for uuid in row.references("load_balancer"):
+                for uuid in _not_shared(row, other, "load_balancer"):
                     yield RowFact("balancer", "", self._name_of("Load_Balancer", uuid))
             case _:
                 yield from _generic_facts(row, owner)
@@ -166,6 +167,8 @@ class FactReader(Struct, frozen=True):
                 yield service, RowFact("endpoint", about, endpoint, port=host_of(endpoint))
 
     def _group_facts(self, group: NbRow, other: NbRow | None, owner: ObjectRef) -> Iterator[OwnedFact]:
+        if main_port_group(group.text("name")) != group.text("name"):
+            return  # it follows from the members and the named ports of a policy
         is_placement = owner.kind in ("Node", "Subnet")  # it has the pods of a node
         if not is_placement:
             yield owner, EXISTS
@@ -186,7 +189,8 @@ class FactReader(Struct, frozen=True):
         name = address_set.text("name")
         rule = _policy_rule(name)
         about = tr("the exception list of {rule}", rule=rule) if rule and ".except." in name else rule or name
-        is_implied = owner.kind == "SecurityGroup"  # its sets have the addresses of its members
+        # The sets of a group have its members, and the set of a named port has some of its rule's peers.
+        is_implied = owner.kind == "SecurityGroup" or main_port_group(name) != name
         for address in _not_shared(address_set, other, "addresses"):
             if _OVERLAY_SET in name:
                 yield (
@@ -204,6 +208,8 @@ class FactReader(Struct, frozen=True):
         match = acl.text("match")
         if owner.kind == "Node":
             yield RowFact("node_acl", "")
+        elif owner.kind == "Service":
+            yield RowFact("guard", acl.mapping("external_ids").get("parent", ""), is_implied=True)
         elif _is_private_drop(acl, owner):
             yield RowFact("private", "")
         elif not _NO_RULE_SET.search(match):
@@ -333,7 +339,7 @@ def _is_private_drop(acl: NbRow, owner: ObjectRef) -> bool:
 def _is_base_acl(acl: NbRow, owner: ObjectRef, rule: str) -> bool:
     """Return whether every object of the kind has this ACL, such as for the gateway, DHCP or neighbour discovery."""
     if owner.kind == "SecurityGroup":
-        return acl.text("priority") == _SECURITY_GROUP_BASE_PRIORITY
+        return acl.text("priority") in map(str, GROUP_BASE_PRIORITIES)
     is_for_dhcp = "udp.src == " in acl.text("match")
     return (
         owner.kind == "NetworkPolicy"

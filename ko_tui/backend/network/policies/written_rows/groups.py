@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
@@ -35,6 +35,7 @@ from ko_tui.backend.network.policies.written_rows.targets import (
 )
 from ko_tui.ovn.addresses import canonical_networks, in_networks, parse_networks
 from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.ovn.row_names import main_port_group
 from ko_tui.texts.i18n import tr
 
 GROUPS = "Port_Group"
@@ -46,6 +47,14 @@ SET_USERS = Index(
     "ACL", lambda acl: ((name, acl["_uuid"]) for name in address_sets_in(acl["match"])), ("match",)
 )
 """The UUIDs of the ACLs that refer to an address set."""
+
+
+def _subgroup_entries(group: Row) -> Iterator[tuple[str, str]]:
+    if (main := main_port_group(group["name"])) != group["name"]:
+        yield main, group["name"]
+
+
+_SUBGROUPS = Index(GROUPS, _subgroup_entries, ("name",))
 
 
 class GroupComparison:
@@ -87,8 +96,31 @@ class GroupComparison:
             yield from self._acl_differences()
         if not is_modelled(self._model.release):
             return
+        for subgroup in self.subgroups:
+            yield from subgroup.differences()
         for address_set in self._needed.address_sets:
             yield from self._set_differences(address_set)
+
+    @cached_property
+    def subgroups(self) -> list[GroupComparison]:
+        """The comparisons of the port groups for a NetworkPolicy's named ports, also of those that it does not need."""
+        if self._kind != "NetworkPolicy":
+            return []
+        existing = self._model.lookup(_SUBGROUPS, self._needed.port_group)
+        names = {*existing, *(rows.port_group for rows in self._needed.subgroups)}
+        return [
+            GroupComparison(
+                self._model,
+                self._kind,
+                self._item,
+                _subgroup(self._needed, name),
+                partial(self._permitted_subgroup, name),
+            )
+            for name in sorted(names)
+        ]
+
+    def _permitted_subgroup(self, name: str) -> PolicyRows:
+        return _subgroup(self._permitted, name)
 
     @cached_property
     def _permitted(self) -> PolicyRows:
@@ -242,7 +274,7 @@ class GroupComparison:
     def _excepted(self) -> set[str]:
         """The names of the sets with the exceptions of the rules that have peers."""
         filled = {entry.name for entry in self._needed.address_sets if entry.addresses}
-        sets = (acl.address_sets for acl in self._needed.acls)
+        sets = (acl.address_sets for rows in (self._needed, *self._needed.subgroups) for acl in rows.acls)
         return {name for names in sets if names and names[0] in filled for name in names[1:]}
 
     def _users(self, name: str) -> list[Row]:
@@ -299,6 +331,11 @@ class GroupComparison:
             inputs=pods,
             **fields,
         )
+
+
+def _subgroup(rows: PolicyRows, name: str) -> PolicyRows:
+    """Return the rows of one of a policy's subgroups; without members if it has no such group."""
+    return next((each for each in rows.subgroups if each.port_group == name), PolicyRows(name, {}, (), ()))
 
 
 def _needs_member(match: str, name: str) -> bool:

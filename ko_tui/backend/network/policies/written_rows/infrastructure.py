@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator
+from collections.abc import Hashable, Iterable, Iterator
 
 from msgspec.structs import replace
 
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.policies import NetworkPolicy
+from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.problem import Subject
@@ -22,6 +23,9 @@ from ko_tui.backend.network.policies.written_rows.differences import NodeAcls, U
 from ko_tui.backend.network.policies.written_rows.groups import GROUPS
 from ko_tui.backend.network.policies.written_rows.network_policies import is_enforced, is_node_group
 from ko_tui.backend.network.policies.written_rows.targets import pod_keys
+from ko_tui.backend.network.writers.reconciliation import Reconciliation
+from ko_tui.backend.network.writers.services import GUARD_ID, node_port_guard
+from ko_tui.ovn.explain.objects import balancer_owner
 from ko_tui.ovn.ovsdb.rows import Row
 
 SWITCHES = "Logical_Switch"
@@ -62,8 +66,11 @@ def check_subnet_acls(model: Model, _: Subject, subnet: Subnet) -> Iterator[Diff
     join = model.object(Subnet, model.flags.node_switch)
     private = list(private_acls(subnet, join.cidrs if join else ()))
     rows = acl_rows(model, switch)
+    guarded = list(_guarded_services(model, rows))
+    work = Reconciliation(model) if guarded else None
+    guards = [node_port_guard(work, service, subnet.name) for service in guarded if work]
     variants = (
-        acl_changes(model, rows, [*private, *custom_acls(spec, private)])
+        acl_changes(model, rows, [*private, *custom_acls(spec, private)], guards)
         for spec in _written_specs(model, subnet)
     )
     changes = next(variants)
@@ -73,7 +80,17 @@ def check_subnet_acls(model: Model, _: Subject, subnet: Subnet) -> Iterator[Diff
         pods = pod_keys(model, (model.row(SWITCHES, switch["_uuid"], ("ports",)) or {})["ports"])
         for change in changes:
             problem = change.problem if pods else UnusedSubnetAcls
-            yield problem.of(model, "Subnet", subnet, **change.fields(), row=subnet.name, affected=pods)
+            yield problem.of(
+                model, "Subnet", subnet, guarded, **change.fields(), row=subnet.name, affected=pods
+            )
+
+
+def _guarded_services(model: Model, acls: Iterable[Row]) -> Iterator[Service]:
+    """Yield the Services whose NodePorts have a guard among the ACLs. A missing guard blocks nothing."""
+    for acl in acls:
+        owner = balancer_owner(acl["external_ids"]) if GUARD_ID in acl["external_ids"] else None
+        if owner and (service := model.object(Service, owner.path)):
+            yield service
 
 
 def _written_specs(model: Model, subnet: Subnet) -> Iterator[Subnet]:

@@ -102,7 +102,7 @@ def check_admin_policy(model: Model, _: Subject, item: TypedObject) -> Iterator[
     """Yield the differences of an AdminNetworkPolicy, BaselineAdminNetworkPolicy or ClusterNetworkPolicy."""
     _require_enforced(model, item.kind)
     policy = decode_policy(item.kind, item.raw)
-    if not is_predictable(policy):
+    if not is_predictable(policy, model.release):
         raise UnreadError(
             tr("The rows for domain names and named ports are not known ({name}).", name=item.name)
         )
@@ -134,7 +134,8 @@ def _comparison(model: Model, policy: Policy, settings: PolicySettings) -> Group
 
 
 def _has_all_rules(comparison: GroupComparison) -> bool:
-    return all(change.is_basic and not change.actual for change in comparison.acl_changes)
+    changes = (change for part in (comparison, *comparison.subgroups) for change in part.acl_changes)
+    return all(change.is_basic and not change.actual for change in changes)
 
 
 def _other_settings(model: Model, own: PolicySettings) -> Iterator[PolicySettings]:

@@ -12,7 +12,7 @@ from ko_tui.backend.access.kinds.policies import SecurityGroup
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Subject
-from ko_tui.backend.model.releases import RECORDED_RELEASES
+from ko_tui.backend.model.releases import RECORDED_VERSIONS
 from ko_tui.backend.model.row_subjects import ObjectRows, TableRow
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.policies.acls import DENY_ALL_GROUP, DIRECTIONS
@@ -52,7 +52,7 @@ def check_security_group(model: Model, _: Subject, item: SecurityGroup) -> Itera
     nics = Workloads(model).nics(policy.subject)
     running = Workloads(model, running_only=True).nics(policy.subject)
     comparisons = (
-        _comparison(model, policy, release, running, nics) for release in (model.release, *RECORDED_RELEASES)
+        _comparison(model, policy, version, running, nics) for version in (model.version, *RECORDED_VERSIONS)
     )
     own = next(comparisons)
     if own.acl_changes:
@@ -100,17 +100,17 @@ def check_deny_all(model: Model, subject: TableRow, row: Row) -> Iterator[Differ
 def _comparison(
     model: Model,
     group: Policy,
-    release: tuple[int, int],
+    version: tuple[int, int, int],
     running: Sequence[Endpoint],
     nics: Sequence[Endpoint],
 ) -> GroupComparison:
     row = model.named(GROUPS, security_group_port_group(group.item.name))
     acls = acl_rows(model, row)
-    needed = security_group_rows(group, running, [ip for nic in running for ip in nic.ips], release, acls)
+    needed = security_group_rows(group, running, [ip for nic in running for ip in nic.ips], version, acls)
 
     def permitted() -> PolicyRows:
         return security_group_rows(
-            group, nics, _possible_addresses(model, group.item.name, nics, row), release, acls
+            group, nics, _possible_addresses(model, group.item.name, nics, row), version, acls
         )
 
     return GroupComparison(model, KIND, group.item, needed, permitted)

@@ -110,6 +110,10 @@ class SubnetRows(RoutingDifference, frozen=True):
         "u2o": N_(
             "Traffic between this underlay subnet and other networks takes the wrong gateway, or is dropped."
         ),
+        "service_drop": N_("Packets to an unused cluster IP go to a node, instead of being dropped."),
+        "service_proxy": N_(
+            "Packets to Services go to the gateway node, not to the kube-proxy of each pod's node."
+        ),
         "route": N_("Packets from the subnet take another route, or are dropped."),
         "balancer": N_("OVN does not balance these Services for pods in the subnet."),
         "dhcp": N_("VMs in the subnet get no address, or wrong settings, by DHCP or router advertisement."),

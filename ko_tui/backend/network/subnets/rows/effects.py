@@ -30,6 +30,7 @@ from ko_tui.backend.network.subnets.rows.differences import (
 )
 from ko_tui.backend.network.subnets.rows.keys import ADDRESS_SET, NAT, PORT_GROUP, NetworkRowKey, pods_in
 from ko_tui.backend.network.writers.load_balancers import BALANCER
+from ko_tui.backend.network.writers.service_policies import DROP_PRIORITY, REROUTE_PRIORITY
 from ko_tui.backend.network.writers.stable_objects import stable_objects
 from ko_tui.backend.network.writers.subnet_gateways import GATEWAY_PRIORITY, node_group_name
 from ko_tui.backend.network.writers.subnet_options import DHCP
@@ -70,6 +71,11 @@ _SUBNET_PROBLEMS: Mapping[str, type[SubnetRows]] = {
     "policy": SubnetPolicy,
     "balancer": SubnetBalancers,
 }
+_POLICY_CASES = {
+    GATEWAY_PRIORITY: "gateway",
+    DROP_PRIORITY: "service_drop",
+    REROUTE_PRIORITY: "service_proxy",
+}
 _PORT_CASES = {"router": "router_port", "localnet": "localnet"}  # by the type of a switch port
 
 
@@ -101,7 +107,7 @@ def _subnet_case(key: NetworkRowKey, row: Row, column: str) -> str:
     if key.table == POLICY:
         if U2O_IDS.items() <= row["external_ids"].items():
             return "u2o"
-        return "gateway" if row["priority"] == GATEWAY_PRIORITY else "policy"
+        return _POLICY_CASES.get(row["priority"], "policy")
     return _SUBNET_CASES[key.table]
 
 
