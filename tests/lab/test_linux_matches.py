@@ -53,6 +53,8 @@ BOTH = """~ -p tcp; ~ -p 58; ~ -p 1; ~ -i eth0; ~ -o ovn+; ~ -i lo; -m comment -
 -m addrtype ~ --src-type LOCAL; -m addrtype ~ --dst-type LOCAL; -m addrtype ~ --dst-type MULTICAST
 -m connmark ~ --mark 2/2; -m mark ~ --mark 4/6; -m mark ~ --mark 5; -m state ~ --state NEW,INVALID
 -m conntrack ~ --ctstate ESTABLISHED; -m conntrack ~ --ctstate DNAT; -m conntrack ~ --ctstate SNAT,UNTRACKED
+-m conntrack ~ --ctproto tcp; -p tcp -m conntrack ~ --ctorigdstport 80; -p tcp -m conntrack ~ --ctorigdstport 8000:9000
+-p tcp -m conntrack ! --ctstate SNAT ~ --ctorigsrcport 5001:5002
 -p tcp -m multiport ~ --sports 1,8000:9000; -p tcp -m multiport ~ --dports 80,81; -p udp -m multiport ~ --ports 8080
 -m physdev ~ --physdev-is-in; -m pkttype ~ --pkt-type unicast; -m pkttype ~ --pkt-type broadcast
 -p sctp ~ --sport 8080; -p sctp ~ --dport 8080; -p udp ~ --sport 8080; -p udp ~ --dport 5000:6000
@@ -62,6 +64,8 @@ BOTH = """~ -p tcp; ~ -p 58; ~ -p 1; ~ -i eth0; ~ -o ovn+; ~ -i lo; -m comment -
 IPTABLES = {
     4: f"""{BOTH}; ~ -s 172.18.0.0/29; ~ -d 10.16.0.8; ~ -f; -p icmp -m icmp ~ --icmp-type 8; -p icmp --icmp-type any
     -m addrtype ~ --dst-type UNICAST; -m addrtype ~ --dst-type BROADCAST; -m conntrack ~ --ctorigdst 172.18.0.12
+    -m conntrack ! --ctstate SNAT ~ --ctorigsrc 172.18.0.0/29
+    -p tcp -m conntrack --ctstate DNAT --ctorigdst 172.18.0.12 ~ --ctorigdstport 80
     -m iprange ~ --src-range 172.18.0.1-172.18.0.5; -m iprange ~ --dst-range 10.16.0.8-100.64.0.1
     -m recent --set --name a --mask 255.0.0.0 --rsource; -m set ~ --match-set ips src; -m set ~ --match-set blocks dst
     -m set ~ --match-set ports dst; -m set ~ --match-set masked dst; -m set ~ --match-set noted src
@@ -69,7 +73,9 @@ IPTABLES = {
     -m set ~ --match-set netports src,src; -m set ~ --match-set clients dst,dst,src; -m set ~ --match-set clients dst
     -m set ~ --match-set ranges dst,dst,src""",
     6: f"""{BOTH}; ~ -s fc00:18::/125; ~ -d fd00:10:16::8; -p 58 -m icmp6 ~ --icmpv6-type 129; -m rt ~ --rt-type 0
-    -p 58 -m icmp6 --icmpv6-type 135 -m hl ~ --hl-eq 255; -m set ~ --match-set six dst,dst""",
+    -p 58 -m icmp6 --icmpv6-type 135 -m hl ~ --hl-eq 255; -m set ~ --match-set six dst,dst
+    -m conntrack ! --ctstate SNAT ~ --ctorigsrc fc00:18::1
+    -p tcp -m conntrack --ctstate DNAT --ctorigdst fc00:18::12 ~ --ctorigdstport 80""",
 }
 RECEIVED = "-m rpfilter; -m rpfilter --validmark --invert; -m rpfilter --loose --validmark"
 SENT = "-m owner ~ --uid-owner 0; -m owner ~ --uid-owner 1-9; -m owner ~ --gid-owner 7"
@@ -159,7 +165,7 @@ def test_conditions_count_the_same_packets(iptables: str, monkeypatch: pytest.Mo
     def count(rule: Rule, packet: KernelPacket, context: Context) -> list[Effect]:
         effects = evaluate(rule, packet, context)
         predicted[rule.text] += effects[0].target != MISS
-        if effects[1:] and (packet.is_tracked or "ctorigdst" not in rule.text):
+        if effects[1:]:
             unknown.add(rule.text)
         return effects
 

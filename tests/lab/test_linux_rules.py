@@ -84,6 +84,9 @@ WORKS = [
     (IN_80, f"""{CHAINS}; nat PREROUTING -j MARK --set-mark 1; nft add chain inet t pod
         nft add rule inet t pod 'update @seen {{ ip saddr }} meta l4proto tcp dnat ip to {POD}:8080'
         chain nat prerouting -100 'ip saddr @seen goto pod; numgen random mod 1 vmap {{ 0 : goto pod }}'"""),
+    (OUT_80, f"""nat OUTPUT {TO_POD}; raw PREROUTING -i ovn0 ! -d {NODE} -j DROP
+        for port in 81:100.64.0.2 80:{NODE}; do nat POSTROUTING -p tcp -m addrtype --src-type LOCAL -m conntrack \
+        --ctstate DNAT --ctorigdst {POD} --ctorigdstport ${{port%:*}} -j SNAT --to-source ${{port#*:}}; done"""),
     (OUT, "ip rule add pref 1 goto 32766; ip rule add pref 2 prohibit"),
 ]  # fmt: skip
 FAILS = [

@@ -34,14 +34,16 @@ def match_statement(name: str, options: Options) -> Statement:
 
 def _each(tests: Mapping[str, _OptionTest]) -> Extension:
     """Return a match whose options must all hold."""
+    return Extension(tests, lambda options: condition(partial(_all_match, tests, options)))
 
-    def holds(options: Options, packet: KernelPacket, context: Context) -> bool | None:
-        return all_hold(
-            negate(tests[option](packet, value.removeprefix("! "), context), value.startswith("! "))
-            for option, value in options.items()
-        )
 
-    return Extension(tests, lambda options: condition(partial(holds, options)))
+def _all_match(
+    tests: Mapping[str, _OptionTest], options: Options, packet: KernelPacket, context: Context
+) -> bool | None:
+    return all_hold(
+        negate(tests[option](packet, value.removeprefix("! "), context), value.startswith("! "))
+        for option, value in options.items()
+    )
 
 
 def _in_network(address: str, value: str) -> bool | None:
@@ -71,8 +73,16 @@ def _has_icmp_type(packet: KernelPacket, value: str, _context: Context) -> bool:
     return value.removesuffix("/0") in ("any", str(packet.icmp_type.number))
 
 
-def _has_original_destination(packet: KernelPacket, value: str, _context: Context) -> bool | None:
-    return _in_network(packet.original_destination, value) if packet.is_tracked else None
+def _of_tuple[T](read: Callable[[KernelPacket], T], test: Callable[[T, str], bool | None]) -> _OptionTest:
+    """Return the test of a field in conntrack's original tuple. An empty field is unknown."""
+    return lambda packet, value, _: test(field, value) if (field := read(packet)) else None
+
+
+def _matches_connection(options: Options, packet: KernelPacket, context: Context) -> bool | None:
+    """Without an entry in conntrack, only ``--ctstate`` counts, and a rule without it does not match."""
+    if not packet.is_tracked:
+        options = {option: value for option, value in options.items() if option == "--ctstate"}
+    return bool(options) and _all_match(_CONNTRACK, options, packet, context)
 
 
 def _has_either_port(packet: KernelPacket, value: str, _context: Context) -> bool | None:
@@ -118,6 +128,14 @@ _PORTS: Mapping[str, _OptionTest] = {
     "--sport": lambda packet, value, _: in_range(packet.source_port, value),
     "--dport": lambda packet, value, _: in_range(packet.port, value),
 }
+_CONNTRACK: Mapping[str, _OptionTest] = {
+    "--ctstate": _has_state,
+    "--ctproto": lambda packet, value, _: has_protocol(packet, value),
+    "--ctorigsrc": _of_tuple(lambda packet: packet.original_source, _in_network),
+    "--ctorigdst": _of_tuple(lambda packet: packet.original_destination, _in_network),
+    "--ctorigsrcport": _of_tuple(lambda packet: packet.original_source_port, in_range),
+    "--ctorigdstport": _of_tuple(lambda packet: packet.original_port, in_range),
+}
 MATCHES: Mapping[str, Extension] = {
     "": _each(
         {
@@ -137,7 +155,7 @@ MATCHES: Mapping[str, Extension] = {
     ),
     "comment": Extension(("--comment",), lambda _: action()),
     "connmark": Extension(("--mark",), lambda options: condition(partial(_has_connection_mark, options))),
-    "conntrack": _each({"--ctstate": _has_state, "--ctorigdst": _has_original_destination}),
+    "conntrack": Extension(_CONNTRACK, lambda options: condition(partial(_matches_connection, options))),
     "hl": _each({"--hl-eq": lambda packet, value, _: value == "255" if packet.phase == "nd" else None}),
     "icmp": _each({"--icmp-type": _has_icmp_type}),
     "icmp6": _each({"--icmpv6-type": _has_icmp_type}),

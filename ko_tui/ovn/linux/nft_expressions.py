@@ -144,8 +144,7 @@ def _bits(flags: Mapping[str, int], names: Iterable[str]) -> int:
 
 
 def _original_source(packet: KernelPacket) -> IPv4Address | IPv6Address | None:
-    """Return the address of the client; None after SNAT, since the packet does not keep it."""
-    return None if packet.has_snat else ip_address(packet.destination if packet.is_reply else packet.source)
+    return ip_address(packet.original_source) if packet.original_source else None
 
 
 def _reverse_path(flags: Sequence[str]) -> _Field:

@@ -139,6 +139,16 @@ class KernelPacket(Struct, frozen=True):
         return self.asked_port or (self.source_port if self.is_reply else self.port)
 
     @property
+    def original_source(self) -> str:
+        """The address of the client; "" after SNAT, since the packet does not keep it."""
+        return "" if self.has_snat else self.destination if self.is_reply else self.source
+
+    @property
+    def original_source_port(self) -> int:
+        """The port of the client; 0 after SNAT."""
+        return 0 if self.has_snat else self.port if self.is_reply else self.source_port
+
+    @property
     def marks(self) -> list[Marks]:
         """Its own marks, and then those that it may have instead."""
         return [Marks(self.mark, self.ct_mark, self.route_mark), *self.other_marks]
