@@ -117,6 +117,12 @@ class ModelCentral:
         assert name in self._node(node)
         self._end(dying)
 
+    def convert(self, node: str, name: str, new: str) -> None:
+        dying = self._ask()
+        assert new not in self._node(node)
+        self._node(node)[new] = self._node(node)[name]
+        self._end(dying)
+
     def move(self, node: str, name: str, new: str) -> None:
         dying = self._ask()
         assert not self.pods, "a file was touched while its server ran"

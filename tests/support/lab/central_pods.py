@@ -36,6 +36,7 @@ _LOGS = {
     "kube-ovn-controller": "/var/log/kube-ovn/kube-ovn-controller.log",
     "kube-ovn-pinger": "/var/log/kube-ovn/kube-ovn-pinger.log",
 }
+_OVS_LIB = "set +eu; . /usr/share/openvswitch/scripts/ovs-lib"  # ovn-ctl creates and converts a file with it
 DAEMONS = ("ovn-northd", "ovnnb_db", "ovnsb_db")
 Database = Literal["nb", "sb"]
 
@@ -49,6 +50,7 @@ class ClusterRuntime:
         self.made = MadePods(lab)
         self.image = Image()
         self.upgraded: set[str] = set()  # the names of the pods that have the image of 1.17
+        self.is_standalone = False  # as start-db.sh of 1.17 with one address in NODE_IPS
         self._new_image = Image(UNPRIVILEGED)
 
     def exec_prefix(self, sandbox: Sandbox, container: str) -> list[str]:
@@ -140,7 +142,9 @@ class ClusterRuntime:
         inside = f"/etc/ovn/ovn{database}_db.db"
         file = place.path(inside)
         own, name = central.raft(index, database), central.NAME[database]
-        if not file.exists():
+        if self.is_standalone:
+            place.script(f"{_OVS_LIB}; upgrade_db {inside} {central.SCHEMA_FILE[database]}")
+        elif not file.exists():
             # The first node creates, the others join whoever is a member: as start-db.sh goes by NODE_IPS.
             joined: list[int] = []
 

@@ -26,6 +26,11 @@ def test_the_one_that_knows_most_is_taken() -> None:
     assert most_recent(files[2:], 3) is None
 
 
+def test_a_standalone_file_is_taken_only_from_a_single_member() -> None:
+    file = examine("a", standalone(3), NB)
+    assert (most_recent([file], 1), most_recent([file], 3)) == (file, None)
+
+
 def test_of_equals_the_whole_one_is_taken_then_the_first() -> None:
     whole, again = (MemberFile(n, "clustered", 9, 9, 1, 5, {"ACL": 1}) for n in "bc")
     cut = MemberFile("a", "clustered", 9, 8, 1, 5, {"ACL": 1}, "its end is damaged")

@@ -15,7 +15,7 @@ from ko_tui.texts.i18n import tr
 
 
 def placement_obstacles(spec: TemplateSpec, node: Node) -> Iterator[str]:
-    """Yield why a node gets no pod with the ``spec`` of a DaemonSet's template."""
+    """Yield why a node gets no pod with the ``spec`` of a template, as for a DaemonSet."""
     for label, value in spec.node_selector.items():
         if node.labels.get(label) != value:
             yield tr("its nodeSelector needs the label {label}", label=f"{label}={value}")

@@ -42,6 +42,7 @@ from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.texts.i18n import tr
 
 DATABASE_DIRECTORY = "/etc/ovn"
+NB_SCHEMA_FILE = "/usr/share/ovn/ovn-nb.ovsschema"
 LIFE_SECONDS = 3600
 START_SECONDS = 90.0
 SECONDS = 300.0
@@ -102,6 +103,14 @@ class Central:
     def compact(self, node: str, name: str) -> None:
         """Have ovsdb-tool read a standalone file and write it again. It checks types, references and indexes."""
         self._run(node, "ovsdb-tool", "compact", f"{DATABASE_DIRECTORY}/{name}")
+
+    def convert(self, node: str, name: str, new: str) -> None:
+        """Write a copy of a northbound file in the schema of ovn-central's image.
+
+        ovn-ctl does the same at its start, and replaces a file that it cannot convert with an empty database.
+        """
+        source, target = (f"{DATABASE_DIRECTORY}/{each}" for each in (name, new))
+        self._run(node, "ovsdb-tool", "convert", source, NB_SCHEMA_FILE, target)
 
     def move(self, node: str, name: str, new: str) -> None:
         """Rename a file. Raises a ClusterError if ``new`` exists."""
@@ -198,9 +207,9 @@ class Central:
         self._waiter.rollout(DEPLOYMENTS, CENTRAL, replicas)
 
     def wait_serving(self, members: int) -> Database:
-        """Wait until both databases have a leader and all members, and ovn-northd has filled the southbound database.
+        """Wait until all ``members`` serve both databases, and ovn-northd has filled the southbound database.
 
-        Returns the northbound database that the cluster serves.
+        A single member may be standalone, as in Kube-OVN 1.17. Returns the northbound database that is served.
         """
 
         def pending() -> str:
@@ -226,7 +235,9 @@ class Central:
         states = probe_members(self.cluster, database)
         if not self.cluster.leader(database).certain:
             return tr("No server of the {database} database reports itself as leader", database=database)
-        joined = sum(state.status.status == "cluster member" and not state.problem for state in states)
+        joined = sum(
+            state.is_healthy and (members == 1 or state.status.kind == "clustered") for state in states
+        )
         if joined < members:
             return tr(
                 "{joined} of {members} members of the {database} database have joined",
@@ -241,11 +252,7 @@ class Central:
 
     def restart_ovs(self, stamp: str) -> None:
         """Restart every Open vSwitch pod. A second call with the same ``stamp`` only waits."""
-        for name in OVS_DAEMONSETS:
-            try:
-                self.cluster.source.get(DAEMONSETS, self.cluster.namespace, name)
-            except NotFoundError:
-                continue
+        for name in ovs_daemon_sets(self.cluster):
             self._waiter.restart(DAEMONSETS, name, stamp)
 
     def _wait(self, pending: Callable[[], str]) -> None:
@@ -255,12 +262,26 @@ class Central:
         )
 
 
+def ovs_daemon_sets(cluster: Cluster) -> list[str]:
+    """Return the names of the DaemonSets of Open vSwitch that exist."""
+    names = []
+    for name in OVS_DAEMONSETS:
+        with contextlib.suppress(NotFoundError):
+            names.append(cluster.source.get(DAEMONSETS, cluster.namespace, name).name)
+    return names
+
+
 def files_volume(deployment: KubeObject) -> dict[str, Any]:
-    """Return the volume of ovn-central at /etc/ovn. Raises UsageError unless it is a directory of the node."""
+    """Return the volume of ovn-central at /etc/ovn. Raises UsageError unless it is a whole directory of the node."""
     spec = deployment.spec["template"]["spec"]
-    name = _volume_name(spec, DATABASE_DIRECTORY)
+    mount = _mount_at(spec, DATABASE_DIRECTORY)
+    if mount.get("subPath") or mount.get("subPathExpr"):
+        raise UsageError(
+            tr("{central} mounts {path} with a subPath.", central=CENTRAL, path=DATABASE_DIRECTORY),
+            tr("Put the whole path in the volume's hostPath."),
+        )
     for volume in spec.get("volumes") or []:
-        if name and volume.get("name") == name and "hostPath" in volume:
+        if mount and volume.get("name") == mount.get("name") and "hostPath" in volume:
             return dict(volume)
     raise UsageError(
         tr("{central} does not keep its databases in a directory on its nodes.", central=CENTRAL),
@@ -268,12 +289,12 @@ def files_volume(deployment: KubeObject) -> dict[str, Any]:
     )
 
 
-def _volume_name(pod_spec: Mapping[str, Any], path: str) -> str:
+def _mount_at(pod_spec: Mapping[str, Any], path: str) -> Mapping[str, Any]:
     for container in pod_spec.get("containers") or []:
         for mount in container.get("volumeMounts") or []:
             if mount.get("mountPath") == path:
-                return str(mount.get("name") or "")
-    return ""
+                return dict(mount)
+    return {}
 
 
 def helper_manifest(deployment: KubeObject, node: str, name: str) -> JsonObject:

@@ -173,12 +173,14 @@ def _count_rows(file: MemberFile, content: bytes, database: str) -> dict[str, in
 
 
 def most_recent(files: Sequence[MemberFile], members: int) -> MemberFile | None:
-    """Return the clustered file with the latest data that can have been committed, or None.
+    """Return the file with the latest data that can have been committed, or None.
 
+    A standalone file has no position in a log, so it only counts as that of a single member.
     A committed entry is in the files of a quorum of the ``members``. So an entry that the whole files of a quorum
     lack was never committed, and the latest of these files is taken. Of two equal files, an undamaged one wins.
     """
-    usable = [file for file in files if file.kind == "clustered"]
+    kinds = ("clustered", "standalone") if members == 1 else ("clustered",)
+    usable = [file for file in files if file.kind in kinds]
     latest = max(usable, key=_recency, default=None)
     if latest is None or not latest.maybe_uncommitted:
         return latest

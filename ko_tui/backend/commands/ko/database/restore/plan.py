@@ -8,7 +8,7 @@ from pathlib import Path
 from msgspec import Struct
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.pods import CENTRAL, node_ips, rbac_command, tool_container
+from ko_tui.backend.access.cluster.pods import CENTRAL, rbac_command, tool_container
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
@@ -16,7 +16,7 @@ from ko_tui.backend.access.kinds.workloads import Workload
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.replicas.databases import SOCKETS
 from ko_tui.backend.access.source import DAEMONSETS, DEPLOYMENTS, NODES, PODS, Cancel, NotFoundError
-from ko_tui.backend.commands.ko.database.restore.central import SECONDS, Central, files_volume
+from ko_tui.backend.commands.ko.database.restore.central import SECONDS, Central, files_volume, ovs_daemon_sets
 from ko_tui.backend.commands.ko.database.restore.member_files import (
     NB_FILE,
     NB_SCHEMA,
@@ -24,11 +24,11 @@ from ko_tui.backend.commands.ko.database.restore.member_files import (
     examine,
     most_recent,
 )
+from ko_tui.backend.commands.ko.database.restore.placement import central_nodes
 from ko_tui.backend.commands.ko.database.restore.steps import Restore
 from ko_tui.backend.model.facts.members import describe_unreached, probe_members
 from ko_tui.backend.model.facts.restore_journal import (
     HELPER_APP,
-    CentralNode,
     RestoreJournal,
     journal_path,
     load,
@@ -37,7 +37,6 @@ from ko_tui.backend.model.facts.restore_journal import (
 from ko_tui.backend.model.facts.restore_progress import progress_text, restore_command
 from ko_tui.backend.model.finding import OnText
 from ko_tui.errors import KoError, UsageError
-from ko_tui.ovn.addresses import canonical_text
 from ko_tui.texts.i18n import join, tr
 from ko_tui.util.files import replace_file, writable
 
@@ -82,7 +81,7 @@ def plan_restore(cluster: Cluster, file: Path | None, node: str = "") -> Restore
         )
     given = _read_given(file) if file is not None else None
     deployment = _read_deployment(cluster)
-    members = _central_nodes(cluster, deployment)
+    members = central_nodes(deployment, list(map(Node, cluster.source.list(NODES).items)))
     names = [member.node for member in members]
     if node and node not in names:
         raise UsageError(
@@ -96,8 +95,7 @@ def plan_restore(cluster: Cluster, file: Path | None, node: str = "") -> Restore
         server=cluster.info.server,
         stamp=time.strftime("%Y%m%d%H%M%S", time.gmtime()),
         namespace=cluster.namespace,
-        # If it is scaled to 0 already, as after a failed kubectl-ko, every member is started.
-        replicas=Workload(deployment).spec.replicas or len(members),
+        replicas=len(members),  # also if it is scaled to 0 already, as after a failed kubectl-ko
         members=members,
         required_source=node,
     )
@@ -286,30 +284,6 @@ def _check_permissions(cluster: Cluster) -> None:
         )
 
 
-def _central_nodes(cluster: Cluster, deployment: KubeObject) -> list[CentralNode]:
-    """Return the nodes in the order of NODE_IPS: start-db.sh creates the new cluster on the first."""
-    addresses = node_ips(deployment)
-    if not addresses:
-        raise UsageError(
-            tr("NODE_IPS of ovn-central is empty: its database is standalone, not clustered."),
-            tr("Restore its file from a backup while it is stopped."),
-        )
-    nodes = {
-        canonical_text(entry.address): node.name
-        for node in cluster.source.list(NODES).items
-        for entry in Node(node).status.addresses
-    }
-    if missing := [address for address in addresses if canonical_text(address) not in nodes]:
-        raise UsageError(
-            tr(
-                "No node has the address {missing}, which NODE_IPS of ovn-central lists.",
-                missing=", ".join(missing),
-            ),
-            tr("Correct NODE_IPS first: it is used to find the members."),
-        )
-    return [CentralNode(nodes[canonical_text(address)], address) for address in addresses]
-
-
 def _describe_source(cluster: Cluster, journal: RestoreJournal) -> tuple[str, list[str]]:
     """Return which member will probably be restored, and its warnings. The final choice follows the stop.
 
@@ -391,12 +365,12 @@ def _warnings(cluster: Cluster, journal: RestoreJournal, replicas: int) -> list[
                 replicas=journal.replicas,
             )
         )
-    elif replicas != len(journal.members):
+    if not ovs_daemon_sets(cluster):
         notes.append(
             tr(
-                "NODE_IPS lists {count} nodes, but ovn-central has {replicas} replicas.",
-                count=len(journal.members),
-                replicas=replicas,
+                "{namespace} has no DaemonSet ovs-ovn, so no ovs pod will be restarted. "
+                "Each ovn-controller may refuse the new southbound database until it starts again.",
+                namespace=cluster.namespace,
             )
         )
     for pod in cluster.fresh_pods(HELPER_APP):

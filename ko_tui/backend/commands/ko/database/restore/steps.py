@@ -2,8 +2,8 @@
 
 The order is that of dist/images/kubectl-ko, but the data is prepared and checked while ovn-central still runs.
 Kube-OVN's start-db.sh turns a standalone file on the first node of NODE_IPS into a new cluster, and the other nodes
-join it. Newer releases rebuild a missing file from its ``*.hdr`` file, which would bring the old cluster back, so those
-files are renamed too.
+join it; in 1.17, the file of a single node stays standalone. Newer releases rebuild a missing file from its ``*.hdr``
+file, which would bring the old cluster back, so those files are renamed too.
 
 Every step is idempotent: after an interruption it is run again from its start.
 """
@@ -203,7 +203,22 @@ class Restore:
                     prepared=_list_counts(differences),
                 )
             )
+        self._check_conversion(name, loaded)
         return content
+
+    def _check_conversion(self, name: str, database: Database) -> None:
+        """Check that the image of ovn-central can convert the prepared file to its own schema."""
+        try:
+            self.central.convert(self._first_node, name, f"{name}.converted")
+        except ClusterError as error:
+            raise RestoreStoppedError(
+                tr(
+                    "The data (schema {version}) cannot be converted to the schema of ovn-central: {error}",
+                    version=database.version,
+                    error=error.what,
+                ),
+                error.next_step,
+            ) from error
 
     def _upload(self, name: str, content: bytes) -> None:
         self.central.send(self._first_node, name, content)
@@ -288,7 +303,7 @@ class Restore:
         return tr("{replicas} ovn-central pods are ready", replicas=self.journal.replicas)
 
     def _verify(self) -> str:
-        """Wait until the new cluster works, and compare its contents with the prepared file.
+        """Wait until the new databases are served, and compare the rows with the prepared file.
 
         Differences are only reported: ovn-northd and kube-ovn-controller write as soon as the cluster starts.
         """
@@ -301,7 +316,7 @@ class Restore:
         if differences := prepared.differences(served):
             comparison = tr("rows changed since the start: {tables}", tables=_list_counts(differences))
         return tr(
-            "all members have joined, both databases have a leader, ovn-northd is working; {comparison}",
+            "all members serve both databases, ovn-northd is working; {comparison}",
             comparison=comparison,
         )
 
