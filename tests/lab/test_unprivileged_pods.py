@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
 
@@ -14,6 +15,9 @@ import pytest
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import NODES
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.network.nodes.kernel import NodeKernel, check_kernel
 from ko_tui.cli.entry import main
 from tests.lab.command_line import CommandLine
 from tests.lab.sessions import opened_session
@@ -65,6 +69,37 @@ def test_a_missing_agent_is_named(running_lab: RunningLab, line: CommandLine, wo
         result = line(running_lab, *words)
     assert result.status != 0
     assert NODE_AGENT in result.out + result.err
+
+
+_OWN_RULES = "{0} -t nat -N OVN-POSTROUTING; {0} -t nat -A POSTROUTING -j OVN-POSTROUTING"
+_MASQUERADE = "; {0} -t nat -A OVN-POSTROUTING -s 192.0.2.1 -j MASQUERADE"
+_NATIVE = "; nft 'table ip kube-ovn { chain nat-postrouting { ip saddr 192.0.2.1 accept; }; }'"
+
+
+@pytest.fixture(scope="module")
+def without_agents() -> Iterator[RunningLab]:
+    """A lab of its own, since a table of legacy iptables cannot be deleted."""
+    with RunningLab() as lab, upgraded(lab, agents=()):
+        yield lab
+
+
+@pytest.mark.parametrize(
+    ("rules", "found"),
+    [
+        ((_OWN_RULES + _MASQUERADE).format("iptables-nft"), []),
+        (_OWN_RULES.format("iptables-nft"), ["node.no_nat_rules"]),
+        (_OWN_RULES.format("iptables-nft") + _NATIVE, []),
+        (_OWN_RULES.format("iptables-legacy"), None),
+    ],
+    ids=["intact", "flushed", "in nftables", "legacy is unread"],
+)
+def test_the_nat_rules_are_checked_without_the_agent(
+    without_agents: RunningLab, rules: str, found: list[str] | None
+) -> None:
+    without_agents.cluster.node_place(WORKER).script(f"nft flush ruleset; {rules}")
+    with opened_session(without_agents) as cluster, cluster.question():
+        problems = read_or(None, check_kernel, Model(cluster), NodeKernel(WORKER, WORKER))
+    assert (problems and [problem.key for problem in problems]) == found
 
 
 def test_an_invalid_filter_fails_without_tcpdump(running_lab: RunningLab, line: CommandLine) -> None:

@@ -25,7 +25,7 @@ STRICTEST: Release = (1, 14, 20)  # it permits nothing that another release refu
 UNPRIVILEGED: Release = (1, 17)
 NODE_AGENT = "kubectl-ko-node-agent"
 
-# By package; of Ubuntu's base only the common ones. The image has no nft, nc, nmap, jq or iperf3.
+# By package; of Ubuntu's base only the common ones. The image has no nft before 1.17, and no nc, nmap, jq or iperf3.
 PROGRAMS = {
     "base": """awk basename bash cat chmod chown cp cut date dd df diff dirname dmesg du echo env false find grep gzip
         head hostname id kill ln ls mkdir mktemp mv nice nsenter printf readlink rm rmdir sed seq setpriv setsid sh
@@ -75,6 +75,7 @@ CONTAINERS: dict[str, dict[Release, Container]] = {
     "ovs": {
         (1, 12): Container(is_root=True, mounts=(_NAMESPACES,), sees_node_processes=True),
         (1, 13): Container(sees_node_processes=True),
+        (1, 17): Container(sees_node_processes=True, has_sys_admin=False),
     },
     "kube-ovn-cni": {
         (1, 12): Container(is_root=True, mounts=(_NAMESPACES, _CNI_FILES), sees_node_processes=True),
@@ -178,8 +179,11 @@ def _rights(container: Container, argv: Sequence[str]) -> list[str]:
     program = program_of(argv)
     if program in ("ps", "top") and not container.sees_node_processes:
         return ["unshare", "--pid", "--fork", "--mount-proc"]
-    if program in ("sh", "nsenter", "sysctl") and not container.has_sys_admin:
-        return [*_NOBODY, "--inh-caps=+net_admin", "--ambient-caps=+net_admin"]  # for ipset in a batch
+    if program in ("nsenter", "sysctl") and not container.has_sys_admin:
+        return [*_NOBODY, "--inh-caps=-all"]
+    if program == "sh" and not container.is_root and _NAMESPACES in container.mounts:
+        # cni-server queries no daemon. The capabilities stand for those of ipset and iptables in a batch.
+        return [*_NOBODY, "--inh-caps=+net_admin,+net_raw", "--ambient-caps=+net_admin,+net_raw"]
     if container.is_root or program in _USE_DAEMONS or any(word.startswith(MOUNTS) for word in argv):
         return []
     capabilities = _FILE_CAPABILITIES.get(program, "-all")

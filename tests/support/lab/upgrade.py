@@ -1,6 +1,6 @@
 """Give pods of the lab the users, capabilities and programs of Kube-OVN 1.17. Their image tags stay the same.
 
-Source: charts/kube-ovn/templates/ovncni-ds.yaml and charts/kube-ovn-v2/templates/diagnostics/, commit 5e187947.
+Source: ovncni-ds.yaml, ovsovn-ds.yaml and kubectl-ko-node-agent.yaml in charts/kube-ovn/templates of v1.17.6.
 """
 
 from __future__ import annotations
@@ -19,8 +19,9 @@ from tests.support.lab.topology import NAMESPACE, NODES
 ALL_NODES = tuple(node.name for node in NODES)
 _CNI_RIGHTS = {
     "runAsUser": 65534,
+    "runAsGroup": 65534,
     "privileged": False,
-    "capabilities": {"add": ["NET_ADMIN", "NET_BIND_SERVICE", "NET_RAW"]},
+    "capabilities": {"add": ["NET_ADMIN", "NET_BIND_SERVICE", "NET_RAW"], "drop": ["SYS_NICE"]},
 }
 
 

@@ -49,6 +49,7 @@ def chosen(pods: list[KubeObject], command: str) -> list[str]:
         ([NEW, AGENT], "ip addr show", "agent"),
         ([AGENT], "nsenter", "agent"),
         ([NEW], "ip addr show", "cni-server"),
+        ([NEW], "iptables-nft-save -c -t nat", "cni-server"),
         ([NEW, AGENT], "ipsec statusall", "ipsec agent"),
     ],
 )
@@ -57,7 +58,7 @@ def test_the_containers_with_the_rights(pods: list[KubeObject], command: str, co
 
 
 @pytest.mark.sample(cases=4)
-@pytest.mark.parametrize("command", ["", "nsenter", "ip xfrm policy", "iptables-nft-save"])
+@pytest.mark.parametrize("command", ["", "nsenter", "ip xfrm policy", "iptables-legacy-save", "python3"])
 @pytest.mark.parametrize(
     "pods",
     [

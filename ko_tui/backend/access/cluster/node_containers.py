@@ -1,8 +1,8 @@
 """Choose the container for a command in the kernel of a node, by what the pods of that node can do.
 
-Until Kube-OVN 1.16, cni-server is root. In 1.17 it is not, and the charts add a privileged node agent. The tag of
-an image does not show which is the case, and during an upgrade it differs from node to node.
-Source: the charts and dist/images/Dockerfile.base of Kube-OVN, commit 5e187947.
+Until Kube-OVN 1.16, cni-server is root. In 1.17 it is not, and the charts add a privileged node agent, which is
+optional. The tag of an image does not show which is the case, and during an upgrade it differs from node to node.
+Source: the charts and dist/images/Dockerfile.base of Kube-OVN v1.17.6.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 
 from ko_tui.backend.access.cluster.pods import CNI, ComponentNotFoundError, running_pod, tool_container
+from ko_tui.backend.access.guard.tables import LIST_SOCKETS
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import PodRef
@@ -21,8 +22,11 @@ NODE_AGENT = "kubectl-ko-node-agent"
 PLAIN_READ = ("cat",)  # stands for the commands that any user can run
 _IPSEC = "ipsec"  # a program, and the container of kube-ovn-cni that has its daemon in 1.17
 _ROOT_CAPABILITIES = {"NET_ADMIN", "SYS_ADMIN"}
-# These need no capability, or get it from their file. So does iptables, but it then cannot see legacy tables.
-_FOR_ANY_USER = {"cat", "ethtool", "free", "ip", "ipset", "nft", "ss", "tc", "top"}
+# These need no capability, or get it from their file. The legacy variant of iptables cannot list its tables that way.
+_FOR_ANY_USER = {
+    *("cat", "ethtool", "free", "ip", "ipset", "nft", "ss", "tc", "top"),
+    *("iptables-nft-save", "ip6tables-nft-save"),
+}
 
 AppPods = Callable[[str], Sequence[KubeObject]]
 
@@ -50,9 +54,21 @@ def node_containers(app_pods: AppPods, node: str, argv: Sequence[str] = ()) -> I
             yield tool_container(pod.raw)
     if not has_root:
         unprivileged = tool_container(running_pod(app_pods(CNI), node, CNI))
-        if not argv or argv[0] not in _FOR_ANY_USER or "xfrm" in argv:
+        if not _is_for_any_user(argv):
             raise _no_root(app_pods(NODE_AGENT), unprivileged.namespace)
         yield unprivileged
+
+
+def has_root_container(app_pods: AppPods, node: str) -> bool:
+    """Return False if only an unprivileged kube-ovn-cni can read a node. Raises ComponentNotFoundError."""
+    try:
+        return any(node_containers(app_pods, node))
+    except NoRootContainerError:
+        return False
+
+
+def _is_for_any_user(argv: Sequence[str]) -> bool:
+    return tuple(argv) == LIST_SOCKETS or (bool(argv) and argv[0] in _FOR_ANY_USER and "xfrm" not in argv)
 
 
 def _running(app_pods: AppPods, app: str, node: str) -> Pod | None:

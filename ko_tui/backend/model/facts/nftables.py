@@ -9,6 +9,7 @@ from contextlib import suppress
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.node_containers import node_containers
 from ko_tui.backend.access.cluster.pods import SYSTEM_NAMESPACE, tool_container
+from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import PODS, PodRef, ProgramStartError
@@ -21,7 +22,12 @@ from ko_tui.texts.i18n import tr
 
 KUBE_PROXY = "kube-proxy"  # the name of its table, and the label of its pods
 _NOT_FOUND = 127  # the exit status with which a snapshot saves a missing program
+_NO_TABLE = "Error: No such file or directory"
 _TIMEOUT = 30.0  # seconds; nft takes about 5 for 5,000 Services
+
+
+class NoNftTableError(ClusterError):
+    """A table of nftables does not exist."""
 
 
 @node_fact
@@ -35,12 +41,18 @@ def nft_listing(cluster: Cluster, node: str, netns: str, table: str) -> str:
         with suppress(ProgramStartError):
             run = cluster.run(pod, argv, timeout=_TIMEOUT)
             if run.exit_code != _NOT_FOUND:
-                return require_success(run).stdout
+                return _listing(run, table)
         without_nft.add(pod)
     reason = tr("No pod with access to the nftables table {table} has nft.", table=table)
     command = shlex.join(word for word in argv if word != "-j")
     advice = tr("List it on {node}: {command}", node=node, command=command)
     raise UnreadError(reason, node=node, cause=ClusterError(reason, advice))
+
+
+def _listing(run: CommandRun, table: str) -> str:
+    if run.stderr.startswith(_NO_TABLE):
+        raise NoNftTableError(tr("The nftables table {table} does not exist.", table=table))
+    return require_success(run).stdout
 
 
 def _pods_with_access(cluster: Cluster, node: str, netns: str) -> Iterator[PodRef]:

@@ -10,6 +10,7 @@ from typing import Self
 
 from msgspec import Struct
 
+from ko_tui.backend.access.cluster.node_containers import has_root_container
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.guard.tables import COMMON_CHAINS, LIST_NFT_TABLES, SERVICE_CHAIN
 from ko_tui.backend.model.facts.iptables import (
@@ -24,13 +25,13 @@ from ko_tui.backend.model.facts.iptables import (
     parse_nat_chains,
     read_iptables,
 )
-from ko_tui.backend.model.facts.nftables import KUBE_PROXY, nft_listing
+from ko_tui.backend.model.facts.nftables import KUBE_PROXY, NoNftTableError, nft_listing
 from ko_tui.backend.model.facts.nodes import TIMEOUT
 from ko_tui.backend.model.facts.pods import netns_output
 from ko_tui.backend.model.facts.routes import KernelRoute, Link, in_netns, parse_links, route_to
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.slow_reads import SlowRead
-from ko_tui.backend.model.unread import UnreadError, read_if_available
+from ko_tui.backend.model.unread import UnreadError, read_if_available, read_or
 from ko_tui.ovn.linux import listings
 from ko_tui.ovn.linux.ipsets import IpSet, parse_ipsets
 from ko_tui.ovn.linux.netfilter import Table, parse_tables
@@ -65,7 +66,12 @@ class Stack(Struct, frozen=True):
     @property
     def is_selective(self) -> bool:
         """Whether only the needed rules of iptables are read. A pod has few, so one command reads them all."""
-        return not self.netns and self.model.cluster.runner.reads_selectively
+        return not self.netns and self.model.cluster.runner.reads_selectively and self.has_root
+
+    @property
+    def has_root(self) -> bool:
+        """False if no container can read the node as root. Its legacy iptables, xfrm and pods are then unread."""
+        return read_or(True, lambda: has_root_container(self.model.cluster.app_pods, self.node))
 
     def links(self) -> Sequence[Link]:
         """Return the devices with their addresses."""
@@ -165,7 +171,7 @@ class Stack(Struct, frozen=True):
     def whole_tables(self, name: str) -> Sequence[Table]:
         """Return :meth:`tables` with all chains."""
         names = () if self.netns else (name,)
-        text = read_iptables(self.run, self.family, names)
+        text = read_iptables(self.run, self.family, names, is_root=self.has_root)
         tables = self._parse(parse_tables, text, ("iptables-save", *names))
         return [table for table in tables if table.name == name]
 
@@ -198,8 +204,14 @@ class Stack(Struct, frozen=True):
 
     def kube_ovn_table(self) -> NftTable | None:
         """Return the table that kube-ovn-cni 1.17 can use in place of iptables; None if there is none."""
-        is_listed = any(table[:2] == (self._nft_family, KUBE_OVN) for table in self._listed_tables())
-        return self.nft_table(f"{self._nft_family} {KUBE_OVN}") if is_listed else None
+        if self.has_root and all(table[:2] != (self._nft_family, KUBE_OVN) for table in self._listed_tables()):
+            return None
+        try:
+            return self.nft_table(f"{self._nft_family} {KUBE_OVN}")
+        except UnreadError as error:
+            if isinstance(error.cause, NoNftTableError):  # only root can list the tables first
+                return None
+            raise
 
     def nft_table(self, table: str) -> NftTable:
         """Return the table ``FAMILY NAME`` of nftables."""
