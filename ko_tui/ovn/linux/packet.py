@@ -141,12 +141,16 @@ class KernelPacket(Struct, frozen=True):
     @property
     def original_source(self) -> str:
         """The address of the client; "" after SNAT, since the packet does not keep it."""
-        return "" if self.has_snat else self.destination if self.is_reply else self.source
+        if self.has_snat:
+            return ""
+        return self.destination if self.is_reply else self.source
 
     @property
     def original_source_port(self) -> int:
         """The port of the client; 0 after SNAT."""
-        return 0 if self.has_snat else self.port if self.is_reply else self.source_port
+        if self.has_snat:
+            return 0
+        return self.port if self.is_reply else self.source_port
 
     @property
     def marks(self) -> list[Marks]:

@@ -35,7 +35,7 @@ class StepEvent(msgspec.Struct, frozen=True):
 
 
 class CentralNode(msgspec.Struct, frozen=True):
-    """A node of ovn-central, with its ``address`` in NODE_IPS, if any, and its database ``files`` before the restore."""
+    """A node of ovn-central, with its ``address`` in NODE_IPS or "", and its database ``files`` before the restore."""
 
     node: str
     address: str

@@ -204,7 +204,9 @@ class Stack(Struct, frozen=True):
 
     def kube_ovn_table(self) -> NftTable | None:
         """Return the table that kube-ovn-cni 1.17 can use in place of iptables; None if there is none."""
-        if self.has_root and all(table[:2] != (self._nft_family, KUBE_OVN) for table in self._listed_tables()):
+        if self.has_root and all(
+            table[:2] != (self._nft_family, KUBE_OVN) for table in self._listed_tables()
+        ):
             return None
         try:
             return self.nft_table(f"{self._nft_family} {KUBE_OVN}")

@@ -16,7 +16,12 @@ from ko_tui.backend.access.kinds.workloads import Workload
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.replicas.databases import SOCKETS
 from ko_tui.backend.access.source import DAEMONSETS, DEPLOYMENTS, NODES, PODS, Cancel, NotFoundError
-from ko_tui.backend.commands.ko.database.restore.central import SECONDS, Central, files_volume, ovs_daemon_sets
+from ko_tui.backend.commands.ko.database.restore.central import (
+    SECONDS,
+    Central,
+    files_volume,
+    ovs_daemon_sets,
+)
 from ko_tui.backend.commands.ko.database.restore.member_files import (
     NB_FILE,
     NB_SCHEMA,
