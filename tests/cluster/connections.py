@@ -113,3 +113,5 @@ WORKS_WHEN_READY = {
     "ingress-other-pod": False,
     "egress-other-pod": False,
 }
+# A snapshot from after these connections cannot give their result: the first one makes OVN learn its endpoint.
+CHANGE_THE_CLUSTER = ("service-affinity",)

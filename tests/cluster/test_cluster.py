@@ -23,7 +23,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.model.facts.controller import controller_flags
-from tests.cluster.connections import CONNECTIONS, INSIDE, WORKS_WHEN_READY
+from tests.cluster.connections import CHANGE_THE_CLUSTER, CONNECTIONS, INSIDE, WORKS_WHEN_READY
 from tests.cluster.context import Context
 from tests.cluster.workloads import Workloads, temporary_namespace
 from tests.support.cluster_results import Result, trace, write_results
@@ -167,6 +167,7 @@ def test_the_cluster_is_saved(context: Context, results: list[Result]) -> None:
     if not option("SAVE") or not results:
         pytest.skip("needs SAVE=FILE.kosnap")
     path = Path(option("SAVE"))
+    results = [result for result in results if not result.name.endswith(CHANGE_THE_CLUSTER)]
     write_results(path, results)
     connections = [f"--connection={result.line}" for result in results if result.outcome != "refused"]
     saved = context.ko_tui("snapshot", "save", str(path), "--force", *connections)

@@ -25,7 +25,7 @@ def trace_summary(result: Result) -> str:
 def _trace_lines(trace: dict[str, Any]) -> Iterator[str]:
     for name in ("outcome", "reason", "headline", "cause", "decided", "notes", "next_steps", "shared"):
         yield f"{name}: {trace.get(name)}"
-    for path in trace["paths"]:
+    for path in trace.get("paths", ()):  # a drop by kube-proxy alone has none
         for direction in ("request", "reply"):
             hops = (
                 hop
