@@ -2,5 +2,6 @@
 
 The model is a guess, since Kube-OVN changes its rows in patch releases. So a difference is a problem only if the flows
 treat a connection between existing ends otherwise than the objects specify. ``review.py`` is the entry point.
+
 May import ``network`` and the layers below it.
 """

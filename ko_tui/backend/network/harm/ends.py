@@ -99,7 +99,7 @@ class Ends:
         return self._addresses[vpc, family]
 
     def _is_outside(self, address: str, cidr: str) -> bool:
-        """Return whether a host outside can have an address of a network. An unused one of the cluster is no end."""
+        """Return whether a host outside can have an address of a network. The cluster owns its unused ones."""
         network = parse_network(address)
         if network is None or network.is_multicast or network.is_link_local or network.is_loopback:
             return False

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from itertools import islice, product
 from operator import itemgetter
 from typing import NamedTuple
@@ -59,28 +59,44 @@ def filter_harm(search: Search, difference: Difference) -> Iterator[str]:
                 yield from filter(None, [harm])
 
 
-def _pods(search: Search, question: _Question) -> list[Endpoint]:
-    """Return a few NICs whose ACLs differ: those that its matches name, and ones with different policies."""
-    difference, scope, matches = question
+def _concerned(search: Search, question: _Question) -> Iterator[Endpoint]:
+    """Yield the NICs whose ACLs differ."""
+    difference, scope, _ = question
     ends = search.ends
     if isinstance(difference, PortDifference) and difference.nic.kind == "node":
-        nics = ends.on_node(difference.nic.node)
-    elif scope.peer and scope.members is None:
-        nics = (nic for nic in ends.everywhere() if nic.security_groups)
-    else:
-        nics = ends.of_pods(sorted(scope.members or ()) if scope.peer else difference.affected)
-    networks = networks_in(matches, search.flows.members)[:MAX_PEERS]
-    first = list(islice(nics, MAX_CANDIDATES))
-    within = (end for each in first[:1] for cidr in networks for end in ends.within(ends.vpc_of(each), cidr))
-    of_match = [end for end in within if end.kind != "node" and end.pod_key in difference.affected]
-    of_match += (end for end in nics if any(f'"{end.lsp}"' in match for match in matches if '"' in match))
+        return ends.on_node(difference.nic.node)
+    if scope.peer and scope.members is None:
+        return (nic for nic in ends.everywhere() if nic.security_groups)
+    return ends.of_pods(sorted(scope.members or ()) if scope.peer else difference.affected)
+
+
+def _pods(search: Search, question: _Question) -> list[Endpoint]:
+    """Return a few of these NICs: those that the matches name, and ones with different policies."""
+    model = search.model
+    networks = networks_in(question.matches, search.flows.members)[:MAX_PEERS]
+    ports = {name for match in question.matches for name in match.split('"')[1::2]}
     distinct: dict[object, tuple[tuple[bool, int, int], Endpoint]] = {}
-    for nic in ends.working((*of_match, *first)):
-        groups = frozenset(search.model.lookup(FILTERING_GROUPS, search.model.uuid_of(PORTS, nic.lsp)))
+    for nic in search.ends.working(_candidates(search, question, networks, ports)):
+        groups = frozenset(model.lookup(FILTERING_GROUPS, model.uuid_of(PORTS, nic.lsp)))
         named = tuple(any(in_networks(ip, network) for ip in nic.ips) for network in networks)
-        is_named = any(f'"{nic.lsp}"' in match for match in matches)
-        distinct.setdefault((is_named, named, groups, nic.switch), ((is_named, sum(named), len(groups)), nic))
+        rank = nic.lsp in ports, sum(named), len(groups)
+        distinct.setdefault((rank, named, groups, nic.switch), (rank, nic))
     return [nic for _, nic in sorted(distinct.values(), key=itemgetter(0), reverse=True)[:MAX_PODS]]
+
+
+def _candidates(
+    search: Search, question: _Question, networks: Sequence[str], ports: Collection[str]
+) -> Iterator[Endpoint]:
+    """Yield the first concerned NICs, and those with one of some ports or with an address in some networks."""
+    ends = search.ends
+    nics = _concerned(search, question)
+    first = list(islice(nics, MAX_CANDIDATES))
+    yield from first
+    if ports:
+        yield from (nic for nic in nics if nic.lsp in ports)
+    for nic, cidr in product(first[:1], networks):
+        within = ends.within(ends.vpc_of(nic), cidr)
+        yield from (end for end in within if end.pod_key in question.difference.affected)
 
 
 def _connections(

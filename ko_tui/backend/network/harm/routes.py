@@ -66,10 +66,10 @@ def intended_way(search: Search, connection: Connection) -> Way | None:
 def _peer_with(model: Model, name: str, next_hops: Sequence[str]) -> str:
     """Return the peer of a Vpc that has the only next hop, or ""."""
     vpc = model.object(Vpc, name)
-    for peering in vpc.spec.vpc_peerings if vpc and len(next_hops) == 1 else ():
-        if in_networks(next_hops[0], peering.local_address):
-            return peering.remote_vpc
-    return ""
+    if vpc is None or len(next_hops) != 1:
+        return ""
+    peerings = vpc.spec.vpc_peerings
+    return next((each.remote_vpc for each in peerings if in_networks(next_hops[0], each.local_address)), "")
 
 
 def _networks(owners: Sequence[ExpectedRows]) -> list[str]:

@@ -78,29 +78,36 @@ def forgery_harm(search: Search, difference: PortDifference) -> Iterator[str]:
 
 def link_harm(search: Search, difference: Difference, vpc: str, networks: str) -> Iterator[str]:
     """Yield the wrong ways through a router or, with ``networks``, through its link to these."""
-    ends = search.ends
-    subnets = search.model.objects(Subnet)
-    switches = [item.name for item in subnets if networks_overlap(item.spec.cidr_block, networks)]
-    if difference.owner.kind == "Subnet":
-        switches = [difference.owner.name]
-    members = [end for name in switches for end in _some(search, ends.on_switch(name))]
-    vpcs = [
-        *_with_peers(search, vpc),
-        *(item.name for item in search.model.objects(Vpc) if _routes_to(item, networks)),
-    ]
-    others = [end for name in dict.fromkeys(vpcs) for end in ends.sample(name)]
-    connections = chain(
-        (each for end in (members if networks else others) for each in _to_gateway(end)),
-        _pairs(members, [*members, *others, *OUTSIDE]),
-        _pairs(others, members if networks else others),
-        (each for end in others for each in _pairs([end], _routed_ends(search, ends.vpc_of(end)))),
-    )
-    for connection in connections:
+    for connection in _link_connections(search, vpc, networks, _linked_ends(search, difference, networks)):
         way = intended_way(search, connection)
         hops = way.next_hops if way and way.next_hops else (connection.address,)
         if not networks or any(in_networks(place, networks) for place in (connection.source, *hops)):
             yield from _wrong_ways(search, [connection])
             yield from _wrong_network(search, connection, difference)
+
+
+def _linked_ends(search: Search, difference: Difference, networks: str) -> list[Endpoint]:
+    """Return a few ends of the Subnet that has a difference, or else of those with some networks."""
+    subnets = search.model.objects(Subnet)
+    switches = [item.name for item in subnets if networks_overlap(item.spec.cidr_block, networks)]
+    if difference.owner.kind == "Subnet":
+        switches = [difference.owner.name]
+    return [end for name in switches for end in _some(search, search.ends.on_switch(name))]
+
+
+def _link_connections(
+    search: Search, vpc: str, networks: str, members: Sequence[Endpoint]
+) -> Iterator[Connection]:
+    ends = search.ends
+    users = (item.name for item in search.model.objects(Vpc) if _routes_to(item, networks))
+    others = [end for name in dict.fromkeys((*_with_peers(search, vpc), *users)) for end in ends.sample(name)]
+    linked = members if networks else others
+    return chain(
+        chain.from_iterable(map(_to_gateway, linked)),
+        _pairs(members, [*members, *others, *OUTSIDE]),
+        _pairs(others, linked),
+        (each for end in others for each in _pairs([end], _routed_ends(search, ends.vpc_of(end)))),
+    )
 
 
 def _some(search: Search, ends: Sequence[Endpoint]) -> Sequence[Endpoint]:

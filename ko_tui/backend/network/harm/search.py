@@ -14,6 +14,8 @@ from ko_tui.backend.network.policies.expected_acls import ExpectedAcl, PortFilte
 from ko_tui.ovn.simulate.simulator import Simulator
 from ko_tui.ovn.simulate.southbound import parse_mac
 
+_STAGES = {EGRESS: (False, True), INGRESS: (False,)}  # whether each comes after the load balancers
+
 
 class Search:
     """One state of the objects and of the flows. The methods raise KoError."""
@@ -50,7 +52,7 @@ class Search:
         acls: list[tuple[Endpoint, ExpectedAcl]] = []
         for end, direction, peer in _filtering_ports(connection):
             port_filter = self.filter_of(end)
-            for after_lb in (False, True) if direction is EGRESS else (False,):
+            for after_lb in _STAGES[direction]:
                 acls += (
                     (end, acl) for acl in port_filter.deciding(direction, peer, packet, after_lb=after_lb)[:1]
                 )

@@ -83,7 +83,9 @@ def _clients(search: Search, vpc: str, switch: str) -> Sequence[Endpoint]:
 
 def _connections(clients: Sequence[Endpoint], name: Endpoint, entry: ServiceVip) -> Iterator[Connection]:
     address, port = split_port(entry.vip)
-    for client in clients if entry.protocol in TRANSPORTS and port.isdecimal() else ():
+    if entry.protocol not in TRANSPORTS or not port.isdecimal():
+        return
+    for client in clients:
         if source := client.ip(6 if ":" in address else 4):
             yield Connection(client, source, name, address, Protocol(entry.protocol), int(port))
 

@@ -140,10 +140,7 @@ def _check(trace: TracedPacket, model: Model, passage: _Passage) -> Finding | No
         peer = _peer(trace, model, passage)
         expected = port_filter.deciding(passage.direction, peer, passage.packet, after_lb=passage.after_lb)
     should_drop = bool(expected) and expected[0].drops
-    is_applied = not expected or any(
-        entry.acl.match in flow.match for entry in expected for flow in passage.flows
-    )
-    if should_drop == passage.is_dropped and (should_drop or is_applied):
+    if should_drop == passage.is_dropped and (should_drop or _is_applied(expected, passage)):
         return None
     from ko_tui.backend.network.policies.written_rows.differences import PolicyDifference
     from ko_tui.backend.network.row_checks import check_rows_of, harmful  # loads all writers
@@ -164,6 +161,10 @@ def _check(trace: TracedPacket, model: Model, passage: _Passage) -> Finding | No
     if is_wrong and should_drop and not result.unread:
         return _without_difference(expected[0].owner, passage, problems)
     return None
+
+
+def _is_applied(expected: Sequence[ExpectedAcl], passage: _Passage) -> bool:
+    return not expected or any(entry.acl.match in flow.match for entry in expected for flow in passage.flows)
 
 
 def _suspects(
