@@ -17,6 +17,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint, format_port, logical_port, service_endpoint
 from ko_tui.backend.access.cluster.pods import SERVICE_PROXIES
 from ko_tui.backend.access.kinds.services import Service
+from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.access.source import DAEMONSETS, SERVICES, NotFoundError, NotInSnapshotError
 from ko_tui.backend.model.facts.controller import controller_flags
@@ -119,7 +120,7 @@ def proxied_service(
 def balanced_node_port(
     cluster: Cluster, client: Endpoint, destination: Endpoint, packet: Packet
 ) -> Endpoint | None:
-    """Return the Service whose NodePort the client's own switch translates, with that address and port as its own.
+    """Return the Service whose NodePort OVN translates for a client, with that address and port as its own.
 
     Returns None for any other packet. Raises ClusterError.
     """
@@ -130,7 +131,7 @@ def balanced_node_port(
     ):
         return None
     service, number = service_at_node_port(cluster, packet.protocol, packet.dst_port) or (None, 0)
-    if service is None or not read_or(False, _is_balanced_on, cluster, client.switch, packet):
+    if service is None or not read_or(False, _is_balanced_for, cluster, client, packet):
         return None
     ports = (
         format_port(packet.dst_port, port.protocol.upper(), port.name)
@@ -140,7 +141,8 @@ def balanced_node_port(
     return replace(service, ips=(packet.ip_dst,), ports=tuple(ports))
 
 
-def _is_balanced_on(cluster: Cluster, switch: str, packet: Packet) -> bool:
+def _is_balanced_for(cluster: Cluster, client: Endpoint, packet: Packet) -> bool:
+    """Return whether the switch or the router of a client has a load balancer for a packet."""
     vip = with_port(packet.ip_dst, packet.dst_port)
     balancers = {
         row["_uuid"]
@@ -149,8 +151,15 @@ def _is_balanced_on(cluster: Cluster, switch: str, packet: Packet) -> bool:
     }
     if not balancers:
         return False
-    rows = cluster.rows("nb", "Logical_Switch", ("load_balancer",), where=(f'name="{switch}"',)).value
-    return any(not balancers.isdisjoint(many(row["load_balancer"])) for row in rows)
+    if balancers & _balancers_of(cluster, "Logical_Switch", client.switch):
+        return True
+    subnet = Subnet(cluster.source.get(Subnet.resource, "", client.switch))
+    return subnet.is_routed and bool(balancers & _balancers_of(cluster, "Logical_Router", subnet.vpc))
+
+
+def _balancers_of(cluster: Cluster, table: str, name: str) -> set[str]:
+    rows = cluster.rows("nb", table, ("load_balancer",), where=(f'name="{name}"',)).value
+    return {uuid for row in rows for uuid in many(row["load_balancer"])}
 
 
 def headless_service(cluster: Cluster, client: Endpoint, service: Endpoint, packet: Packet) -> ProxiedService:

@@ -83,8 +83,9 @@ def balanced_for_outside_only(trace: TracedPacket, model: Model) -> Finding | No
     entry = next((step.block for step in steps if address in step.stage.match.split()), None)
     if trace.source.kind not in WORKLOAD_KINDS or entry is None:
         return None
-    # A pod of an underlay or of another VPC is outside.
-    if f"cr-{entry.inport}" in known_bindings(model).ports:
+    ports = known_bindings(model).ports
+    # A pod of an underlay or of another VPC is outside. Kube-OVN's OVN also balances without a gateway port.
+    if f"cr-{entry.inport}" in ports or not any(name.startswith(f"cr-{entry.datapath}-") for name in ports):
         return None
     verdict = Effect.MAY_STOP if _node_may_forward(trace, model) else Effect.STOPS
     vip = (address, str(trace.packet.dst_port))

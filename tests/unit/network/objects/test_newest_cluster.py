@@ -8,11 +8,15 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.paths.trace.plan import make_plan
+from ko_tui.backend.paths.trace.request import check_request, parse_words
 from ko_tui.cli.entry import main
 from tests.support.changed_rows import ChangedCluster
 from tests.support.differences import row_differences
 from tests.support.recordings import FOLDER
+from tests.support.row_changes import detached
 
+NODE_PORT = "service:shop/web-np:tcp:nodeport"
 SNAPSHOT = str(FOLDER / "real-v1.17.6.kosnap")
 
 
@@ -37,6 +41,28 @@ def test_ovn_balances_a_node_port_for_a_pod(capsys: pytest.CaptureFixture[str]) 
     assert status == 0
     assert "service_proxy" not in [finding["key"] for finding in trace["findings"]]
     assert "svc/shop/web-np" in str(trace)
+
+
+@pytest.mark.parametrize(
+    ("client", "switch", "receiver"),
+    [
+        ("default/client", "ovn-default", "svc/shop/web-np"),
+        ("under/edge", "under-net", "172.18.0.3"),
+    ],
+)
+def test_a_node_port_on_the_router_is_for_the_clients_that_it_routes(
+    cluster: ChangedCluster, client: str, switch: str, receiver: str
+) -> None:
+    """That is where the controller puts it for a subnet with logicalGateway or u2oInterconnection."""
+    detached("Logical_Switch", switch, NODE_PORT)(cluster)
+    cluster.add(
+        "Logical_Router",
+        "ovn-cluster",
+        "load_balancer",
+        ["uuid", cluster.row("Load_Balancer", NODE_PORT)["_uuid"]],
+    )
+    request = check_request(parse_words([client, "172.18.0.3", "tcp", "30080", "dst-mac=02:00:00:00:00:01"]))
+    assert make_plan(cluster.session, request).destination.key == receiver
 
 
 @pytest.mark.parametrize(("port", "status"), [(9090, 0), (9091, 1)])
