@@ -156,9 +156,9 @@ class _Log:
         reader = DetailReader(self.rows, self._schema, created_or_deleted, bool(_nbctl_command(transaction)))
         with_service = _attachments_with_service(updates)
         for row, other, sign in _versions(each for each in updates if any(map(is_read, filter(None, each)))):
-            for owner, fact in (
-                each for each in self.reader.facts(row, other) if each[1] not in with_service
-            ):
+            service = reader.moved_service(row, other)
+            facts = () if service else self.reader.facts(row, other)
+            for owner, fact in (each for each in facts if each[1] not in with_service):
                 delta_of(owner).balance[fact] += sign
                 delta_of(owner).rows.update(_row_keys(row, fact))
             for port in reader.moved_ports(row, other):
@@ -167,7 +167,7 @@ class _Log:
                 delta.balance[fact] += sign
                 delta.rows.update(_row_keys(port, fact))
             if details := list(reader.details(row, other)):
-                delta = delta_of(self.rows.subject_of(row))
+                delta = delta_of(service or self.rows.subject_of(row))
                 delta.details.update(dict.fromkeys(map(shared, details), sign))
                 delta.detail_rows.update(_row_keys(row, details[0]))
         return deltas.values()

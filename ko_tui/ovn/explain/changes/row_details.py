@@ -8,6 +8,8 @@ from msgspec import Struct
 
 from ko_tui.ovn.explain.changes.row_facts import STATUS_COLUMNS, RowFact, column_facts
 from ko_tui.ovn.explain.northbound import NbRow, NbRows
+from ko_tui.ovn.explain.objects import balancer_owner
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import Database
 
 _DESCRIBED = {  # each of their values has a specific fact, and there may be thousands
@@ -55,6 +57,16 @@ class DetailReader(Struct, frozen=True):
         for uuid in sorted(set(row.references("ports")).difference(other.references("ports"))):
             if uuid not in self.created_or_deleted:
                 yield from self.rows.by_prefix("Logical_Switch_Port", uuid)[:1]
+
+    def moved_service(self, row: NbRow, other: NbRow | None) -> ObjectRef | None:
+        """Return the Service whose own load balancers are all that differs between two versions of a switch."""
+        if row.table != "Logical_Switch" or other is None:
+            return None
+        columns = {name for name, value in row.columns.items() if other.columns.get(name) != value}
+        uuids = set(row.references("load_balancer")) ^ set(other.references("load_balancer"))
+        balancers = (each for uuid in uuids for each in self.rows.by_prefix("Load_Balancer", uuid)[:1])
+        first, *others = [balancer_owner(each.mapping("external_ids")) for each in balancers] or [None]
+        return first if columns == {"load_balancer"} and all(each == first for each in others) else None
 
     def _is_detail(self, table: str, column: str) -> bool:
         if column in (*STATUS_COLUMNS, "_uuid") or (table, column) in _DESCRIBED:

@@ -98,3 +98,4 @@ def test_the_load_balancer_of_a_service_is_a_change_of_that_service(
     lines = capsys.readouterr().out.splitlines()
     assert any("shop/web-np" in line and "172.18.0.3:30080" in line for line in lines)
     assert not [line for line in lines if "Subnet" in line and "service:shop/web-np" in line]
+    assert not [line for line in lines if "Subnet" in line and "removed: service:" in line]
