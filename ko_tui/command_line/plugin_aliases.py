@@ -79,13 +79,14 @@ _HELP = {"-h", "--help"}
 
 def expand_alias(args: Sequence[str]) -> list[str]:
     """Return a command line in the words of ko-tui; unchanged if it has no alias. Raises UsageError."""
-    args = in_long_form(args)
+    given = in_long_form(args)
+    args = list(_with_split_flags(given))
     end = args.index("--") if "--" in args else len(args)
-    words = sorted(without_options(args[:end], COMMON_OPTIONS), key=_HELP.__contains__)
+    words = _with_tool_first(sorted(without_options(args[:end], COMMON_OPTIONS), key=_HELP.__contains__))
     name = _alias_name(words)
     if not name:
         _refuse_exec_in_pod(words, is_complete=end < len(args))
-        return list(args)
+        return given
     alias = ALIASES[name]
     command = alias.command.split()
     options = select_options(args[:end], COMMON_OPTIONS)
@@ -96,7 +97,7 @@ def expand_alias(args: Sequence[str]) -> list[str]:
         return [*options, *alias.rewrite(words[len(name.split()) :], args[end + 1 :])]
     translated, others = _translate_flags(name, words[len(name.split()) :])
     if name == "logs" and _is_for_pod(others):
-        return list(args)
+        return given
     if words[0] != "exec":
         return [*options, *command, *translated, *others, *args[end:]]
     if others:
@@ -105,6 +106,21 @@ def expand_alias(args: Sequence[str]) -> list[str]:
             tr("Put the arguments of the tool after --."),
         )
     return [*options, *command, *translated, *args[end + 1 :]]
+
+
+def _with_split_flags(args: Sequence[str]) -> Iterator[str]:
+    """Yield the words with ``-nVALUE`` and ``-oVALUE`` as two, up to ``--``. tcpdump has its own ``-nn``."""
+    for index, arg in enumerate(args):
+        if re.fullmatch(r"-[no][^=].*", arg) and not arg.startswith("-nn") and "--" not in args[:index]:
+            yield from (arg[:2], arg[2:])
+        else:
+            yield arg
+
+
+def _with_tool_first(words: list[str]) -> list[str]:
+    """Return ``exec --node NODE TOOL`` as ``exec TOOL --node NODE``."""
+    is_last = words[:1] == ["exec"] and f"exec {words[-1]}" in ALIASES
+    return ["exec", words[-1], *words[1:-1]] if is_last else words
 
 
 def group_help(args: Sequence[str]) -> str:

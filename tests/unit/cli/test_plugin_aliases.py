@@ -114,3 +114,16 @@ def test_the_guard_refuses_a_write(alias: str, own: str, capsys: pytest.CaptureF
 def test_help_lists_the_aliases_of_a_group(line: str, alias: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(line.split()) == 0
     assert alias in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("line", "usual"),
+    [
+        ("trace -napps deploy/web --target 10.0.0.1", "trace -n apps deploy/web --target 10.0.0.1"),
+        ("-napps capture pod/web -- -nn -c 1", "-n apps capture pod/web -- -nn -c 1"),
+        ("network inspect web -otable", "network inspect web -o table"),
+        ("exec --node worker vsctl -- show", "exec vsctl --node worker -- show"),
+    ],
+)
+def test_the_order_and_the_spacing_of_flags_do_not_matter(line: str, usual: str) -> None:
+    assert expand_alias(line.split()) == expand_alias(usual.split()) != usual.split()

@@ -48,6 +48,7 @@ from ko_tui.backend.network.subnets.rows.differences import EgressRows, NatRows
 from ko_tui.backend.paths.connection.summary import LIKE_SAMPLE, ConnectionSummary
 from ko_tui.backend.paths.diagnosis.model import SERVICE_SUMMARY
 from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS
+from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.texts.i18n import N_, abbreviate, join, plural, tr
@@ -114,8 +115,16 @@ def _problem_of_rule(failure: ConnectionSummary, problems: Sequence[Problem]) ->
         ]
         return min(problems, key=lambda problem: RANK[problem.severity], default=None)
     names = {name for end in failure.suspects for name in (end.key, end.display_key, end.lsp)}
-    faults = (item for item in differences_in(problems) if item.is_fault)
+    faults = (item for item in differences_in(problems) if item.is_fault and _may_block(item, failure))
     return next((item for item in faults if not names.isdisjoint(item.affected)), None)
+
+
+def _may_block(fault: Difference, failure: ConnectionSummary) -> bool:
+    """Return False for a fault in the peers of a policy that is not about an end of a connection."""
+    if not (isinstance(fault, PolicyDifference) and fault.scope.peer):
+        return True
+    addresses = (failure.request.destination, *(ip for end in failure.suspects for ip in end.ips))
+    return fault.may_drop and any(in_networks(address, fault.scope.peer) for address in addresses)
 
 
 def _problem_on_path(

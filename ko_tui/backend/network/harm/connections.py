@@ -9,8 +9,10 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, PORT_PROTOCOLS, Packet, Protocol, parse_tcp_flags
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_, tr
 
+LOST = N_("{connection} is lost, although the objects allow it")
+BLOCKED = N_("{connection} is blocked, although the policies allow it")
 USUAL_PORT = 80
 _SYN_ACK = parse_tcp_flags("syn,ack")
 

@@ -73,7 +73,9 @@ class Ends:
 
     def sample(self, vpc: str, near: str = "") -> list[Endpoint]:
         """Return a few working ends of each switch in a VPC, first those of the switch ``near``."""
-        switches = sorted(self._switches(vpc), key=lambda ends: ends[0].switch != near)
+        switches = sorted(
+            self._switches(vpc), key=lambda ends: (ends[0].switch != near, not ends[0].is_primary)
+        )
         chosen = (list(islice(self.working(ends), PER_SWITCH)) for ends in switches)
         return [end for ends in islice(filter(None, chosen), MAX_SWITCHES) for end in ends]
 

@@ -13,12 +13,20 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.network.difference import Difference
-from ko_tui.backend.network.harm.connections import USUAL_PORTS, Connection, PortNumber, address_end, between
+from ko_tui.backend.network.harm.connections import (
+    BLOCKED,
+    USUAL_PORTS,
+    Connection,
+    PortNumber,
+    address_end,
+    between,
+)
 from ko_tui.backend.network.harm.ends import OUTSIDE
 from ko_tui.backend.network.harm.matches import matcher, networks_in, ports_in
 from ko_tui.backend.network.harm.search import Search
+from ko_tui.backend.network.harm.services import blocked_service_harm
 from ko_tui.backend.network.harm.simulation import Passage
-from ko_tui.backend.network.policies.acls import DIRECTIONS, INGRESS, TrafficDirection
+from ko_tui.backend.network.policies.acls import DIRECTIONS, EGRESS, INGRESS, TrafficDirection
 from ko_tui.backend.network.policies.written_rows.acls import acl_rows
 from ko_tui.backend.network.policies.written_rows.differences import FilterScope, PolicyDifference, match_in
 from ko_tui.backend.network.policies.written_rows.groups import GROUPS
@@ -33,7 +41,6 @@ MAX_PODS = 3  # of those that a difference concerns
 MAX_CANDIDATES = 200  # from which those are chosen
 MAX_PEERS = 24
 MAX_PORTS = 24
-_BLOCKED = N_("{connection} is blocked, although the policies allow it")
 _PASSES = N_("{connection} passes, although {kind} {name} forbids it")
 _BOTH_DIRECTIONS = frozenset(direction.acl_direction for direction in DIRECTIONS)
 
@@ -57,6 +64,9 @@ def filter_harm(search: Search, difference: Difference) -> Iterator[str]:
             if kind not in judged and (harm := _judge(search, connection, pod, direction)) is not None:
                 judged.add(kind)
                 yield from filter(None, [harm])
+        if question.matches and EGRESS.acl_direction in scope.directions:
+            tests = [matcher(match, search.flows.members, pod.lsp) for match in question.matches]
+            yield from blocked_service_harm(search, pod, tests)
 
 
 def _concerned(search: Search, question: _Question) -> Iterator[Endpoint]:
@@ -212,7 +222,7 @@ def _judge(search: Search, connection: Connection, pod: Endpoint, direction: Tra
         return connection.shows(_PASSES, kind=own[0].owner.kind, name=own[0].owner.path) if own else ""
     if passage.filtered_on != pod.switch:
         return None
-    return "" if own else connection.shows(_BLOCKED)
+    return "" if own else connection.shows(BLOCKED)
 
 
 def _arrives(passage: Passage) -> bool:

@@ -18,7 +18,7 @@ from ko_tui.backend.network.harm.routing import (
     rule_harm,
 )
 from ko_tui.backend.network.harm.search import Search
-from ko_tui.backend.network.harm.services import balancer_harm, service_harm
+from ko_tui.backend.network.harm.services import balancer_harm, service_harm, taken_address_harm
 from ko_tui.backend.network.policies.written_rows.by_hand import ManualPolicyRow
 from ko_tui.backend.network.policies.written_rows.differences import NoBasicAcl, PolicyDifference
 from ko_tui.backend.network.policies.written_rows.unowned import DeletedPolicy
@@ -32,7 +32,7 @@ from ko_tui.backend.network.ports.row_differences import (
     NotInNodeGroup,
     PortDifference,
 )
-from ko_tui.backend.network.services.rows import ServiceRows
+from ko_tui.backend.network.services.rows import ServiceRows, TakenAddress
 from ko_tui.backend.network.subnets.rows.differences import NatRows, RoutingDifference
 from ko_tui.backend.network.subnets.rows.keys import PORT_GROUP
 from ko_tui.backend.network.subnets.rows.unowned import FormerRouter
@@ -57,6 +57,8 @@ def _harm(search: Search, difference: Difference) -> Iterator[str]:
             yield from _port_harm(search, difference)
         case ServiceRows():
             yield from service_harm(search, difference)
+        case TakenAddress():
+            yield from taken_address_harm(search, difference)
         case RoutingDifference():
             yield from _routing_harm(search, difference)
         case FormerRouter():

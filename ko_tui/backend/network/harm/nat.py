@@ -11,10 +11,9 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.ovn_nat import OvnDnatRule, OvnFip, OvnNatRule, OvnSnatRule
 from ko_tui.backend.access.kinds.registry import OVN_NAT_KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
-from ko_tui.backend.network.harm.connections import USUAL_PORT, Connection, address_end, between
+from ko_tui.backend.network.harm.connections import LOST, USUAL_PORT, Connection, address_end, between
 from ko_tui.backend.network.harm.ends import OUTSIDE
 from ko_tui.backend.network.harm.routes import intended_way
-from ko_tui.backend.network.harm.routing import LOST
 from ko_tui.backend.network.harm.search import Search
 from ko_tui.backend.network.harm.simulation import Passage
 from ko_tui.ovn.addresses import in_networks, ip_field, is_subnet

@@ -44,8 +44,13 @@ def review_differences(model: Model, problems: Sequence[Problem]) -> Reviewed:
             result.problems.append(as_note(model, problem))
     outcomes = dict(_outcomes(model, suspects)) if suspects else {}
     harmful = {each.group for each in suspects if isinstance(outcomes[each], str) and outcomes[each]}
+    rows = {
+        (each.owner.key, each.describe()) for each in suspects if outcomes[each] and each.group in harmful
+    }
     for difference in suspects:
         outcome = outcomes[difference]
+        if not outcome and (difference.owner.key, difference.describe()) in rows:
+            continue  # the same row, for another address
         if isinstance(outcome, str):
             result.problems.append(
                 replace(difference, harm=outcome) if outcome else as_note(model, difference)

@@ -12,7 +12,7 @@ from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.network.difference import Difference
-from ko_tui.backend.network.harm.connections import USUAL_PORTS, Connection, address_end, between
+from ko_tui.backend.network.harm.connections import LOST, USUAL_PORTS, Connection, address_end, between
 from ko_tui.backend.network.harm.ends import OUTSIDE, PER_SWITCH
 from ko_tui.backend.network.harm.matches import Members, matcher, networks_in, ports_in
 from ko_tui.backend.network.harm.routes import Way, intended_way
@@ -26,7 +26,6 @@ from ko_tui.ovn.addresses import in_networks, networks_overlap, split_addresses
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Protocol
 from ko_tui.texts.i18n import N_
 
-LOST = N_("{connection} is lost, although the objects allow it")
 _PASSES = N_("{connection} passes, although a router policy of its Vpc forbids it")
 _OTHER_HOP = N_("{connection} is sent to {actual}, not to {expected}")
 _OTHER_NETWORK = N_("{connection} leaves on another VLAN or physical network")

@@ -2,19 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from itertools import islice
+
+from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.services import Service, SwitchLBRule
 from ko_tui.backend.access.kinds.subnets import Subnet
-from ko_tui.backend.network.harm.connections import Connection, address_end
-from ko_tui.backend.network.harm.routing import LOST
+from ko_tui.backend.network.harm.connections import BLOCKED, LOST, USUAL_PORT, Connection, address_end
+from ko_tui.backend.network.harm.ends import PER_SWITCH
 from ko_tui.backend.network.harm.search import Search
 from ko_tui.backend.network.harm.simulation import Passage
+from ko_tui.backend.network.policies.acls import EGRESS
 from ko_tui.backend.network.services.proxy import ServiceProxy, installed_proxy
-from ko_tui.backend.network.services.rows import ServiceRows, indexed_slices
+from ko_tui.backend.network.services.rows import ServiceRows, TakenAddress, indexed_slices
 from ko_tui.backend.network.subnets.rows.differences import RoutingDifference
 from ko_tui.backend.network.subnets.rows.expected import expected_rows, start_reconciliation
 from ko_tui.backend.network.writers.service_backends import listed_backends
@@ -24,8 +27,10 @@ from ko_tui.ovn.packet import TRANSPORTS, Protocol, split_port, with_port
 from ko_tui.texts.i18n import N_
 
 MAX_CLIENTS = 8  # of one switch; policies may keep some from a Service
+MAX_SERVICES = 500  # whose addresses are compared with the match of an ACL
 MAX_ADDRESSES = 12  # of the Services in one load balancer, for each kind of affinity
 _OLD = N_("{connection} can be sent to {backend}, which is not a ready endpoint")
+_ELSEWHERE = N_("{connection} is sent to {backend} instead")
 _UNUSED = N_("{connection} never reaches the ready endpoint {backend}")
 _NO_PROXY = N_("{connection} is left to the node, but the cluster has no DaemonSet of kube-proxy")
 
@@ -78,7 +83,12 @@ def _clients(search: Search, vpc: str, switch: str) -> Sequence[Endpoint]:
     ends = search.ends
     pods = list(islice(ends.working(ends.on_switch(switch)), MAX_CLIENTS)) if switch else ends.sample(vpc)
     rows = (expected_rows(search.model, Subnet.kind, pod.switch) for pod in pods)
-    return [pod for pod, own in zip(pods, rows, strict=True) if pod.kind != "node" and own and own.balancers]
+    return [pod for pod, own in zip(pods, rows, strict=True) if _uses_services(pod) and own and own.balancers]
+
+
+def _uses_services(nic: Endpoint) -> bool:
+    """Return whether a pod sends by a NIC to addresses outside its subnets."""
+    return nic.kind != "node" and (nic.is_primary or nic.has_default_route)
 
 
 def _connections(clients: Sequence[Endpoint], name: Endpoint, entry: ServiceVip) -> Iterator[Connection]:
@@ -106,17 +116,65 @@ def _entry_harm(
             unused = (backend for backend in entry.targets if backend in lacking and backend not in backends)
             yield from (connection.shows(_UNUSED, backend=backend) for backend in unused)
         elif entry.targets:
-            yield from _unbalanced_harm(search, passage, is_proxied=not service.rule_vips)
+            yield from _unbalanced_harm(search, passage, service)
 
 
-def _unbalanced_harm(search: Search, passage: Passage, *, is_proxied: bool) -> Iterator[str]:
-    """Yield the loss of a packet that no load balancer takes. A proxy on a node can still deliver it."""
+def _unbalanced_harm(search: Search, passage: Passage, service: Service | None = None) -> Iterator[str]:
+    """Yield the loss of a packet that no load balancer takes. A proxy on a node can still deliver it to a Service."""
     if passage.is_unknown or passage.filtered_on:
         return
-    if not (is_proxied and any(each.port.name.startswith(NODE_PORT) for each in passage.exits)):
+    is_on_node = any(each.port.name.startswith(NODE_PORT) for each in passage.exits)
+    if service is None or service.rule_vips:
+        yield passage.connection.shows(LOST)
+    elif passage.connection.address not in service.cluster_ips:  # a node or a host outside can serve it
+        yield from () if passage.exits else [passage.connection.shows(LOST)]
+    elif not is_on_node:
         yield passage.connection.shows(LOST)
     elif installed_proxy(search.model.cluster) is ServiceProxy.OTHER:
         yield passage.connection.shows(_NO_PROXY)
+
+
+def blocked_service_harm(
+    search: Search, pod: Endpoint, matches: Sequence[Callable[[Connection], bool]]
+) -> Iterator[str]:
+    """Yield the connections of a pod to Services that an ACL blocks before the load balancer, and that some match."""
+    vpc = search.ends.vpc_of(pod)
+    services = (item for item in search.model.objects(Service) if _vpc(search, item) == vpc)
+    for service in islice(services, MAX_SERVICES):
+        name = Endpoint("service", service.name, service.namespace)
+        for entry in _entries(search, service):
+            search.considered += 1
+            for connection in _connections([pod], name, entry):
+                if any(test(connection) for test in matches) and _may_reach(search, connection, entry):
+                    passage, *_ = search.flows.send(connection)
+                    if passage.filtered_on == pod.switch and not passage.backends:
+                        yield connection.shows(BLOCKED)
+
+
+def _may_reach(search: Search, connection: Connection, entry: ServiceVip) -> bool:
+    """Return whether the policies let a client reach the address of a Service, and one of its endpoints."""
+    client = connection.sender
+    port_filter = search.filter_of(client)
+    before = port_filter.deciding(EGRESS, None, connection.packet, after_lb=False)
+    if any(acl.drops for acl in before) or not port_filter.is_certain:
+        return False
+    for address, port in map(split_port, entry.targets[:PER_SWITCH]):
+        for end in search.ends.within(search.ends.vpc_of(client), address)[:1] or [address_end(address)]:
+            acls = search.deciding_acls(replace(connection, receiver=end, address=address, port=int(port)))
+            if acls is not None and not any(acl.drops for _, acl in acls):
+                return True
+    return False
+
+
+def taken_address_harm(search: Search, difference: TakenAddress) -> Iterator[str]:
+    """Yield the connections to a pod that a load balancer sends elsewhere."""
+    address, port = split_port(difference.column.removeprefix("vips:"))
+    for pod in (nic for nic in search.ends.of_pods(difference.affected) if address in nic.ips):
+        entry = ServiceVip(difference.protocol, with_port(address, port or USUAL_PORT), [])
+        for connection in _connections(search.ends.sample(search.ends.vpc_of(pod)), pod, entry):
+            passage, *_ = search.flows.send(connection)
+            if passage.backends and not passage.reaches(pod) and connection.source != address:
+                yield connection.shows(_ELSEWHERE, backend=min(passage.backends))
 
 
 def _rule_harm(search: Search, rule: SwitchLBRule) -> Iterator[str]:
@@ -129,4 +187,4 @@ def _rule_harm(search: Search, rule: SwitchLBRule) -> Iterator[str]:
         )
         for connection in _connections(clients, address_end(rule.spec.vip), entry):
             passage, *_ = search.flows.send(connection)
-            yield from () if passage.backends else _unbalanced_harm(search, passage, is_proxied=False)
+            yield from () if passage.backends else _unbalanced_harm(search, passage)

@@ -91,7 +91,7 @@ class Passage:
         """The switch on which an ACL drops or rejects the packet, or ""."""
         with SIMULATOR_LOCK:
             outcomes = self._simulation.tree().outcomes if self._simulation else ()
-        return next((each.datapath for each in outcomes if each.reason == "acl"), "")
+        return next((each.datapath for each in outcomes if each.reason in ("acl", "reject")), "")
 
     @property
     def is_unknown(self) -> bool:

@@ -98,8 +98,9 @@ class PortFilter:
         return []
 
     def matches(self) -> list[str]:
-        """Return the matches of all ACLs that should apply to the NIC."""
-        return [entry.acl.match for entry, _ in self._acls(None)]
+        """Return the matches of all ACLs that should apply to the NIC, whatever their peers."""
+        rows = (part for _, part in (*self._rows(None), *self._node_rows()))
+        return [acl.match for part in rows for acl in (*part.acls, *part.idle_acls)]
 
     def _acls(self, peer: Endpoint | None) -> list[tuple[ExpectedAcl, Test]]:
         """Return the ACLs for the packets to and from a peer, each with the test of its match."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import ClassVar
 
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from ko_tui.backend.access.kinds.services import (
     BalancerRule,
@@ -24,6 +24,7 @@ from ko_tui.backend.model.releases import always_shares_balancers, is_modelled
 from ko_tui.backend.model.row_subjects import ObjectRows, TableRow
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.difference import Difference, DifferenceType, last_change
+from ko_tui.backend.network.policies.written_rows.targets import pods_with_address
 from ko_tui.backend.network.services.backends import SERVICE_NAME_LABEL, backends_in
 from ko_tui.backend.network.services.balancers import (
     VARIABLE,
@@ -116,6 +117,15 @@ class OldVip(Difference, frozen=True):
         "Restart kube-ovn-controller, which removes it unless a Service of another VPC uses it "
         "({interrupts_controller}): kubectl rollout restart -n {namespace} deployment kube-ovn-controller"
     )
+
+
+class TakenAddress(OldVip, frozen=True, kw_only=True):
+    severity = Severity.WARNING
+    title = N_("OVN balances the address of a pod")
+    many = N_("OVN balances the addresses of pods")
+    impact = N_("Connections to this port do not reach the pod.")
+
+    protocol: str
 
 
 def _slice_entries(item: EndpointSlice) -> Iterator[tuple[str, str]]:
@@ -354,7 +364,7 @@ def check_balancer(model: Model, subject: TableRow, row: Row) -> Iterator[Differ
         if VARIABLE not in vip and not _is_service_port(model, row, vip):
             item = _service_in(model, row, host_of(vip))
             title = _title(vip, protocol_of(row))
-            yield OldVip(
+            old = OldVip(
                 subject=subject,
                 type="stale" if item else "unowned",
                 belongs_to=_owner(item) if item else ObjectRef(BALANCER, row["name"], row["_uuid"]),
@@ -365,6 +375,12 @@ def check_balancer(model: Model, subject: TableRow, row: Row) -> Iterator[Differ
                 actual=row["vips"][vip],
                 seen=tr("{vip} is in load balancer {name}", vip=title, name=row["name"]),
                 changed_at=last_change(item),
+            )
+            pods = [pod.key for pod in pods_with_address(model, host_of(vip)) if pod.is_running]
+            yield (
+                TakenAddress(**asdict(replace(old, affected=pods)), protocol=protocol_of(row))
+                if pods
+                else old
             )
 
 

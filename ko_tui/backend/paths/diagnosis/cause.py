@@ -33,6 +33,7 @@ from ko_tui.backend.model.names.lookup import endpoint_of_port, known_names, own
 from ko_tui.backend.model.rows import address_set, northbound_rows
 from ko_tui.backend.model.shared_facts import object_fact
 from ko_tui.backend.model.simulator import southbound_is_cached
+from ko_tui.backend.network.policies.acls import DENY_ALL_GROUP
 from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.backend.network.policies.explanations import (
     denying_rule,
@@ -67,9 +68,11 @@ from ko_tui.ovn.packet import host_of
 from ko_tui.ovn.row_names import PolicyNames, port_group_of
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_, join, tr
+from ko_tui.util.regex import regex
 
 UNNAMED_CAUSES = frozenset({"network_policy", "cluster_policy", "unused_route", "acl_removed"})
 """The keys of causes whose title does not name their object."""
+_WHOLE_GROUP = regex(r"port == @([\w.]+) && (?:ip|\(ip4 \|\| ip6\)|\(tcp \|\| udp \|\| sctp\))\)?$")
 
 
 class CauseDetail(Enum):
@@ -189,6 +192,8 @@ class _CauseSearch(Struct, frozen=True):
     def _acl(self, stage: Stage, refused: _Refused) -> Finding | None:
         """Return the policy, security group or subnet behind an ACL."""
         use = acl_use(stage)
+        if use not in ("acl_np_drop", "acl_sg_deny_all"):
+            use = self._moved_default_drop(stage, refused) or use
         if use in ("acl_sg_deny_all", "acl_sg_rule"):
             return self._security_groups(stage, refused)
         if use == "acl_private_subnet" and (private := self._private_subnet(refused)):
@@ -202,6 +207,19 @@ class _CauseSearch(Struct, frozen=True):
                     return first
                 return self._network_policies([policy, *self._other_policies(stage, refused, names)], refused)
         return self._other_acl(stage, refused, is_of_switch=group is None)
+
+    def _moved_default_drop(self, stage: Stage, refused: _Refused) -> str | None:
+        """Return the purpose of a drop for all traffic of a port group. Another release may change its priority."""
+        group = _WHOLE_GROUP.search(stage.match)
+        if group is None:
+            return None
+        if group[1] == DENY_ALL_GROUP:
+            return "acl_sg_deny_all"
+        owner = known_names(self.cluster, self.trace.source, self.trace.destination).known_port_group(
+            group[1]
+        )
+        is_policy = owner is not None and owner.kind == "NetworkPolicy"
+        return "acl_np_drop" if owner and is_policy and self._network_policy(owner, refused).title else None
 
     def _security_groups(self, stage: Stage, refused: _Refused) -> Finding | None:
         pod = self.trace.destination if refused.direction == "ingress" else self.trace.source

@@ -20,9 +20,10 @@ from tests.support.changed_rows import ChangedCluster
 from tests.support.differences import check_all_rows
 from tests.support.drift.mutation_run import SAMPLE_SNAPSHOT, problems, read_later
 from tests.support.drift.mutations import all_mutations
-from tests.support.row_changes import POLICY, VENDOR, altered, on_router, with_vip
+from tests.support.row_changes import POLICY, VENDOR, Change, altered, on_router, with_vip
 
 UNSEEN_TAGS = ("v1.16.99", "v1.99.0", "latest")
+BALANCER = "cluster-tcp-loadbalancer"
 PARTS = 40
 
 
@@ -53,7 +54,7 @@ def write_rows_of_another_release(cluster: ChangedCluster) -> None:
     guard = {"priority": 29800, "match": "ip4.dst == 10.96.0.0/12", "action": "drop", "external_ids": VENDOR}
     on_router("ovn-cluster", POLICY, **guard)(cluster)
     altered(POLICY, "ip4.dst == 172.18.0.3", priority=30500)(cluster)
-    with_vip("cluster-tcp-loadbalancer", "172.18.0.3:30080", lambda _: ["10.16.0.5:80"])(cluster)
+    with_vip(BALANCER, "172.18.0.3:30080", lambda _: ["10.16.0.5:80"])(cluster)
     cluster.run_northd()
 
 
@@ -81,6 +82,7 @@ def test_rows_that_change_no_flow_are_no_problem(cluster: ChangedCluster, part: 
 def test_the_rows_of_an_unseen_version_are_one_note_without_advice(cluster: ChangedCluster, tag: str) -> None:
     write_rows_of_another_release(cluster)
     cluster.set_image_tag(tag)
+    assert not problems(Status(shallow=True).run(cluster.session).findings)
     (note,) = about_rows(cluster)
     assert (note.key, note.severity, note.next_step) == (HarmlessDifference.key, Severity.INFO, "")
     assert (tag in note.effect) == (tag != "latest")
@@ -103,7 +105,7 @@ def test_no_command_warns_of_harmless_rows(cluster: ChangedCluster, query: Why |
     write_rows_of_another_release(cluster)
     after = query.run(cluster.session)
     assert after.ok == before.ok
-    assert {each.key for each in problems(after.findings)} <= {each.key for each in problems(before.findings)}
+    assert [each.key for each in problems(after.findings)] == [each.key for each in problems(before.findings)]
 
 
 @pytest.mark.flows
@@ -150,3 +152,43 @@ def test_differences_beyond_the_limit_join_one_of_their_kind_that_shows_harm(clu
         ("drift.port_security", False),
         ("drift.port_security", True),
     ]
+
+
+def block_dns_address(cluster: ChangedCluster) -> None:
+    row = {"direction": "from-lport", "priority": 32000, "match": "ip4.dst == 10.96.0.10", "action": "drop"}
+    cluster.insert("ACL", row, ("Logical_Switch", "ovn-default", "acls"))
+
+
+@pytest.mark.flows
+@pytest.mark.parametrize(
+    ("change", "key", "receiver"),
+    [
+        (block_dns_address, "drift.acl_by_hand_drops", "svc/kube-system/kube-dns"),
+        (with_vip(BALANCER, "10.18.0.2:80", lambda _: ["10.16.0.5:80"]), "drift.old_vip", "central/batch"),
+    ],
+    ids=["service blocked", "address taken"],
+)
+def test_harm_is_found_for_the_address_of_a_service_and_of_a_pod(
+    cluster: ChangedCluster, change: Change, key: str, receiver: str
+) -> None:
+    change(cluster)
+    cluster.run_northd()
+    (fault,) = problems(about_rows(cluster))
+    assert fault.key == key
+    assert f" to {receiver} " in fault.evidence
+
+
+@pytest.mark.flows
+def test_a_policy_that_rejects_what_it_forbids_does_no_harm(cluster: ChangedCluster) -> None:
+    altered("ACL", 'inport == @front.prod && ip"', action="reject")(cluster)
+    cluster.run_northd()
+    assert [each.key for each in about_rows(cluster)] == [HarmlessDifference.key]
+
+
+@pytest.mark.flows
+def test_a_fault_in_one_peer_does_not_make_other_blocked_connections_faults(cluster: ChangedCluster) -> None:
+    peers = cluster.row("Address_Set", "front.prod.egress.allow.IPv4.0")
+    cluster.remove("Address_Set", peers["name"], "addresses", peers["addresses"][-1])
+    cluster.run_northd()
+    findings = Status(shallow=True).run(cluster.session).findings
+    assert [each.key for each in problems(findings)] == ["drift.policy_too_closed"]

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.network.policies.expected_acls import PortFilter
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.request import check_request, parse_words
 from ko_tui.cli.entry import main
@@ -79,7 +80,13 @@ def test_a_pod_that_the_group_of_a_named_port_lacks_is_noticed(cluster: ChangedC
         row["name"] for row in cluster.database.table("Port_Group").rows() if ".named." in row["name"]
     )
     cluster.set("Port_Group", name, ports=["set", []])
-    assert {(item.label, item.row) for item in row_differences(cluster.session)} == {("shop/front-in", name)}
+    found = {(item.key, item.label, item.row) for item in row_differences(cluster.session)}
+    assert found == {("drift.policy_too_closed", "shop/front-in", name)}
+
+
+def test_the_rules_of_a_named_port_are_among_those_that_are_tried(cluster: ChangedCluster) -> None:
+    nic = next(end for end in cluster.session.inventory().endpoints if end.key == "shop/canary")
+    assert any("tcp.dst == 9090" in match for match in PortFilter(cluster.session, nic).matches())
 
 
 def test_an_altered_guard_of_a_node_port_is_noticed(cluster: ChangedCluster) -> None:

@@ -6,6 +6,8 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from functools import cached_property, partial
 from typing import Any
 
+from msgspec.structs import asdict
+
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
@@ -96,8 +98,10 @@ class GroupComparison:
             yield from self._acl_differences()
         if not is_modelled(self._model.release):
             return
-        for subgroup in self.subgroups:
-            yield from subgroup.differences()
+        for each in (each for subgroup in self.subgroups for each in subgroup.differences()):
+            yield (
+                TooClosed(**asdict(each)) if isinstance(each, NotInForce) else each
+            )  # a subgroup only allows
         for address_set in self._needed.address_sets:
             yield from self._set_differences(address_set)
 
