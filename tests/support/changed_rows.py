@@ -14,7 +14,7 @@ import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.cluster.pods import CONTROLLER
+from ko_tui.backend.access.cluster.pods import CENTRAL, CNI, CONTROLLER, OVS_LABELS, PINGER
 from ko_tui.backend.access.cluster.trends import Trends
 from ko_tui.backend.access.guard.tables import LIST_CONNTRACK, LIST_SOCKETS
 from ko_tui.backend.access.kinds.pods import Pod
@@ -190,13 +190,17 @@ class ChangedCluster:
         _forget_reads(self.session)
 
     def set_image_tag(self, tag: str) -> None:
-        """Give the image of kube-ovn-controller another tag."""
+        """Give the images of Kube-OVN another tag."""
 
         def retag(fields: dict[str, Any]) -> None:
             for container in fields["spec"]["containers"]:
                 container["image"] = f"{container['image'].rpartition(':')[0]}:{tag}"
 
-        for pod in self.session.app_pods(CONTROLLER):
+        for pod in (
+            pod
+            for app in (CONTROLLER, CENTRAL, CNI, PINGER, "kube-ovn-monitor", *OVS_LABELS)
+            for pod in self.session.app_pods(app)
+        ):
             self.edit_object("Pod", pod.key, retag)
 
     def set_log(self, pod: str, text: str) -> None:

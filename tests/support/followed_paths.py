@@ -54,6 +54,9 @@ class Node(Cluster):
     def node_container(self, node: str, argv: Sequence[str] = ()) -> PodRef:
         return self.ovs(node)
 
+    def app_pods(self, app: str) -> Any:
+        raise ClusterError("It has no pods.")
+
     def inventory(self, **_: Any) -> Inventory:
         return Inventory((), 0.0)
 

@@ -51,12 +51,14 @@ def check_rows_of(
 
 def harmful(model: Model, problems: Iterable[Problem]) -> list[Problem]:
     """Return those of the problems from :func:`check_rows_of` in which a packet shows harm. Raises UnreadError."""
-    result = reviewed(model, list(problems))
+    suspects = list(problems)
+    result = reviewed(model, suspects)
     report_crashes(result.crashes)
     for error in result.unread.values():
         if error.is_error:
             raise error
-    return [problem for problem in result.problems if not isinstance(problem, HarmlessDifference)]
+    kept = {each.identity for each in result.problems if not isinstance(each, HarmlessDifference)}
+    return [each for each in suspects if each.identity in kept]  # without the other packet
 
 
 def subject_of(item: ObjectRef) -> Subject:

@@ -39,6 +39,7 @@ def for_states(
 
 def _for_batch(demo: EditableDemo, count: int, seed: str, check: Callable[[list[Edit]], None]) -> None:
     earlier: list[set[FieldPath]] = [set()]
+    states: list[list[Edit]] = []
 
     @hypothesis.seed(seed)
     @hypothesis.settings(
@@ -49,11 +50,13 @@ def _for_batch(demo: EditableDemo, count: int, seed: str, check: Callable[[list[
         suppress_health_check=list(hypothesis.HealthCheck),
     )
     @hypothesis.given(demo.states)
-    def check_state(edits: list[Edit]) -> None:
+    def collect_state(edits: list[Edit]) -> None:
         # Hypothesis often repeats an edit within a state, or most of an earlier state.
         paths = {edit.path for edit in edits}
         hypothesis.assume(all(len(paths - other) > len(edits) // 2 for other in earlier))
         earlier.append(paths)
-        check(edits)
+        states.append(edits)
 
-    check_state()
+    collect_state()
+    for edits in states:  # Hypothesis would repeat a failing state, which then fails the assumption
+        check(edits)

@@ -126,20 +126,21 @@ MODES = [
 """These run on the demo, each also with ``--json``."""
 
 CAPTURE = "--also --count --seconds --snaplen --interface --direction --macs --hex --time"
+LOG = "--output --force --output-dir --concurrency --max-bytes --item-timeout"
 LIVE_MODES = {
     "follow client server": "--for --probe",
     "drops --watch": "--interval --all --node --all-nodes",
     "drops --for 1s": "--interval --all --node --all-nodes",
-    "nb kick a1b2": "",
-    "sb kick a1b2": "",
+    "nb kick a1b2": "--dry-run",
+    "sb kick a1b2": "--dry-run",
     "nb backup": "--force",
     "sb backup": "--force",
-    "nb restore": "--resume --abort --status --seconds",
-    "nb restore nb.db": "--seconds",
-    "nb restore --resume": "--seconds",
-    "nb restore --abort": "--seconds",
+    "nb restore": "--resume --abort --status --seconds --dry-run --source-node",
+    "nb restore nb.db": "--seconds --dry-run",
+    "nb restore --resume": "--seconds --dry-run",
+    "nb restore --abort": "--seconds --dry-run",
     "nb restore --status": "",
-    **{f"log {part}": "--output --force" for part in ("kube-ovn", "ovn", "ovs", "linux", "all")},
+    **{f"log {part}": LOG for part in ("kube-ovn", "ovn", "ovs", "linux", "all")},
     "tcpdump client": f"{CAPTURE} --write",
     "tcpdump client -w a.pcap": f"{CAPTURE} --force",
     **{
@@ -358,6 +359,7 @@ USED_WITH_A_SNAPSHOT = {
     "--kube-ovn-namespace": "it selects saved pods",
     "--central-namespace": "it selects saved pods",
     "--history": "it adds earlier changes",
+    "--timeout": "it ends the command",
     "--lang": "it translates",
     "--config": "it names the settings",
 }

@@ -211,7 +211,7 @@ ARPING = "arping -c 3 -C 1 -i eth0 127.0.0.1"
         (PINGER, "kube-ovn-cni", []),
         (f"{PINGER} --target-ip-ports=tcp-127.0.0.1-9", "kube-ovn-pinger", ["probe"]),
         (f"{PINGER} --target-ip-ports=tcp-127.0.0.1-9", "kube-ovn-cni", []),
-        (f"{PINGER} --external-address=127.0.0.1", "kube-ovn-pinger", []),
+        (f"{PINGER} --external-address=127.0.0.1", "kube-ovn-pinger", ["probe"]),
         (f"timeout -k 2 8 nsenter --net=/run/netns/a {ARPING}", "kube-ovn-cni", ["read-only", "probe"]),
         (f"timeout -k 2 8 {ARPING}", "kube-ovn-cni", []),
         (shlex.join(as_sent(tables.POLICY_TEST.words)), "kube-ovn-cni", []),

@@ -182,7 +182,12 @@ def test_nothing_leaves_by_a_node_without_its_join_address(cluster: ChangedClust
 def test_tunnel_address_is_on_its_device(
     cluster: ChangedCluster, address: str, device: str, is_wrong: bool
 ) -> None:
-    link = "98: eth5: <BROADCAST,UP,LOWER_UP> mtu 1500\n    inet 10.0.0.4/24 scope global eth5\n"
+    link = (
+        "98: eth5: <BROADCAST,UP,LOWER_UP> mtu 1500 qdisc noqueue state UP group default qlen 1000\n"
+        "    link/ether 02:00:00:00:00:05 brd ff:ff:ff:ff:ff:ff\n"
+        "    inet 10.0.0.4/24 scope global eth5\n"
+        "       valid_lft forever preferred_lft forever\n"
+    )
     annotation = {"ovn.kubernetes.io/tunnel_interface": device}
     cluster.edit_output(NODE, "^ip addr", lambda text: text + link)
     cluster.edit_output(

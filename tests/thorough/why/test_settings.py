@@ -102,10 +102,12 @@ def test_an_annotation_of_a_pod(cluster: ChangedCluster, key: str, value: str, e
     assert effects(cluster, "Pod", "default/in-mtu")[key] is effect
 
 
+@pytest.mark.flows
 def test_a_missing_row_marks_only_its_own_item(cluster: ChangedCluster) -> None:
     table = "Logical_Router_Static_Route"
     (route,) = cluster.database.find(table, (), ['nexthop="169.254.0.2"'])
     cluster.delete(table, route["_uuid"])
+    cluster.run_northd()
     found = effects(cluster, "Vpc", "vpc-a")
     assert [field for field in found if found[field] is FieldEffect.DIFFERS] == ["spec.staticRoutes[0]"]
 

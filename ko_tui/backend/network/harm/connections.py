@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from itertools import filterfalse
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, PORT_PROTOCOLS, Packet, Protocol, parse_tcp_flags
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.ovn.addresses import in_family, packed
+from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, MAC, PORT_PROTOCOLS, Packet, Protocol, parse_tcp_flags
 from ko_tui.texts.i18n import N_, tr
 
 LOST = N_("{connection} is lost, although the objects allow it")
@@ -41,6 +44,7 @@ class Connection(Struct, frozen=True):
     @property
     def packet(self) -> Packet:
         """Its headers, for the evaluation of a match. The MAC addresses are unset."""
+        require_addresses(ips=(self.source, self.address))
         unset = "00:00:00:00:00:00"
         ports = (self.source_port, self.port) if self.protocol in PORT_PROTOCOLS else (0, 0)
         packet = Packet(self.sender.lsp, "", unset, unset, self.protocol, self.source, self.address, *ports)
@@ -76,6 +80,12 @@ class Connection(Struct, frozen=True):
         return tr(template, connection=self.describe(), **values)
 
 
+def require_addresses(ips: Iterable[str] = (), macs: Iterable[str] = ()) -> None:
+    """Raise UnreadError if an annotation or a row has a text that no packet can carry."""
+    for text in (*filterfalse(packed, ips), *filterfalse(MAC.fullmatch, macs)):
+        raise UnreadError(tr("No packet can be tested with the address {text!r}.", text=text))
+
+
 def address_end(address: str) -> Endpoint:
     """Return the end for an address that is neither a pod's nor a node's."""
     return Endpoint("address", address, ips=(address,))
@@ -88,3 +98,11 @@ def between(sender: Endpoint, receiver: Endpoint, port: PortNumber = USUAL_PORTS
         address = receiver.subnet_ip(family)
         if source and address and source != address:
             yield Connection(sender, source, receiver, address, *port)
+
+
+def to_each_address(sender: Endpoint, receiver: Endpoint, port: PortNumber) -> Iterator[Connection]:
+    """Yield :func:`between` for each address of the receiver. A node has its InternalIP beside its join address."""
+    for connection in between(sender, receiver, port):
+        yield from (
+            replace(connection, address=address) for address in in_family(receiver.ips, connection.family)
+        )

@@ -20,6 +20,7 @@ from ko_tui.backend.network.harm.connections import (
     PortNumber,
     address_end,
     between,
+    to_each_address,
 )
 from ko_tui.backend.network.harm.ends import OUTSIDE
 from ko_tui.backend.network.harm.matches import matcher, networks_in, ports_in
@@ -60,8 +61,8 @@ def filter_harm(search: Search, difference: Difference) -> Iterator[str]:
     question = _Question(difference, scope, [match_in(acl) for acl in acls if acl])
     for pod in _pods(search, question):
         judged: set[object] = set()  # the rules treat the connections of one kind alike
-        for direction, connection, kind in _connections(search, question, pod):
-            if kind not in judged and (harm := _judge(search, connection, pod, direction)) is not None:
+        for connection, kind in _connections(search, question, pod):
+            if kind not in judged and (harm := _judge(search, connection, pod, scope)) is not None:
                 judged.add(kind)
                 yield from filter(None, [harm])
         if question.matches and EGRESS.acl_direction in scope.directions:
@@ -109,15 +110,14 @@ def _candidates(
         yield from (end for end in within if end.pod_key in question.difference.affected)
 
 
-def _connections(
-    search: Search, question: _Question, pod: Endpoint
-) -> Iterator[tuple[TrafficDirection, Connection, object]]:
+def _connections(search: Search, question: _Question, pod: Endpoint) -> Iterator[tuple[Connection, object]]:
     """Yield connections of a pod that a difference can change, each with a value for the ACLs that it meets."""
     members = search.flows.members
     written = _written_matches(search, pod)
     matches = [*question.matches, *search.filter_of(pod).matches(), *written]
     peers = _peers(search, question, pod, matches)
-    ports = list(dict.fromkeys((*ports_in(question.matches), *USUAL_PORTS, *ports_in(matches))))[:MAX_PORTS]
+    ports = (*ports_in(question.matches), *USUAL_PORTS, *ports_in(matches))
+    pairs = [(peer, port) for peer in peers for port in _ports_with(search, peer, ports)]
     for direction in DIRECTIONS:
         if not _applies(question, pod, direction):
             continue
@@ -125,16 +125,20 @@ def _connections(
             [matcher(match, members, pod.lsp, direction.port_field) for match in each]
             for each in (question.matches, written)
         )
-        pairs = product(peers, ports)
         for each in (each for pair in pairs for each in _with_peer(search, pod, direction, *pair)):
             search.considered += 1
             is_concerned = _has_peer(each, question.scope) and (not own or any(test(each) for test in own))
             if is_concerned and (expected := search.deciding_acls(each)) is not None:
                 yield (
-                    direction,
                     each,
                     (direction, *(test(each) for test in tests), *(entry.acl for _, entry in expected)),
                 )
+
+
+def _ports_with(search: Search, peer: Endpoint, ports: Sequence[PortNumber]) -> list[PortNumber]:
+    """Return some ports, and those that the policies of a peer name: it may accept no others."""
+    of_peer = ports_in(search.filter_of(peer).matches()) if peer.namespace else []
+    return list(dict.fromkeys((*list(dict.fromkeys(ports))[:MAX_PORTS], *of_peer[:MAX_PORTS])))
 
 
 def _applies(question: _Question, pod: Endpoint, direction: TrafficDirection) -> bool:
@@ -184,12 +188,9 @@ def _with_peer(
             yield from between(pod, peer, port)
     elif direction is not INGRESS:
         if peer.kind != "address" or _has_way_out(search, pod):
-            yield from between(pod, peer, port)
-    elif peer.kind == "node":  # a node also sends from its InternalIP
-        for each in between(peer, pod, port):
-            yield from (replace(each, source=ip) for ip in peer.ips if (":" in ip) == (each.family == 6))
-    elif peer.kind != "address":
-        yield from between(peer, pod, port)
+            yield from to_each_address(pod, peer, port)
+    elif peer.kind != "address":  # a node also sends from its InternalIP
+        yield from (each.reversed for each in to_each_address(pod, peer, port))
     elif _has_way_out(search, pod):
         for link in search.flows.links(pod.switch)[:1]:  # as it enters the pod's switch
             mac = next(iter(search.flows.router_addresses(link)), "02:00:00:00:00:01")
@@ -205,7 +206,7 @@ def _has_way_out(search: Search, pod: Endpoint) -> bool:
     return name == search.model.flags.cluster_router or is_connected or bool(subnet and subnet.spec.vlan)
 
 
-def _judge(search: Search, connection: Connection, pod: Endpoint, direction: TrafficDirection) -> str | None:
+def _judge(search: Search, connection: Connection, pod: Endpoint, scope: FilterScope) -> str | None:
     """Return the harm at a pod's ACLs; "" if they are right; None if something else decides about the connection."""
     drops = [(end, acl) for end, acl in search.deciding_acls(connection) or () if acl.drops]
     own = [acl for end, acl in drops if end.switch == pod.switch and end.lsp in (pod.lsp, pod.switch)]
@@ -220,7 +221,7 @@ def _judge(search: Search, connection: Connection, pod: Endpoint, direction: Tra
         return None
     if _arrives(passage):
         return connection.shows(_PASSES, kind=own[0].owner.kind, name=own[0].owner.path) if own else ""
-    if passage.filtered_on != pod.switch:
+    if passage.filtered_on != pod.switch or passage.filter_direction not in scope.directions:
         return None
     return "" if own else connection.shows(BLOCKED)
 

@@ -12,7 +12,14 @@ from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.network.difference import Difference
-from ko_tui.backend.network.harm.connections import LOST, USUAL_PORTS, Connection, address_end, between
+from ko_tui.backend.network.harm.connections import (
+    LOST,
+    USUAL_PORTS,
+    Connection,
+    address_end,
+    between,
+    to_each_address,
+)
 from ko_tui.backend.network.harm.ends import OUTSIDE, PER_SWITCH
 from ko_tui.backend.network.harm.matches import Members, matcher, networks_in, ports_in
 from ko_tui.backend.network.harm.routes import Way, intended_way
@@ -194,12 +201,7 @@ def _matching_harm(
         )
         remote = (end for end in receivers if end.switch != sender.switch)
         for receiver, port in product(_receivers_of(sender, remote), ports):
-            candidates = [
-                replace(each, address=address)
-                for each in between(sender, receiver, port)
-                for address in receiver.ips
-                if (":" in address) == (each.family == 6)
-            ]
+            candidates = list(to_each_address(sender, receiver, port))
             search.considered += len(candidates)
             routed = (each for each in filter(matches, candidates) if _enters(search, each, vpc))
             yield from _wrong_ways(search, routed)

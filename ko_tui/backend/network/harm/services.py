@@ -32,6 +32,7 @@ MAX_ADDRESSES = 12  # of the Services in one load balancer, for each kind of aff
 _OLD = N_("{connection} can be sent to {backend}, which is not a ready endpoint")
 _ELSEWHERE = N_("{connection} is sent to {backend} instead")
 _UNUSED = N_("{connection} never reaches the ready endpoint {backend}")
+_NO_AFFINITY = N_("{connection} can reach another endpoint each time, despite sessionAffinity")
 _NO_PROXY = N_("{connection} is left to the node, but the cluster has no DaemonSet of kube-proxy")
 
 
@@ -115,6 +116,10 @@ def _entry_harm(
         elif backends:
             unused = (backend for backend in entry.targets if backend in lacking and backend not in backends)
             yield from (connection.shows(_UNUSED, backend=backend) for backend in unused)
+            if service.has_session_affinity and len(backends) > 1 and not passage.keeps_backend:
+                yield connection.shows(_NO_AFFINITY)
+        elif passage.filtered_on:  # by a rule that would let its endpoints pass
+            yield from [connection.shows(LOST)] if _may_reach(search, connection, entry) else ()
         elif entry.targets:
             yield from _unbalanced_harm(search, passage, service)
 

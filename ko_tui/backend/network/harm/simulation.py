@@ -12,10 +12,11 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.progress import check_cancelled
 from ko_tui.backend.model.simulator import SIMULATOR_LOCK
-from ko_tui.backend.network.harm.connections import Connection
+from ko_tui.backend.network.harm.connections import Connection, require_addresses
 from ko_tui.ovn.addresses import canonical_text, in_networks
 from ko_tui.ovn.language.actions import ActionCall, UnknownAction
 from ko_tui.ovn.language.lexer import mac
+from ko_tui.ovn.output.trace_model import Outcome
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import BROADCAST, multicast_mac, with_port
 from ko_tui.ovn.simulate.clauses import next_hop_of, state_of
@@ -25,8 +26,11 @@ from ko_tui.ovn.simulate.options import ASSUMED_MAC, SimulationOptions
 from ko_tui.ovn.simulate.packet_state import apply_late_source
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator
 from ko_tui.ovn.simulate.southbound import Port
+from ko_tui.util.regex import regex
 
 MAX_CHOICES = 4  # next hops of one packet that are followed
+_ACL_DIRECTIONS = {"ingress": "from-lport", "egress": "to-lport"}
+_KEEPS_BACKEND = regex(r'chk_lb_aff\(|hash_fields="(?:ip(?:v6)?_src,?)+"')
 
 
 class Arrival(NamedTuple):
@@ -89,9 +93,17 @@ class Passage:
     @property
     def filtered_on(self) -> str:
         """The switch on which an ACL drops or rejects the packet, or ""."""
+        return next((each.datapath for each in self._filter_outcomes()), "")
+
+    @property
+    def filter_direction(self) -> str:
+        """The direction of that ACL, or ""."""
+        return next((_ACL_DIRECTIONS[each.pipeline] for each in self._filter_outcomes()), "")
+
+    def _filter_outcomes(self) -> list[Outcome]:
         with SIMULATOR_LOCK:
             outcomes = self._simulation.tree().outcomes if self._simulation else ()
-        return next((each.datapath for each in outcomes if each.reason in ("acl", "reject")), "")
+        return [each for each in outcomes if each.reason in ("acl", "reject")]
 
     @property
     def is_unknown(self) -> bool:
@@ -130,6 +142,11 @@ class Passage:
             if isinstance(action, ActionCall)
             for backend in action.arguments.get("backends", ())
         }
+
+    @property
+    def keeps_backend(self) -> bool:
+        """Whether the load balancer chooses the same backend for the sender's next connections."""
+        return any(_KEEPS_BACKEND.search(step.flow.actions_text) for step in self.steps if step.flow)
 
 
 def _is_bound(port: Port) -> bool:
@@ -224,6 +241,7 @@ class Flows:
 
     def _ways(self, connection: Connection, port: Port, next_mac: str) -> list[Passage]:
         """Return a way for each next hop, and for each flow of a router that can win against its equals."""
+        require_addresses(macs=(connection.sender.mac, next_mac))
         packet = replace(connection.packet, eth_src=connection.sender.mac, eth_dst=next_mac)
         state = state_of(packet) | {"inport": port.tunnel_key}
 

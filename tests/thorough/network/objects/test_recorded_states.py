@@ -22,7 +22,7 @@ BROKEN = """
     hard-vpc-peering-one-side-removed pod-names-a-missing-pool pod-names-a-missing-vip pod-new-address-taken
     pod-address-out-of-range family-invalid family-not-in-subnet family-of-other-address gateway-without-bgp-conf
     gateway-without-evpn-conf rlr-port-taken rlr-without-eip rlr-without-external-port
-    fip-edit slice-other-port-name svc-named-missing svc-named-other-protocol
+    sg-refused-address fip-edit slice-other-port-name svc-named-missing svc-named-other-protocol
 """
 
 

@@ -191,4 +191,4 @@ def test_a_fault_in_one_peer_does_not_make_other_blocked_connections_faults(clus
     cluster.remove("Address_Set", peers["name"], "addresses", peers["addresses"][-1])
     cluster.run_northd()
     findings = Status(shallow=True).run(cluster.session).findings
-    assert [each.key for each in problems(findings)] == ["drift.policy_too_closed"]
+    assert [each.key for each in problems(findings)] == ["drift.policy_too_closed", "unreachable.dns"]

@@ -124,12 +124,6 @@ CHANGES: dict[str, tuple[Change, str, str, list[str]]] = {
         POLICY,
         ["default/client"],
     ),
-    "free address": (
-        lambda c: c.add("Address_Set", PEERS, "addresses", "10.16.9.9"),
-        "policy_stale_address",
-        POLICY,
-        WEB_PODS,
-    ),
     "no exceptions": (
         lambda c: c.delete("Address_Set", f"{WEB}.ingress.except.IPv4.0"),
         "policy_too_closed",
@@ -212,6 +206,13 @@ def test_a_changed_row_names_its_owner_and_pods(cluster: ChangedCluster, name: s
     assert faults(cluster) == []
     change(cluster)
     assert faults(cluster) == [tuple(fault)]
+
+
+def test_a_peer_address_that_no_pod_has_is_listed_but_no_fault(cluster: ChangedCluster) -> None:
+    cluster.add("Address_Set", PEERS, "addresses", "10.16.9.9")
+    (stale,) = (item for item in row_differences(cluster.session) if item.table == "Address_Set")
+    assert (stale.key, stale.owner.path, stale.affected) == ("drift.policy_stale_address", POLICY, WEB_PODS)
+    assert faults(cluster) == []
 
 
 @pytest.mark.parametrize(
