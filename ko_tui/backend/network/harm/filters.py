@@ -86,13 +86,20 @@ def _pods(search: Search, question: _Question) -> list[Endpoint]:
     model = search.model
     networks = networks_in(question.matches, search.flows.members)[:MAX_PEERS]
     ports = {name for match in question.matches for name in match.split('"')[1::2]}
-    distinct: dict[object, tuple[tuple[bool, int, int], Endpoint]] = {}
+    distinct: dict[object, tuple[tuple[bool, int, bool, int], Endpoint]] = {}
     for nic in search.ends.working(_candidates(search, question, networks, ports)):
         groups = frozenset(model.lookup(FILTERING_GROUPS, model.uuid_of(PORTS, nic.lsp)))
         named = tuple(any(in_networks(ip, network) for ip in nic.ips) for network in networks)
-        rank = nic.lsp in ports, sum(named), len(groups)
+        rank = nic.lsp in ports, sum(named), _needs_node_acl(search, question, nic), len(groups)
         distinct.setdefault((rank, named, groups, nic.switch), (rank, nic))
     return [nic for _, nic in sorted(distinct.values(), key=itemgetter(0), reverse=True)[:MAX_PODS]]
+
+
+def _needs_node_acl(search: Search, question: _Question, nic: Endpoint) -> bool:
+    """The ACLs of a node are exceptions from NetworkPolicies, so only a pod that one isolates can show their loss."""
+    if question.difference.owner.kind != "Node":
+        return False
+    return any(map(search.filter_of(nic).is_isolated, question.scope.directions))
 
 
 def _candidates(

@@ -86,7 +86,9 @@ def link_harm(search: Search, difference: Difference, vpc: str, networks: str) -
     """Yield the wrong ways through a router or, with ``networks``, through its link to these."""
     for connection in _link_connections(search, vpc, networks, _linked_ends(search, difference, networks)):
         way = intended_way(search, connection)
-        hops = way.next_hops if way and way.next_hops else (connection.address,)
+        hops = list(way.next_hops if way else ())
+        if not hops or (way and way.is_peered):
+            hops.append(connection.address)
         if not networks or any(in_networks(place, networks) for place in (connection.source, *hops)):
             yield from _wrong_ways(search, [connection])
             yield from _wrong_network(search, connection, difference)

@@ -97,6 +97,14 @@ class PortFilter:
                 return equals
         return []
 
+    def is_isolated(self, acl_direction: str) -> bool:
+        """Return whether a NetworkPolicy should filter the NIC's packets in a direction."""
+        rows = (part for owner, part in self._rows(None) if owner.kind == "NetworkPolicy")
+        acls = (acl for part in rows for acl in part.acls)
+        return self._node is not None and any(
+            acl.direction == acl_direction and acl.action in DROPS for acl in acls
+        )
+
     def matches(self) -> list[str]:
         """Return the matches of all ACLs that should apply to the NIC, whatever their peers."""
         rows = (part for _, part in (*self._rows(None), *self._node_rows()))

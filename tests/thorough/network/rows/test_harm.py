@@ -179,6 +179,14 @@ def test_harm_is_found_for_the_address_of_a_service_and_of_a_pod(
 
 
 @pytest.mark.flows
+def test_the_acl_of_a_node_is_tested_with_a_pod_that_needs_it(cluster: ChangedCluster) -> None:
+    altered("ACL", "ip4.dst == 172.18.0.3 && ip4.src == $node", priority=0)(cluster)
+    cluster.run_northd()
+    (fault,) = problems(about_rows(cluster))
+    assert "from prod/front-1 to node/kube-ovn-worker is blocked" in fault.evidence
+
+
+@pytest.mark.flows
 def test_a_policy_that_rejects_what_it_forbids_does_no_harm(cluster: ChangedCluster) -> None:
     altered("ACL", 'inport == @front.prod && ip"', action="reject")(cluster)
     cluster.run_northd()
