@@ -42,21 +42,22 @@ def replay(file: Path, **options: Any) -> Any:
 
 
 def test_the_rule_of_a_firewall_is_saved_and_redacted(
-    running_lab: RunningLab, line: CommandLine, tmp_path: Path
+    changed_lab: RunningLab, line: CommandLine, tmp_path: Path
 ) -> None:
+    """The history of the shared lab can have a match that redaction alters, which leaves no verdict."""
     plain = tmp_path / "plain.kosnap"
     redacted = tmp_path / "redacted.kosnap"
     comment = f"{PLANTED}rule 908172635445 pw=admin1234"
     rule = f"INPUT -s 10.16.0.8/29 -p tcp --dport 9100 -m comment --comment '{comment}' -j DROP"
-    running_lab.cluster.shell(WORKER, f"iptables-nft -A {rule}").check_returncode()
+    changed_lab.cluster.shell(WORKER, f"iptables-nft -A {rule}").check_returncode()
     try:
         with nft_rule(
-            running_lab, CONTROL, "inet", "input", 'tcp dport 9 log prefix "user4821" drop comment "root4821"'
+            changed_lab, CONTROL, "inet", "input", 'tcp dport 9 log prefix "user4821" drop comment "root4821"'
         ):
             connection = f"--connection=client node/{WORKER} tcp 9100"
-            assert line(running_lab, "snapshot", "save", str(plain), connection).status == 0
+            assert line(changed_lab, "snapshot", "save", str(plain), connection).status == 0
     finally:
-        running_lab.cluster.shell(WORKER, f"iptables-nft -D {rule}").check_returncode()
+        changed_lab.cluster.shell(WORKER, f"iptables-nft -D {rule}").check_returncode()
     redact(plain, redacted)
     assert replay(plain).reason == replay(redacted).reason == "kernel.firewall"
     assert leaks(plain, redacted) == []

@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Hashable
+from contextlib import suppress
 from typing import Any
 
 from msgspec.structs import replace
 
-from ko_tui.backend.access.kinds.containers import image_tag
+from ko_tui.backend.access.kinds.containers import image_release, image_tag, image_version
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.releases import RECORDED_VERSIONS
 from ko_tui.backend.network.difference import Difference
+from ko_tui.errors import KoError
 from ko_tui.texts.i18n import N_, join, tr
 
 
@@ -66,22 +68,29 @@ class UntestedDifference(HarmlessDifference, frozen=True, kw_only=True):
 
 def as_note(model: Model, difference: Difference) -> Difference:
     """Return the note for a difference. Only on a recorded version is it known to be wrong, and keeps its advice."""
-    if model.image_version not in RECORDED_VERSIONS:
+    image = _image(model)
+    if image_version(image) not in RECORDED_VERSIONS:
         if difference.is_central or difference.is_fault:
-            return UnrecordedDifference(**_fields(difference), caveat=_caveat(model))
+            return UnrecordedDifference(**_fields(difference), caveat=_caveat(image))
         seen = tr("{text}.", text=difference.describe())  # of a row that seems to be made by hand
-        return replace(difference, seen=join(" ", (seen, _caveat(model))))
+        return replace(difference, seen=join(" ", (seen, _caveat(image))))
     if not difference.is_fault:
         return difference
     return HarmlessDifference(**_fields(difference), fix=finding_of(difference, model.namespace).next_step)
 
 
-def _caveat(model: Model) -> str:
-    if model.image_release is None:
+def _image(model: Model) -> str:
+    with suppress(KoError):
+        return model.image
+    return ""
+
+
+def _caveat(image: str) -> str:
+    if image_release(image) is None:
         return tr("The version of Kube-OVN is unknown, and it may write such rows on purpose.")
     return tr(
         "ko-tui was not tested with Kube-OVN {version}, which may write such rows on purpose.",
-        version=image_tag(model.image),
+        version=image_tag(image),
     )
 
 

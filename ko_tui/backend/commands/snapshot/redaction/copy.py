@@ -15,8 +15,7 @@ import msgspec
 from msgspec.structs import replace
 
 from ko_tui.backend.access.guard.tables import FAULT_COUNTERS, LIST_CONNTRACK, LIST_NFT_TABLES, LIST_SOCKETS
-from ko_tui.backend.access.kinds.vpcs import VpcEgressGateway
-from ko_tui.backend.access.objects import KubeObject, Metadata
+from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.progress import check_cancelled, counted
 from ko_tui.backend.access.replicas.databases import DatabaseName, database_path
 from ko_tui.backend.access.snapshot.archive import (
@@ -33,6 +32,7 @@ from ko_tui.backend.access.snapshot.archive import (
 from ko_tui.backend.access.source import CRDS, EVENTS, SnapshotError
 from ko_tui.backend.commands.snapshot.redaction.connections import redact_connection
 from ko_tui.backend.commands.snapshot.redaction.databases import redact_database
+from ko_tui.backend.commands.snapshot.redaction.hashed_names import renamed_hashes
 from ko_tui.backend.commands.snapshot.redaction.objects import (
     DEFAULT_SERVICE_RANGE,
     redact_object,
@@ -47,7 +47,6 @@ from ko_tui.backend.commands.snapshot.redaction.outputs import (
 )
 from ko_tui.backend.commands.snapshot.redaction.text import TextRedactor
 from ko_tui.backend.model.database_log.files import content_argv, size_argv
-from ko_tui.backend.network.writers.egress_gateways import egress_group_name
 from ko_tui.errors import reason_of
 from ko_tui.ovn.ovsdb.database import DECODE_ERRORS
 from ko_tui.texts.i18n import N_, tr
@@ -98,7 +97,7 @@ class _Copier:
         self._survey_manifest()
         for part in counted(parts, N_("{done:,} of {count:,} parts searched for addresses")):
             self._survey(part)
-        self._rename_egress_groups()
+        self._rename_hashes()
         for part in counted(parts, N_("{done:,} of {count:,} parts redacted")):
             with self._open(part) as content, self._create(part) as target:
                 target.writelines(part.redact(content))
@@ -162,15 +161,13 @@ class _Copier:
                 survey(complete.decode(errors="replace"))
             survey(rest.decode(errors="replace"))
 
-    def _rename_egress_groups(self) -> None:
-        """Give the rows of each VpcEgressGateway the hash of its new name."""
-        text = self._redactor.text
-        for kind in self._archive.manifest.objects:
-            if kind.member and kind.plural == VpcEgressGateway.resource.plural:
-                for gateway in _objects.decode(self._archive.read(kind.member)):
-                    renamed = KubeObject(Metadata(text(gateway.name), text(gateway.namespace)))
-                    hashes = (egress_group_name(item).partition(".")[2] for item in (gateway, renamed))
-                    self._redactor.words.assign(*hashes)
+    def _rename_hashes(self) -> None:
+        def objects(plural: str) -> list[KubeObject]:
+            kinds = (kind for kind in self._archive.manifest.objects if kind.member and kind.plural == plural)
+            return [item for kind in kinds for item in _objects.decode(self._archive.read(kind.member))]
+
+        for old, new in renamed_hashes(objects, self._redactor.text):
+            self._redactor.words.assign(old, new)
 
     def _redact_objects(self, kind: SavedObjects, content: BinaryIO) -> Iterator[bytes]:
         yield b"["
