@@ -14,6 +14,7 @@ from msgspec import Struct
 
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.texts.i18n import N_, tr
+from ko_tui.util.clock import pause
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.objects import KubeObject
@@ -124,7 +125,7 @@ class Cancel:
 
     def wait(self, seconds: float) -> bool:
         """Wait at most ``seconds``. Return True if cancelled."""
-        return self._event.wait(seconds)
+        return pause(seconds, self._event)
 
     def on_cancel(self, callback: Callable[[], None]) -> None:
         """Run ``callback`` once on cancellation, or now if that has already happened."""

@@ -54,7 +54,7 @@ def test_a_hung_daemon_is_given_up_after_the_others(begun: bool, monkeypatch: py
 
 def test_waiting_for_a_turn_does_not_use_up_the_time_of_a_node(monkeypatch: pytest.MonkeyPatch) -> None:
     clock = [0.0]
-    monkeypatch.setattr(all_nodes, "time", SimpleNamespace(monotonic=lambda: clock[0]))
+    monkeypatch.setattr(all_nodes, "now", lambda: clock[0])
     limits = []
 
     def run(pod: PodRef, argv: Any, *, timeout: float, cancel: None) -> CommandRun:

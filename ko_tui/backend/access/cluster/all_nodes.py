@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from concurrent.futures import FIRST_COMPLETED, ThreadPoolExecutor, wait
 from contextlib import nullcontext
@@ -14,6 +13,7 @@ from ko_tui.backend.access.progress import step
 from ko_tui.backend.access.source import Cancel, ExecCancelledError, ExecTimeoutError, PodRef, program_name
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.texts.i18n import N_, tr
+from ko_tui.util.clock import now, time_limit
 
 PARALLEL = 16
 SECONDS = 15.0  # for one command
@@ -65,12 +65,12 @@ def _outcomes[K, T](
     try:
         item_of = {pool.submit(copy_context().run, _result_or_error, function, item): item for item in items}
         pending = set(item_of)
-        started = time.monotonic()
+        started = now()
         succeeded = 0  # errors do not count: they can be instant, unlike results
         while pending:
             timeout = None
             if late is not None and 2 * succeeded > len(item_of):
-                timeout = max(SLOW_SECONDS, (time.monotonic() - started) / 2)
+                timeout = time_limit(max(SLOW_SECONDS, (now() - started) / 2))
             done, pending = wait(pending, timeout, FIRST_COMPLETED)
             if not done and late is not None:
                 late.cancel()

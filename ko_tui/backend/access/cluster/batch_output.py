@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections import defaultdict
 from collections.abc import Sequence
 
@@ -20,6 +19,7 @@ from ko_tui.backend.access.source import (
     wrapper_error,
 )
 from ko_tui.errors import KoError
+from ko_tui.util.clock import now
 from ko_tui.util.regex import regex
 
 _LINE = regex(r"(?s)(\d{1,3}) (out|err|end) ([:+])(.*)")
@@ -42,7 +42,7 @@ class BatchOutput:
         for line in filter(None, map(_LINE.fullmatch, lines)):
             number, stream, mark, text = line.groups()
             if stream == "end":
-                self._ended_at[int(number)] = time.monotonic()
+                self._ended_at[int(number)] = now()
             else:
                 self._streams[int(number), stream].append(text if mark == "+" else f"{text}\n")
 
@@ -64,7 +64,7 @@ class BatchOutput:
 
     def _completed(self, seconds: float) -> dict[SmallRead, ExecResult | KoError]:
         """Return the results of the commands that have ended, in an exec that began ``seconds`` ago."""
-        started = time.monotonic() - seconds
+        started = now() - seconds
         results = {}
         for number, read in enumerate(self._reads):
             out, err = (_STREAM.fullmatch("".join(self._streams[number, name])) for name in ("out", "err"))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager
@@ -70,6 +69,7 @@ from ko_tui.errors import ClusterError, KoError
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.texts.i18n import tr
+from ko_tui.util.clock import now
 
 # Maximum ages in the cache, in seconds.
 ROWS_AGE = 10.0
@@ -386,11 +386,11 @@ class Cluster:
         self, database: DatabaseName, previous: DatabaseLeader, cancel: Cancel
     ) -> DatabaseLeader | None:
         """Return the new leader; None if no server responds. This waits only if ``previous`` was certain to lead."""
-        deadline = time.monotonic() + (ELECTION_SECONDS if previous.certain else 0.0)
+        deadline = now() + (ELECTION_SECONDS if previous.certain else 0.0)
         while True:
             leader = self.fresh_leader(database)
             is_elected = leader is not None and leader.certain
-            if is_elected or time.monotonic() >= deadline or cancel.wait(ELECTION_POLL_SECONDS):
+            if is_elected or now() >= deadline or cancel.wait(ELECTION_POLL_SECONDS):
                 return leader
 
     def rows(

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 from contextlib import suppress
 
 from ko_tui.backend.access.cluster.pods import ComponentNotFoundError
 from ko_tui.backend.access.progress import check_cancelled
+from ko_tui.util.clock import now, pause
 
 POLL_SECONDS = 0.5
 
@@ -19,12 +19,12 @@ def discover[T](
 
     ``find`` gets the age that the list of pods may have: ``max_age`` at first, and then 0.
     """
-    deadline = time.monotonic() + seconds
-    while time.monotonic() < deadline:
+    deadline = now() + seconds
+    while now() < deadline:
         with suppress(ComponentNotFoundError):
             if is_ready(found := find(max_age)):
                 return found
         max_age = 0.0
         check_cancelled()
-        time.sleep(POLL_SECONDS)
+        pause(POLL_SECONDS)
     return find(max_age)

@@ -10,7 +10,6 @@ Outside of a question, and after a write, every read goes to the API server.
 from __future__ import annotations
 
 import threading
-import time
 from collections.abc import Callable
 from functools import partial
 from math import inf
@@ -36,7 +35,7 @@ from ko_tui.backend.access.source import (
 )
 from ko_tui.errors import KoError
 from ko_tui.texts.i18n import tr
-from ko_tui.util.clock import now
+from ko_tui.util.clock import now, time_limit
 
 MAX_WATCHES = 64  # of selections; each takes a connection
 MAX_REMEMBERED = 1000  # selections that were read once
@@ -78,13 +77,13 @@ def whole_object(source: Source, resource: Resource, namespace: str, name: str) 
 
 
 class _ExpectedList(NamedTuple):
-    """A list that was requested. The ``deadline`` is by ``time.monotonic``."""
+    """A list that was requested. The ``deadline`` is by ``clock.now``."""
 
     has_ended: threading.Event
     deadline: float
 
     def wait(self) -> None:
-        self.has_ended.wait(self.deadline - time.monotonic())
+        self.has_ended.wait(time_limit(self.deadline - now()))
 
 
 class ObjectCache:
@@ -142,7 +141,7 @@ class ObjectCache:
 
         Those of pods do not: their list can take minutes.
         """
-        expected = _ExpectedList(threading.Event(), time.monotonic() + seconds)
+        expected = _ExpectedList(threading.Event(), now() + seconds)
         if (held := self._held()) is not None and resource != PODS:
             held.put(("expected", ObjectScope(resource, namespace)), expected)
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import shlex
-import time
 from collections.abc import Callable, Sequence
 from typing import Unpack
 
@@ -26,6 +25,7 @@ from ko_tui.backend.access.source import (
     program_name,
 )
 from ko_tui.errors import KoError, PolicyRefusal
+from ko_tui.util.clock import now
 
 PARALLEL = 16  # execs of one round of small reads
 MAX_OUTPUT = 256 << 20  # bytes of output that is kept in memory
@@ -189,7 +189,7 @@ class CommandRunner:
             return {reads[0]: self._run_single(pod, reads[0].argv, timeout=timeout)}
         argv = batch_argv(read.argv for read in reads)
         output = BatchOutput(reads)
-        started = time.monotonic()
+        started = now()
         ending = self._exec(pod, argv, timeout=timeout, on_stdout=output.feed)
         results = output.results(ending)
         if not results:
@@ -200,7 +200,7 @@ class CommandRunner:
     def _run_single(
         self, pod: PodRef, argv: tuple[str, ...], **options: Unpack[ExecOptions]
     ) -> CommandRun | KoError:
-        started = time.monotonic()
+        started = now()
         return self._finish(pod, argv, self._exec(pod, argv, **options), started)
 
     def _exec(
@@ -218,7 +218,7 @@ class CommandRunner:
         """Record how a command ended, and return its run or its error."""
         if isinstance(result, KoError):
             stdout, stderr = (result.stdout, result.stderr) if isinstance(result, ExecError) else (b"", b"")
-            duration_ms = (time.monotonic() - started) * 1000
+            duration_ms = (now() - started) * 1000
             problem = f"{result.title}: {result.what}"
             self._record(CommandRun(argv, pod, _decode(stdout), _decode(stderr), None, duration_ms, problem))
             self.responsiveness.observe(pod, argv, result, duration_ms / 1000)

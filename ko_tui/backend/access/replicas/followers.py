@@ -26,6 +26,7 @@ from ko_tui.backend.access.replicas.leader import LEADER_AGE, LEADER_ATTEMPTS, P
 from ko_tui.backend.access.source import ExecTimeoutError, PodRef
 from ko_tui.errors import KoError
 from ko_tui.ovn.output.cluster_status import RaftServer, RaftStatus, parse_status
+from ko_tui.util.clock import time_limit
 
 PROBE_AGE = 300.0  # seconds for which a follower's own status is cached
 _AVOID_SECONDS = 60.0
@@ -44,7 +45,7 @@ def find_reader(cluster: ClusterAccess, database: DatabaseName, max_age: float =
             if pod == leader.pod or not _may_be_current(address, leader.status):
                 continue
             probe = probes.get(pod) or pool.submit(_own_status, cluster, database, pod)
-            if not wait([probe], cluster.options.timing.probe).done:
+            if not wait([probe], time_limit(cluster.options.timing.probe)).done:
                 avoid(cluster, database, pod)
             elif _is_current(probe.result(), leader.status):
                 return pod

@@ -7,7 +7,6 @@ on a dead pod. The ``cluster/status`` of each server (ovsdb-server(1)) decides i
 from __future__ import annotations
 
 import re
-import time
 from collections.abc import Sequence
 from concurrent.futures import FIRST_COMPLETED, Executor, wait
 
@@ -33,6 +32,7 @@ from ko_tui.backend.access.source import (
 from ko_tui.errors import KoError, PolicyRefusal
 from ko_tui.ovn.output.cluster_status import RaftStatus, parse_status
 from ko_tui.texts.i18n import tr
+from ko_tui.util.clock import now, time_limit
 
 LEADER_AGE = 10.0  # seconds for which the leader is cached
 LEADER_ATTEMPTS = 3
@@ -140,7 +140,7 @@ class _LeaderSearch:
             return self._choose(self._query_all(self._ready))
         others = [pod for pod in self._ready if pod is not labelled[0]]
         first = self._pool.submit(self._query, labelled[0])
-        if not wait([first], head_start).done:
+        if not wait([first], time_limit(head_start)).done:
             statuses = self._query_all(others)
             if not _any_leader(statuses) and wait([first], _seconds_for_slow_leader(statuses)).done:
                 statuses += filter(None, [first.result()])
@@ -171,13 +171,13 @@ class _LeaderSearch:
         statuses: list[_ServerStatus] = []
         deadline: float | None = None
         while pending and not _any_leader(statuses):
-            timeout = None if deadline is None else max(0.0, deadline - time.monotonic())
+            timeout = None if deadline is None else time_limit(deadline - now())
             done, pending = wait(pending, timeout, FIRST_COMPLETED)
             if not done:
                 break
             statuses += filter(None, (future.result() for future in done))
             if deadline is None and any(status.is_cut_off for status in statuses):
-                deadline = time.monotonic() + CUT_OFF_SECONDS
+                deadline = now() + CUT_OFF_SECONDS
         return statuses
 
     def _choose(self, statuses: list[_ServerStatus]) -> DatabaseLeader:
@@ -308,7 +308,7 @@ def _any_leader(statuses: Sequence[_ServerStatus]) -> bool:
 def _seconds_for_slow_leader(followers: Sequence[_ServerStatus]) -> float | None:
     """Return how long to wait for a slow leader: None, which is its whole time limit, unless the others are cut off."""
     is_followed = any(status.role and not status.is_cut_off for status in followers)
-    return CUT_OFF_SECONDS if followers and not is_followed else None
+    return time_limit(CUT_OFF_SECONDS) if followers and not is_followed else None
 
 
 def _leader_may_be_elsewhere(statuses: Sequence[_ServerStatus]) -> bool:

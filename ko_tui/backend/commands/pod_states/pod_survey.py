@@ -197,7 +197,7 @@ class PodSurvey:
             self._pause_until = self._failed_at = 0.0
         try:
             has_ports = all(error.source != BINDINGS for error in self.checks.result.errors)
-            if has_ports and time.monotonic() >= self._pause_until:
+            if has_ports and now() >= self._pause_until:
                 self._trace(cluster, cancel)
                 if self.health and self._connections:
                     self._sample(cluster, sound_nodes(self.health), self._connections, cancel, self.selected)
@@ -235,7 +235,7 @@ class PodSurvey:
         self.traces = replace(self.traces, connections=connections)
         self._connections = None
         self._failed_at = now()
-        self._pause_until = time.monotonic() + RETRY_SECONDS
+        self._pause_until = now() + RETRY_SECONDS
 
     def _trace(self, cluster: Cluster, cancel: Cancel | None) -> None:
         cpu_before = time.thread_time()
@@ -260,7 +260,7 @@ class PodSurvey:
         self._connections = connections
         self._acls = _known_acls(cluster)
         seconds = time.thread_time() - cpu_before
-        self._pause_until = time.monotonic() + min(MAX_PAUSE, PAUSE_FACTOR * seconds)
+        self._pause_until = now() + min(MAX_PAUSE, PAUSE_FACTOR * seconds)
 
     def _current_policies(self, cluster: Cluster, traced: Traced, inputs: TraceInputs) -> PoliciesByPort:
         """Return the policies of all endpoints. While the same ACLs apply, they change only for retraced pods."""

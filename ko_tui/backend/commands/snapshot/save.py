@@ -9,7 +9,6 @@ kube-ovn-controller are.
 from __future__ import annotations
 
 import io
-import time
 from base64 import b64decode
 from collections.abc import Callable, Collection, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, wait
@@ -103,7 +102,7 @@ from ko_tui.backend.network.gateways.pods import record_gateways
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.ovn.ovsdb.writer import standalone_file
 from ko_tui.texts.i18n import N_, tr
-from ko_tui.util.clock import now
+from ko_tui.util.clock import now, system_time
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.escaping import utc_time
 from ko_tui.util.regex import regex
@@ -181,7 +180,7 @@ def _write_snapshot(
         cluster.ovs(node)  # fails for a wrong name, before anything is saved
     for connection in connections:
         require_recordable(cluster, connection.plan)
-    started = time.time()
+    started = system_time()
     for database in DATABASES:
         with suppress(KoError):  # the jobs of this database record the failure
             prefer_longest_log(cluster, database)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from contextlib import suppress
 
 from msgspec.structs import replace
@@ -64,7 +63,7 @@ from ko_tui.backend.network.control_plane.subject import RaftProblem
 from ko_tui.backend.network.control_plane.summary import summarize_plane
 from ko_tui.backend.network.control_plane.unreached import Unreached
 from ko_tui.errors import ClusterError, KoError
-from ko_tui.util.clock import now
+from ko_tui.util.clock import now, system_time
 
 
 @background_work()
@@ -76,7 +75,7 @@ def collect_health(
     is_repeated = cluster.live and not scope.nodes and (scope.is_watched or cluster.options.is_long_lived)
     schedule = session_schedule(cluster) if is_repeated and scope.queried == "some" else Schedule()
     started = now()
-    health = Health(time.time(), cluster.namespace, started_at=started)
+    health = Health(system_time(), cluster.namespace, started_at=started)
     if is_repeated:
         health = replace(health, doubt=update_databases(cluster))
     elif cluster.live:  # the comparison needs the copy, so rows need no queries

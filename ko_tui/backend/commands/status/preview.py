@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from contextlib import closing
 from functools import partial
 
@@ -33,6 +32,7 @@ from ko_tui.backend.network.control_plane.workloads import all_components
 from ko_tui.backend.network.nodes.conditions import NotReady, check_conditions
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.texts.i18n import N_
+from ko_tui.util.clock import system_time
 
 
 class StatusPreview(Struct, frozen=True):
@@ -80,7 +80,7 @@ def _preview(model: Model) -> StatusPreview:
         northd=read_or((), northd_states, model),
         components=read_or((), all_components, model),
     )
-    health = Health(time.time(), model.namespace, plane, checked=checked)
+    health = Health(system_time(), model.namespace, plane, checked=checked)
     findings = with_own_advice(model.cluster, evaluate_health(health))
     not_ready = sum(isinstance(problem, NotReady) for problem in (*checked.problems, *checked.expected))
     return StatusPreview(replace(health, findings=findings), len(nodes), len(nodes) - not_ready)

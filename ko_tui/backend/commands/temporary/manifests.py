@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import getpass
 import socket
-import time
 from collections.abc import Sequence
 from typing import Any
 
 from ko_tui.backend.access.source import (
     JsonObject,
 )
+from ko_tui.util.clock import system_time
 from ko_tui.util.escaping import utc_time
 from ko_tui.util.regex import regex
 
@@ -80,4 +80,4 @@ def local_user() -> str:
 
 def time_from_now(seconds: float = 0.0) -> str:
     """Return now + ``seconds`` in RFC 3339 form."""
-    return utc_time(time.time() + seconds)
+    return utc_time(system_time() + seconds)

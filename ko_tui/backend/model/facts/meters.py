@@ -6,7 +6,6 @@ ovn-controller creates one OpenFlow meter for each such flow (lib/actions.c). It
 from __future__ import annotations
 
 import re
-import time
 
 from msgspec import Struct
 
@@ -22,6 +21,7 @@ from ko_tui.errors import ClusterError
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.datapaths import datapath_groups
 from ko_tui.texts.i18n import tr
+from ko_tui.util.clock import pause
 
 SECONDS_BETWEEN_READS = 1.0
 
@@ -65,7 +65,7 @@ def meter_drops(cluster: Cluster, node: str, flow_uuid: str) -> MeterDrops:
     packets, before = read_numbers(counters, "meter-stats")
     if not before:
         return MeterDrops(packets, 0, is_rising=False)
-    time.sleep(SECONDS_BETWEEN_READS if cluster.live else 0)
+    pause(SECONDS_BETWEEN_READS if cluster.live else 0)
     # A snapshot keeps one output of each command, so the second read is another command.
     packets, dropped = read_numbers(counters, "meter-stats", f"meter={meter}")
     return MeterDrops(packets, dropped, is_rising=dropped > before)

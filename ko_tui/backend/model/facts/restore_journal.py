@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import re
-import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Literal
@@ -15,6 +14,7 @@ import msgspec
 from ko_tui.backend.access.source import SourceInfo
 from ko_tui.errors import UsageError, reason_of
 from ko_tui.texts.i18n import encode_phrase, tr
+from ko_tui.util.clock import system_time
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.escaping import utc_time
 from ko_tui.util.files import locked, replace_file, state_path, writable
@@ -91,7 +91,7 @@ class RestoreJournal(msgspec.Struct):
 
     def note(self, step: str, what: StepState, detail: str = "") -> None:
         """Add an event and write the journal to the disk. Raises UsageError."""
-        self.events.append(StepEvent(utc_time(time.time()), step, what, detail))
+        self.events.append(StepEvent(utc_time(system_time()), step, what, detail))
         save(self)
 
 

@@ -20,6 +20,7 @@ from ko_tui.ovn.explain.objects import ObjectNames, object_tokens, owner_label
 from ko_tui.ovn.explain.row_owners import find_owner
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.versions import OvnVersion, known_release
+from ko_tui.util.clock import time_limit
 from ko_tui.util.regex import regex
 
 NAMES_SECONDS = 10
@@ -41,7 +42,9 @@ def resolve_names(cluster: Cluster, text: str) -> ResolvedNames:
     Names are optional: a text is explained even if the cluster fails, or does not respond within NAMES_SECONDS.
     """
     try:
-        return cluster.pool.submit(_resolve, cluster, text).result(NAMES_SECONDS if cluster.live else None)
+        return cluster.pool.submit(_resolve, cluster, text).result(
+            time_limit(NAMES_SECONDS) if cluster.live else None
+        )
     except TimeoutError:
         return ResolvedNames(None, None, {})
 

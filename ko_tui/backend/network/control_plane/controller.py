@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterable, Sequence
 from threading import Lock
 from typing import Self
@@ -35,6 +34,7 @@ from ko_tui.backend.network.control_plane.subject import Components, RaftCluster
 from ko_tui.backend.network.control_plane.workloads import component_named
 from ko_tui.backend.network.daemon_errors import with_log
 from ko_tui.texts.i18n import N_, format_duration, tr
+from ko_tui.util.clock import now, pause
 
 SUSPECT_AGE = 30.0  # seconds; an older lease may still be renewed, by a pod whose clock is behind
 RENEWAL_SECONDS = 10.0  # a running controller renews its lease within this time
@@ -184,9 +184,9 @@ class _LeaseWatch:
 
 def _wait_for_renewal(cluster: Cluster, renew_time: str) -> bool:
     """Return whether the lease changes within RENEWAL_SECONDS."""
-    deadline = time.monotonic() + RENEWAL_SECONDS
-    while time.monotonic() < deadline:
-        time.sleep(POLL_SECONDS)
+    deadline = now() + RENEWAL_SECONDS
+    while now() < deadline:
+        pause(POLL_SECONDS)
         check_cancelled()
         lease = Lease(whole_object(cluster.source, LEASES, cluster.namespace, CONTROLLER))
         if lease.spec.renew_time != renew_time:

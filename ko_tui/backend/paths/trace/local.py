@@ -5,7 +5,6 @@ A snapshot can be traced only this way. On a live cluster it spares the pod of t
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -48,6 +47,7 @@ from ko_tui.ovn.simulate.simulator import Simulation, Simulator, simulate_in_net
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import tr
+from ko_tui.util.clock import now
 from ko_tui.util.regex import regex
 
 _ECMP_GROUP = regex(r"reg8\[0\.\.15\] == (\d+)")
@@ -79,7 +79,7 @@ def run_local(
     A reply meets the ``connections`` of its request. ``real`` waits for the output of ovn-trace for the same plan;
     random choices are then made as there.
     """
-    started = time.monotonic()
+    started = now()
     simulator = load_simulator(cluster, cancel=cancel).value
     if plan.packet.inport not in simulator.southbound.ports:
         raise sender_port_error(cluster, plan)
@@ -110,7 +110,7 @@ def run_local(
         model,
         notes,
         commands=plan.commands,
-        duration_ms=(time.monotonic() - started) * 1000,
+        duration_ms=(now() - started) * 1000,
         engine="local",
         connections=simulation.tracker,
         simulation=simulation,

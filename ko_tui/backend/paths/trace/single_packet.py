@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import time
-
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -25,6 +23,7 @@ from ko_tui.errors import KoError
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.simulate.conntrack import Tracker
 from ko_tui.texts.i18n import tr
+from ko_tui.util.clock import now
 
 NO_QUORUM = "no_quorum"  # the key of the note that the simulator ran in place of ovn-trace
 
@@ -60,7 +59,7 @@ def _trace_in_cluster(
     cluster: Cluster, plan: TracePlan, cancel: Cancel | None, copy_error: KoError | None
 ) -> Leg:
     """Run ovn-trace. Unless there is a ``copy_error``, simulate meanwhile to correct what ovn-trace gets wrong."""
-    started = time.monotonic()
+    started = now()
     if cluster.leader("sb").cut_off:
         return _simulate_without_quorum(cluster, plan, cancel)
     model = current_model(cluster)
@@ -106,12 +105,12 @@ def _explain_output(
 
 
 def _with_run(result: Leg, real: OvnTraceRun, started: float) -> Leg:
-    """Return a result as that of a run of ovn-trace. ``started`` is in time.monotonic() seconds."""
+    """Return a result as that of a run of ovn-trace. ``started`` is a value of ``clock.now``."""
     return replace(
         result,
         plan=real.plan,
         commands=(*real.plan.commands, real.run),
-        duration_ms=(time.monotonic() - started) * 1000,
+        duration_ms=(now() - started) * 1000,
         engine="ovn-trace",
         steps=(),
     )

@@ -11,7 +11,6 @@ import io
 import tarfile
 import tempfile
 import threading
-import time
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import IO, Literal
@@ -34,6 +33,7 @@ from ko_tui.backend.model.finding import OnText, quiet
 from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import KoError, UsageError
 from ko_tui.texts.i18n import N_, tr
+from ko_tui.util.clock import system_time
 from ko_tui.util.data_files import load_toml
 from ko_tui.util.files import NewFile, writable
 
@@ -290,7 +290,7 @@ class LogArchive:
             yield file
 
     def add(self, name: str, content: bytes) -> None:
-        self.add_stream(name, io.BytesIO(content), len(content), int(time.time()))
+        self.add_stream(name, io.BytesIO(content), len(content), int(system_time()))
 
     def add_stream(self, name: str, content: IO[bytes], size: int, mtime: float) -> None:
         member = tarfile.TarInfo(_safe_name(name))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from typing import Literal
 
 from msgspec import Struct
@@ -19,6 +18,7 @@ from ko_tui.backend.model.facts.rollout_state import rollout_of
 from ko_tui.backend.model.finding import OnText
 from ko_tui.errors import KoError
 from ko_tui.texts.i18n import join, tr
+from ko_tui.util.clock import system_time
 from ko_tui.util.escaping import utc_time
 
 RestartMethod = Literal["delete", "restart"]
@@ -87,7 +87,7 @@ def _restart_component(waiter: Waiter, component: str, method: RestartMethod) ->
         _delete_pods(waiter, workload.namespace, selector_of(workload))
         state = waiter.rollout(resource, component, down=down)
     else:
-        state = waiter.restart(resource, component, utc_time(time.time()), down=down)
+        state = waiter.restart(resource, component, utc_time(system_time()), down=down)
     waiter.on_text(str(state))
     waiter.cluster.forget()
     if component == CENTRAL:
