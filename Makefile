@@ -25,7 +25,7 @@ tests = $(if $(filter tests/%,$(ARGS)),,$(1)) $(ARGS)
 # Chooses the cases of large tables; the default is constant.
 export KO_TUI_TEST_SEED := $(SEED)
 
-.PHONY: demo test test-ci test-long test-cluster record record-flows record-cases record-release lint format translations bench lab differential faults generated-faults \
+.PHONY: demo test test-ci test-lab test-long test-cluster sample record record-tapes record-flows record-cases record-release lint format translations bench lab differential faults generated-faults \
 	binary dist docs pictures snapshot-demo packages clean
 
 # Exit status 1 and 3 are answers ("no" and "unknown"), as is 2 of status ("critical"), and the demo has faults on purpose.
@@ -35,17 +35,31 @@ demo: $(DEMO) $(MO)
 
 ## make test: for each edit: parsers, rules, the simulator, the guard, one example of each command and screen; needs no OVN
 test: $(STAMP)
+	@$(BIN)/python -m compileall -q -j 0 ko_tui
 	@$(PYTEST) -n 2 $(call tests,tests/unit)
 
-## make test-ci: every test that CI runs; needs root; ARGS=tests/lab/test_status.py: one file; OVN=25.03 or 26.09: on that release
+## make test-ci: every test that CI runs; needs root; ARGS=tests/lab/test_status.py: one file, on the lab; OVN=25.03 or 26.09: on that release
 test-ci: $(STAMP)
 	@./tests/install-packages
-	@$(if $(OVN),./tests/with-ovn $(OVN)) $(if $(ARGS),$(PYTEST) -n 3 $(ARGS),./tests/run-stages ci build/test-ci $(PYTEST))
+	@$(if $(OVN),./tests/with-ovn $(OVN)) $(if $(ARGS),$(PYTEST) $(ARGS),./tests/run-stages ci build/test-ci $(PYTEST))
 
-## make test-long: all cases of the tables that CI samples, other releases of OVN, the kernel datapath, and the real controller
+## make test-lab: the tests on the lab that CI neither runs nor replays, one at a time; needs root
+test-lab: $(STAMP)
+	@./tests/install-packages
+	@$(PYTEST) -m 'lab and not gate and not taped' $(call tests,tests/lab)
+
+## make test-long PARTS=kernel: all cases of sampled tables, other releases of OVN, the kernel datapath, the real controller; resumes
 test-long: $(STAMP)
 	@./tests/install-packages
-	@./tests/run-stages long build/test-long $(PYTEST)
+	@PARTS='$(PARTS)' ./tests/run-stages long build/test-long $(PYTEST)
+
+## make sample: add to tests/sample.txt those cases of the last make test-long that run lines which CI does not
+sample: $(STAMP)
+	@./tests/install-packages
+	@rm -rf build/sample
+	@$(PYTEST) -q -n auto -p tests.support.covered_lines --covered-lines build/sample --tapes=replay --all-cases=tests/unit \
+		tests/integration tests/lab tests/thorough tests/unit
+	@$(BIN)/python -m tests.support.choose_cases build/sample $$(ls -dt build/test-long/lines.* | head -n 1)
 
 ## make test-cluster CONTEXT=NAME: compare verdicts with real connections on a cluster with Kube-OVN, in a temporary namespace
 test-cluster: $(STAMP)
@@ -57,6 +71,14 @@ test-cluster: $(STAMP)
 record: $(STAMP)
 	@./tests/install-packages
 	@$(BIN)/python -m pytest -q --snapshot-update --all-cases=tests -m snapshots tests/unit tests/thorough tests/integration
+
+## make record-tapes ARGS=tests/lab/test_why.py: record a file's tapes on the lab; without ARGS, those of the files whose replay fails
+record-tapes: $(STAMP)
+	@./tests/install-packages
+	@files='$(ARGS)'; [ -n "$$files" ] || files=$$($(PYTEST) -n auto --tapes=replay -m taped --tb=no tests/lab \
+		| sed -nE 's/^(FAILED|ERROR) ([^: ]+).*/\2/p' | sort -u); \
+	if [ -n "$$files" ]; then $(PYTEST) --tapes=record $$files && $(PYTEST) --tapes=replay -m taped $$files; \
+	else echo "All tapes are current."; fi
 
 ## make record-flows: record what ovn-northd makes of the rows that tests change; needs root
 record-flows: $(STAMP)

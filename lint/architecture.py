@@ -15,6 +15,19 @@ import grimp
 
 from lint.limits import PACKAGE
 
+REAL_TIME = (
+    "access/kube/",  # the limits of sockets and processes
+    "access/extended_wait.py",
+    "access/cluster/long_running.py",
+    "access/replicas/write_watch.py",
+    "access/replicas/replica_cache.py",  # the age of a file
+    "access/priority.py",  # the load of the processor
+    "access/progress.py",
+    "access/guard/probe.py",  # runs in a pod
+    "commands/follow/",  # captures, as they arrive
+    "commands/ko/tcpdump/",
+)
+
 
 def unknown_names(text: str) -> Iterator[str]:
     """Yield a message for each path or dotted name in docs/architecture.md that does not exist."""
@@ -73,6 +86,16 @@ def eager_packages(package: Path) -> Iterator[str]:
             yield f"{path} imports a module of ko-tui. Import it where it is used."
 
 
+def own_clocks(package: Path) -> Iterator[str]:
+    """Yield a message for each module of the backend that reads the time or sleeps without ``util/clock.py``."""
+    for path in sorted((package / "backend").rglob("*.py")):
+        name = path.relative_to(package / "backend").as_posix()
+        if not name.startswith(REAL_TIME) and re.search(
+            r"\btime\.(time|monotonic|sleep)\(", path.read_text()
+        ):
+            yield f"{path} reads the time or sleeps. Use ko_tui.util.clock, which tests can stop."
+
+
 def import_cycles() -> Iterator[str]:
     """Yield a message for a cycle. Imports within functions and under ``TYPE_CHECKING`` count too."""
     graph = grimp.build_graph("ko_tui", cache_dir=None)
@@ -86,5 +109,11 @@ def import_cycles() -> Iterator[str]:
 
 if __name__ == "__main__":
     described = (PACKAGE.parent / "docs" / "architecture.md").read_text()
-    found = [*unknown_names(described), *untrue_layers(), *eager_packages(PACKAGE), *import_cycles()]
+    found = [
+        *unknown_names(described),
+        *untrue_layers(),
+        *eager_packages(PACKAGE),
+        *own_clocks(PACKAGE),
+        *import_cycles(),
+    ]
     sys.exit("\n".join(found) or 0)

@@ -32,7 +32,12 @@ if TYPE_CHECKING:
 
 __all__ = ["checked_execs", "crashed_checks", "marked_holes", "no_crashed_checks", "only_permitted_execs"]
 
-pytest_plugins = ["tests.support.sampling", "tests.support.watchdog"]
+pytest_plugins = [
+    "tests.support.resume",
+    "tests.support.sampling",
+    "tests.support.tapes.plugin",
+    "tests.support.watchdog",
+]
 
 GC_THRESHOLD = (200_000, 10, 10)
 
@@ -95,11 +100,13 @@ def pytest_configure() -> None:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Run the tests marked ``early`` first, and mark those with recorded outputs before ``-m`` selects."""
+    """Run the tests marked ``early`` first, and mark those with recorded outputs or a lab before ``-m`` selects."""
     items.sort(key=lambda item: not item.get_closest_marker("early"))
     for item in items:
         if "snapshot" in item.fixturenames:
             item.add_marker("snapshots")
+        if not {"running_lab", "changed_lab"}.isdisjoint(item.fixturenames):
+            item.add_marker("lab")
 
 
 def pytest_sessionstart() -> None:
@@ -183,14 +190,17 @@ def own_api() -> Iterator[ApiOnlyLab]:
 def no_earlier_connections(request: pytest.FixtureRequest) -> None:
     """Remove the connections of earlier tests from shared labs. With them, ovs-vswitchd before 3.1.3 can abort."""
     from tests.support.lab.cluster import Lab
+    from tests.support.tapes.handles import in_lab, real
 
-    for value in request.node.funcargs.values():  # fixtures of a wider scope are set up before this one
+    for value in real(
+        [*request.node.funcargs.values()]
+    ):  # fixtures of a wider scope are set up before this one
         if isinstance(cluster := getattr(value, "cluster", value), Lab):
-            cluster.flush_connections()
+            in_lab(cluster.flush_connections)
 
 
 @pytest.fixture(autouse=True)
 def no_unrelated_findings(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
     """Keep out of the findings the faults of earlier tests, which stay in the logs of a shared lab."""
-    if request.node.get_closest_marker("lab") or "running_lab" in request.fixturenames:
+    if request.node.get_closest_marker("lab"):
         monkeypatch.setenv("KO_TUI_LOG_SECONDS", "0")

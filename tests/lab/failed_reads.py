@@ -34,10 +34,14 @@ class Answer:
 
 def answer_of(line: CommandLine, lab: RunningLab, words: Sequence[str]) -> Answer:
     """Run a command with --json."""
-    lab.server.audit.clear()
+    earlier = len(lab.audit)
     done = line(lab, *words, "--json")
     result = json.loads(done.out or "{}")
-    execs = [parse_qs(request.query)["command"] for request in lab.audit if request.path.endswith("/exec")]
+    execs = [
+        parse_qs(request.query)["command"]
+        for request in lab.audit[earlier:]
+        if request.path.endswith("/exec")
+    ]
     commands = [command for argv in execs for command in split_batch(argv[4:]) or [argv]]  # after timeout(1)
     findings = result.get("checks") or result.get("findings") or []
     return Answer(done.status, findings, commands, result.get("partial", ()))

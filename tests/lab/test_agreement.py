@@ -29,7 +29,7 @@ from tests.support.lab.cluster import Lab
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import WORKER
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 
 POD = "default/server"
 TO_POD = ("default/web-1", "tcp", "8080")
@@ -97,7 +97,7 @@ def with_stale_flows(lab: Lab) -> Iterator[None]:
         lab.start_controller(WORKER)
 
 
-@pytest.mark.sample(cases=2)
+@pytest.mark.sample(cases=6)
 @pytest.mark.parametrize("command", ["status", "pods POD", "why POD", "trace POD TO", "why TO", "snapshot"])
 @pytest.mark.parametrize(
     ("fault", "words", "key"),

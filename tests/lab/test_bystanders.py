@@ -16,7 +16,7 @@ from tests.support.generated_faults.network import ConnectedLab
 from tests.support.generated_faults.objects import edited
 from tests.support.generated_faults.states import run_json
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 SEED = 1
 
 
@@ -26,7 +26,7 @@ def lab() -> Iterator[ConnectedLab]:
         yield running
 
 
-@pytest.mark.sample(cases=1)
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize("number", range(2 * len(BYSTANDERS)))
 def test_the_bystander_is_not_blamed(lab: ConnectedLab, number: int) -> None:
     state, misses = judge(lab, SEED, number)

@@ -190,6 +190,7 @@ def lab() -> Iterator[RunningLab]:
         yield running
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("target", [POD, DNS, WEB, NODE_PORT, "fd00:10:16::d tcp 8080"])
 def test_working_connection_is_delivered_within_30_execs(lab: RunningLab, target: str) -> None:
@@ -201,7 +202,7 @@ def test_working_connection_is_delivered_within_30_execs(lab: RunningLab, target
     assert sum(request.path.endswith("/exec") for request in lab.audit[before:]) <= 30
 
 
-@pytest.mark.sample(cases=3)
+@pytest.mark.taped
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.reason)
 def test_loss_is_named_and_its_advice_runs(lab: RunningLab, case: Case) -> None:
     with changed(lab, case.change, case.undo):
@@ -215,6 +216,7 @@ def test_loss_is_named_and_its_advice_runs(lab: RunningLab, case: Case) -> None:
             assert at(lab, command)
 
 
+@pytest.mark.taped
 def test_nftables_of_a_pod_are_read_only_if_the_image_has_nft(lab: RunningLab) -> None:
     table = "table inet own { chain c { type filter hook input priority 0; tcp dport 8080 drop; }; }"
     with changed(lab, f"{SERVER}: nft '{table}'", f"{SERVER}: nft delete table inet own"):
@@ -228,6 +230,7 @@ def test_nftables_of_a_pod_are_read_only_if_the_image_has_nft(lab: RunningLab) -
         assert "has nft" in str(json_hops(document))
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(("port", "status"), [(8080, 1), (22, 0)])
 def test_nftables_of_a_node_are_read_in_kube_proxy(lab: RunningLab, port: int, status: int) -> None:
@@ -242,7 +245,7 @@ def test_nftables_of_a_node_are_read_in_kube_proxy(lab: RunningLab, port: int, s
     assert in_kube_proxy == (0 if HAS_PODS_OF_1_17 else 1)
 
 
-@pytest.mark.sample(cases=1)
+@pytest.mark.taped
 @pytest.mark.parametrize(
     ("position", "port", "status", "names"),
     [(1, 15001, 1, "listens on TCP 15001"), (1, 7070, 3, "local proxy"), (0, 15001, 3, "--uid-owner")],
@@ -262,6 +265,7 @@ def test_sidecar_is_known_by_its_user(
     assert (answer.status, names in answer.explanation) == (status, True), answer.explanation
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("option", ["--ovn-only", "--read-only-strict"])
 def test_ovn_alone_allows_a_closed_port(lab: RunningLab, option: str) -> None:
@@ -269,6 +273,7 @@ def test_ovn_alone_allows_a_closed_port(lab: RunningLab, option: str) -> None:
     assert (answer.status, answer.document["outcome"], json_hops(answer.document)) == (0, "allowed", [])
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(("change", "target"), [(BLOCK_ARP, POD), (STATELESS, DNS)], ids=["arp", "reply"])
 def test_commands_on_the_databases_see_the_whole_exchange(lab: RunningLab, change: str, target: str) -> None:
@@ -280,6 +285,7 @@ def test_commands_on_the_databases_see_the_whole_exchange(lab: RunningLab, chang
     assert reached["default/client"] is (change == BLOCK_ARP)
 
 
+@pytest.mark.taped
 def test_reply_to_a_masqueraded_node_goes_to_its_join_address(lab: RunningLab) -> None:
     with changed(lab, "nb: acl-add ovn-default to-lport 1400 'ip4.dst == 172.18.0.0/24' drop", UNDO_ACLS):
         assert any(ask(lab.cluster, NODE, "10.96.0.10", 53, "UDP", 0.5) for _ in range(20))
@@ -301,6 +307,7 @@ async def test_screen_selects_the_row_that_loses_the_packet(lab: RunningLab) -> 
         await driven.until(lambda: "ss -lntup" in driven.text(), "the advice")
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("client", "nic"),
@@ -311,6 +318,7 @@ def test_suggested_capture_names_the_nic(lab: RunningLab, client: str, nic: str)
     assert f" tcpdump {nic})" in document["next_steps"][0]
 
 
+@pytest.mark.taped
 def test_openflow_drops_a_reply_from_the_physical_network(lab: RunningLab) -> None:
     client, address = "default/dhcp-pod", "203.0.113.1"
     assert any(ask(lab.cluster, client, address, 7070, "TCP", 0.5) for _ in range(20))
@@ -321,12 +329,14 @@ def test_openflow_drops_a_reply_from_the_physical_network(lab: RunningLab) -> No
     assert (answer.status, answer.document["reason"]) == (1, "node_differs")
 
 
+@pytest.mark.taped
 def test_reply_that_the_client_ignores_is_lost(lab: RunningLab) -> None:
     with changed(lab, STATELESS, UNDO_ACLS):
         answer = run_json(lab, "trace", CLIENT, *DNS.split(), "--reply")
     assert (answer.status, answer.document["reason"]) == (1, "reply_lost")
 
 
+@pytest.mark.taped
 def test_paused_controller_explains_its_stale_flow(lab: RunningLab) -> None:
     with changed(
         lab,
@@ -341,7 +351,7 @@ def test_paused_controller_explains_its_stale_flow(lab: RunningLab) -> None:
     assert answer.document["next_steps"][0].endswith("debug/resume")
 
 
-@pytest.mark.sample(cases=1)
+@pytest.mark.taped
 @pytest.mark.parametrize(
     ("server", "outcome"),
     [("10.16.0.222", "not_checked"), ("198.51.100.7", "allowed"), ("10.96.0.10", "allowed")],
@@ -357,17 +367,24 @@ def test_host_name_passes_only_with_its_lookup(lab: RunningLab, server: str, out
         lab.patch("Pod", "server", "default", lambda pod: pod.update(spec=before))
 
 
+@pytest.mark.taped
 def test_wrong_neighbour_of_a_userspace_tunnel_is_named(lab: RunningLab) -> None:
     mac, command = "02:00:00:00:00:09", f"{NODE}: ovs-appctl tnl/neigh"
-    for _attempt in range(5):  # any ARP packet of the peer repairs the entry
-        with changed(lab, f"{command}/set br-phys 172.18.0.2 {mac}", f"{command}/flush"):
-            works = connects(lab, POD)
-            answer = run_json(lab, "trace", CLIENT, *POD.split())
-            if mac in at(lab, f"{command}/show"):
-                break
+    arp = "br-phys priority=500,arp,arp_spa=172.18.0.2"  # any of these packets would repair the entry
+    with (
+        changed(
+            lab,
+            f"{NODE}: ovs-ofctl add-flow {arp},actions=drop",
+            f"{NODE}: ovs-ofctl --strict del-flows {arp}",
+        ),
+        changed(lab, f"{command}/set br-phys 172.18.0.2 {mac}", f"{command}/flush"),
+    ):
+        works = connects(lab, POD)
+        answer = run_json(lab, "trace", CLIENT, *POD.split())
     assert (works, answer.status, answer.document["reason"]) == (False, 3, "tunnel_neighbour")
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("command", [("status",), ("why", f"node/{NODE}")], ids=["status", "why"])
 def test_refused_nat_rules_are_reported_as_not_read(lab: RunningLab, command: tuple[str, ...]) -> None:

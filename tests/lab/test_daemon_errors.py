@@ -21,7 +21,7 @@ from tests.support.lab.places import LabFailed, script, until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NODES, PODS
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 
 POD = "default/server"
 NODE = next(node for node in NODES for pod in PODS if (pod.key, pod.node) == (POD, node.name))

@@ -19,7 +19,7 @@ from tests.lab.sessions import opened_session
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 RULE = ("ovn-default", "to-lport", "1501", "ip4.dst == 192.0.2.77")
 
 

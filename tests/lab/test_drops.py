@@ -45,7 +45,8 @@ def more_rules(lab_cluster: Lab) -> Iterator[None]:
         yield
 
 
-@pytest.mark.sample(cases=1)
+@pytest.mark.taped
+@pytest.mark.sample(cases=4)
 @pytest.mark.parametrize("kind", KINDS + REPLACED, ids=lambda kind: kind.name)
 def test_the_rule_and_the_object_are_named(session: Cluster, lab_cluster: Lab, kind: Kind) -> None:
     before = read_drop_counters(session)
@@ -62,6 +63,7 @@ def test_the_rule_and_the_object_are_named(session: Cluster, lab_cluster: Lab, k
     assert counted(), [(d.new, d.reason, d.owner_label, d.node, d.where) for d in found[0].rows if d.new]
 
 
+@pytest.mark.taped
 def test_a_custom_vpc_counts_packets_without_a_route_as_held(session: Cluster, lab_cluster: Lab) -> None:
     before = read_drop_counters(session)
     send(lab_cluster, NO_ROUTE_BUT_FALLBACK)
@@ -71,6 +73,7 @@ def test_a_custom_vpc_counts_packets_without_a_route_as_held(session: Cluster, l
     assert all("no route" in row.rule for row in drops.rows if row.where == NO_ROUTE_BUT_FALLBACK.where)
 
 
+@pytest.mark.taped
 def test_packets_that_no_acl_allows(session: Cluster, lab_cluster: Lab) -> None:
     lab_cluster.nbctl("set", "NB_Global", ".", "options:default_acl_drop=true")
     lab_cluster.sync()
@@ -90,6 +93,7 @@ def test_packets_that_no_acl_allows(session: Cluster, lab_cluster: Lab) -> None:
         lab_cluster.sync()
 
 
+@pytest.mark.taped
 def test_packets_to_the_gateway_are_not_dropped(session: Cluster, lab_cluster: Lab) -> None:
     """OVN looks a copy of each reply up in a table of its own, to see that the gateway's MAC binding is in use."""
     assert lab_cluster.ping("default/dhcp-pod", "203.0.113.1")
@@ -101,6 +105,7 @@ def test_packets_to_the_gateway_are_not_dropped(session: Cluster, lab_cluster: L
     assert not [d for d in dropped if "arp.op == 1" not in d.logical_match]
 
 
+@pytest.mark.taped
 def test_a_policy_that_is_newer_than_what_was_read(session: Cluster, lab_cluster: Lab) -> None:
     before = read_drop_counters(session)
     for table in ("ACL", "Port_Group"):
@@ -122,6 +127,7 @@ def test_a_policy_that_is_newer_than_what_was_read(session: Cluster, lab_cluster
     lab_cluster.sync()
 
 
+@pytest.mark.taped
 def test_on_the_command_line(running_lab: RunningLab, line: CommandLine) -> None:
     send(running_lab.cluster, KINDS[0])
     once = line(running_lab, "drops")
@@ -142,6 +148,7 @@ def test_watch_adds_rates(running_lab: RunningLab, line: CommandLine) -> None:
     running.communicate()
 
 
+@pytest.mark.taped
 def test_a_node_that_cannot_be_read_is_named(
     running_lab: RunningLab, session: Cluster, line: CommandLine
 ) -> None:
@@ -154,12 +161,14 @@ def test_a_node_that_cannot_be_read_is_named(
     assert said.status in (1, 3), said.out  # 1 when the other nodes dropped something meanwhile
 
 
+@pytest.mark.taped
 def test_a_user_who_may_run_nothing_in_pods(running_lab: RunningLab, line: CommandLine) -> None:
     said = line(running_lab, "drops", context="noexec")
     assert said.status == 3 and said.out.startswith("None of 3 nodes could be read")
     assert said.out.count("was not read: ") == 3 and "forbidden" in said.out
 
 
+@pytest.mark.taped
 def test_packets_that_pass_the_mtu_check_are_no_drops(session: Cluster, lab_cluster: Lab) -> None:
     port = ("Logical_Router_Port", "ovn-cluster-ovn-external")
     lab_cluster.nbctl("set", *port, "options:gateway_mtu=1400")
@@ -173,6 +182,7 @@ def test_packets_that_pass_the_mtu_check_are_no_drops(session: Cluster, lab_clus
         lab_cluster.sync()
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("cookie", ["0", "0xbad"])
 def test_a_flow_that_ovn_did_not_create_is_a_problem(running_lab: RunningLab, cookie: str) -> None:

@@ -12,7 +12,7 @@ from ko_tui.backend.paths.connection.round_trip import follow_connections
 from ko_tui.backend.paths.trace.request import parse_line
 from tests.support.lab.cluster import Lab
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 OPTIONS = ("bcast_arp_nd_req_flood", "bcast_arp_req_flood")
 CONNECTIONS = {
     "203.0.113.1 203.0.113.10 icmp": "203.0.113.10",
@@ -23,7 +23,7 @@ CONNECTIONS = {
 }
 
 
-@pytest.mark.sample(cases=2)
+@pytest.mark.sample(cases=4)
 @pytest.mark.parametrize("line", CONNECTIONS)
 @pytest.mark.parametrize("floods", ["false", "true"])
 def test_real_requests(lab_cluster: Lab, session: Cluster, floods: str, line: str) -> None:

@@ -7,13 +7,15 @@ from dataclasses import replace
 
 import pytest
 
+from ko_tui.backend.commands.trace import recent_changes
+from ko_tui.backend.model import dependencies
 from tests.lab.command_line import CommandLine
 from tests.lab.failed_reads import Answer, answer_of, obstacles
 from tests.support.faults.making import Fault, made, sending
 from tests.support.faults.table import CONTROL, FAULTS, WORKER
 from tests.support.lab.running import RunningLab
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 BY_NAME = {fault.name: fault for fault in FAULTS}
 PORT_DOWN = BY_NAME["interface of the receiver is down"]
 OTHER_MAC = BY_NAME["changed MAC of the client"]
@@ -51,9 +53,7 @@ CASES = [
 SHARES = 6  # of the programs and files of a command; a case removes those of one share
 PROBLEMS = ("critical", "warning", "info")
 # A node or path that could not be checked, and a loss whose cause is unknown or known only by the counters of IP.
-# A loss without a cause also lists the recent changes of more objects, such as those that earlier tests have made.
 WITHOUT_CAUSE = {
-    "path.changed",
     "node.unreached",
     "pod.unverified",
     "traffic.unread",
@@ -61,6 +61,13 @@ WITHOUT_CAUSE = {
     "follow.undelivered",
     "follow.not_watched",
 }
+
+
+@pytest.fixture(autouse=True)
+def no_recent_changes(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Otherwise the answers list what earlier tests have changed in the last hour."""
+    for module in (dependencies, recent_changes):
+        monkeypatch.setattr(module, "RECENT_SECONDS", 0)
 
 
 def defect(words: str, whole: Answer, partial: Answer) -> str:
@@ -98,9 +105,6 @@ def test_no_answer_turns_green(
         for name, obstacle in reads[share::SHARES]:
             with obstacle:
                 partial = answer_of(line, running_lab, words.split())
-            if ("path.changed", "") in whole.keys(*PROBLEMS) - partial.keys(*PROBLEMS):
-                # A change is listed for an hour, which may have ended since the first answer.
-                whole = answer_of(line, running_lab, words.split())
             defects[name] = defect(words, whole, partial)
     assert len(reads) > 1
     assert not {name: text for name, text in defects.items() if text}

@@ -22,7 +22,7 @@ from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.stored_flows import stored_flows
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 PACKETS = 100
 SWITCH = CountedFlows("ovn-default")
 REQUEST = "default/client default/web-1 udp 7777"

@@ -17,7 +17,6 @@ from ko_tui.backend.network.nodes.kernel import NodeKernel, _forwarding_problems
 from tests.support.folders import FIXTURES
 from tests.support.linux_node import Flow, Network, linux_network, outcome
 
-pytestmark = pytest.mark.lab
 ADDRESSES = {
     "outside": ("172.18.0.1", "fc00:18::1"),
     "node": ("172.18.0.12", "fc00:18::12"),

@@ -9,7 +9,7 @@ from tests.support.generated_faults.large_services import LargeServicesLab, Ping
 from tests.support.generated_faults.scenarios import SCENARIOS, generate
 from tests.support.generated_faults.states import judge, judge_why_and_status
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 SEED = 1
 STATES = list(enumerate((*SCENARIOS, *["any-layer"] * 12)))
 

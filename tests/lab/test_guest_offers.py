@@ -15,7 +15,7 @@ from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.prerequisites import needs_programs
 
-pytestmark = [pytest.mark.lab, needs_programs("busybox")]
+pytestmark = [pytest.mark.lab, needs_programs("busybox"), pytest.mark.taped]
 
 USUAL = {
     "lease_time": "3600",
@@ -66,7 +66,7 @@ def steps(lab: RunningLab) -> defaultdict[str, list[dict[str, Any]]]:
     return facts
 
 
-@pytest.mark.sample(cases=1)
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(
     "options",
     [

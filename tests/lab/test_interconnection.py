@@ -10,7 +10,7 @@ from tests.support.lab.other_zone import OtherZone
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import WORKER
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 
 SERVER = "10.16.0.11"
 NODE = f"node/{WORKER}"
@@ -27,7 +27,7 @@ def answers(changed_lab: RunningLab, line: CommandLine) -> Answers:
     return Answers(changed_lab, line)
 
 
-@pytest.mark.sample(cases=1)
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize("command", ["status", "trace", "why"])
 @pytest.mark.parametrize(
     ("length", "key", "severity", "verdict"),

@@ -15,7 +15,7 @@ from tests.support.audit_log import audited
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import WORKER
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 KEYS = {"word": "hunter", "phrase": r'"hunter, \"hunter\"} x=hunter\\"'}
 READS = (
     "show",

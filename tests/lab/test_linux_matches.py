@@ -18,7 +18,6 @@ from ko_tui.ovn.linux.rules import MISS, Context, Effect, Rule
 from ko_tui.ovn.output.nat_rules import read_rules
 from tests.support.linux_node import Flow, Network, linux_network, outcome
 
-pytestmark = pytest.mark.lab
 # It needs an object that only the program nfacct creates. It only counts.
 # Not every kernel has SCTP, so its matches meet only other packets here.
 NOT_LOADED = {("nfacct", "--nfacct-name")}

@@ -11,7 +11,6 @@ import pytest
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.linux.routing import find_route, parse_routes
 
-pytestmark = pytest.mark.lab
 SET_UP = "ip link add v0 type veth peer name v1; ip link set v0 up; ip link set v1 up; ip addr add 10.0.0.1/24 dev v0"
 NETWORKS = ("default", "10.1.0.0/16", "10.1.1.0/24", "10.1.1.1", "10.2.0.0/16")
 SELECTORS = (

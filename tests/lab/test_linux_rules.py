@@ -22,7 +22,6 @@ from ko_tui.ovn.output.nat_rules import read_rules
 from tests.support.folders import FIXTURES
 from tests.support.linux_node import BOUND_PORT, Flow, Network, linux_network, outcome
 
-pytestmark = pytest.mark.lab
 NODE, NODE6, POD, POD6 = "172.18.0.12", "fc00:18::12", "10.16.0.8", "fd00:10:16::8"
 IN, IN6, OUT, THROUGH = Flow("client", NODE), Flow("client", NODE6), Flow("node", POD), Flow("client", POD)
 IN_80, OUT_80 = IN._replace(port=80), OUT._replace(port=80)

@@ -14,7 +14,7 @@ from tests.lab.command_line import CommandLine
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NAMESPACE
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 
 
 def ready(status: str) -> Callable[[dict[str, Any]], None]:

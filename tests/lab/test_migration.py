@@ -13,7 +13,7 @@ from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import CONTROL, WORKER, node
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 
 OUTSIDE = "203.0.113.1"
 CLIENT = "default/client"
@@ -72,7 +72,7 @@ PHASES = {
 }
 
 
-@pytest.mark.sample(cases=1)
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize("question", ["status", "own address", "floating IP", "why"])
 @pytest.mark.parametrize("steps", PHASES)
 def test_commands_agree_with_the_packets_in_each_phase(

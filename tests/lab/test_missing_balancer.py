@@ -12,7 +12,7 @@ from ko_tui.backend.access.kube.client import open_live
 from ko_tui.backend.commands.trace.query import TraceQuery
 from tests.support.lab.running import RunningLab
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 BALANCER = ("dhcp-net", "cluster-tcp-loadbalancer")
 
 

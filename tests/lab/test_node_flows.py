@@ -17,7 +17,7 @@ from tests.support.lab.places import until
 from tests.support.lab.release import RELEASE
 from tests.support.lab.running import RunningLab
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 NODE = "kube-ovn-worker"
 
 

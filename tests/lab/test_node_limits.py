@@ -41,7 +41,7 @@ from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NODES, WORKER, WORKER2
 from tests.support.sources import reach_from
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 
 
 class CountingSession(Cluster):

@@ -17,7 +17,7 @@ from tests.support.lab.cluster import Lab
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import WORKER, WORKER2
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 TO_SERVICE = ("default/server", "svc/default/web", "tcp", "80")
 MOVED = "203.0.113.77"
 OLD_MAC = "02:00:00:00:00:77"

@@ -88,6 +88,7 @@ def left() -> Iterator[RunningLab]:
         yield lab
 
 
+@pytest.mark.taped
 def test_status_says_what_is_lost_and_tells_the_rest(left: RunningLab, line: CommandLine) -> None:
     done = line(left, "status", "--json")
     said = json.loads(done.out)
@@ -101,11 +102,13 @@ def test_status_says_what_is_lost_and_tells_the_rest(left: RunningLab, line: Com
     assert [part.partition(":")[0] for part in said["partial"]] == ["connections"]  # the flows may be stale
 
 
+@pytest.mark.taped
 def test_the_wide_status_has_no_leader(left: RunningLab, line: CommandLine) -> None:
     rows = line(left, "status", "-o", "wide").out.splitlines()
     assert [row.count("no leader") for row in rows if re.match(" [NS]B ", row)] == [2]
 
 
+@pytest.mark.taped
 @pytest.mark.parametrize("database", ["nb", "sb"])
 def test_every_member_is_in_the_table(left: RunningLab, line: CommandLine, database: str) -> None:
     done = line(left, database, "status", "--json")
@@ -120,6 +123,7 @@ def test_every_member_is_in_the_table(left: RunningLab, line: CommandLine, datab
     assert "no route to host" in problems[names[2]]
 
 
+@pytest.mark.taped
 def test_a_trace_is_made_of_what_is_left_and_says_so(left: RunningLab) -> None:
     with opened_session(left) as session:
         result = trace_request(session, parse_line("default/client default/server icmp"))
@@ -129,6 +133,7 @@ def test_a_trace_is_made_of_what_is_left_and_says_so(left: RunningLab) -> None:
     assert "has lost quorum" in notes and "may be stale" in notes and central(left)[SURVIVOR] in notes
 
 
+@pytest.mark.taped
 @pytest.mark.parametrize("words", [("nbctl", "show"), ("sbctl", "--no-leader-only", "show")])
 def test_a_tool_that_gets_no_answer_says_why(
     left: RunningLab, line: CommandLine, words: tuple[str, ...]
@@ -149,6 +154,7 @@ def test_a_backup_of_what_is_left(left: RunningLab, line: CommandLine, tmp_path:
     assert done.status == 0 and "verified" in done.out and "may be stale" in done.err
 
 
+@pytest.mark.taped
 def test_strict_mode_refuses_a_backup_without_a_leader_too(
     left: RunningLab, line: CommandLine, tmp_path: Path
 ) -> None:
@@ -157,6 +163,7 @@ def test_strict_mode_refuses_a_backup_without_a_leader_too(
     assert not file.exists()
 
 
+@pytest.mark.taped
 def test_conditions_and_records_mean_what_they_mean_to_the_tools(
     left: RunningLab, running_lab: RunningLab
 ) -> None:
@@ -212,6 +219,7 @@ async def test_the_status_screen(left: RunningLab) -> None:
             assert "└" in consequence
 
 
+@pytest.mark.taped
 def test_a_leader_whose_pod_is_not_ready_is_still_the_leader(running_lab: RunningLab) -> None:
     """northd has ended beside it, so Kube-OVN calls the pod not ready; the database is led all the same."""
     lab = running_lab

@@ -13,7 +13,7 @@ from tests.lab.command_line import CommandLine
 from tests.support.generated_faults.states import run_json
 from tests.support.lab.running import RunningLab
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 POD, PORT, GATEWAY = "default/server", "server.default", "10.16.0.1"
 ROUTER_PORT = "ovn-cluster-ovn-default"
 NO_DNS = "ovn-default from-lport 3100 'udp.dst == 53'"
@@ -61,7 +61,7 @@ FAULTS = {
 }
 
 
-@pytest.mark.sample(cases=1)
+@pytest.mark.sample(cases=4)
 @pytest.mark.parametrize("command", [f"why {POD}", f"pods ~^{POD}$", "status"])
 @pytest.mark.parametrize("fault", FAULTS)
 def test_a_pod_whose_ping_fails_has_a_problem_everywhere(

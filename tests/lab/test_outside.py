@@ -30,6 +30,7 @@ from tests.support.lab.row_loader import without_fallback_route
 from tests.support.lab.running import RunningLab
 from tests.support.lab.sockets import inside
 from tests.support.sources import reach_from
+from tests.support.tapes.handles import on_tape
 
 pytestmark = pytest.mark.lab
 OUTSIDE, EIP = "203.0.113.1", "203.0.113.20"
@@ -58,7 +59,7 @@ def traced(session: Cluster, packet: str) -> Connection:
     return trace_request(session, parse_line(packet))
 
 
-@pytest.mark.sample(cases=2)
+@pytest.mark.taped
 @pytest.mark.parametrize(
     ("packet", "port"),
     [
@@ -72,6 +73,7 @@ def test_the_way_in(session: Cluster, packet: str, port: str) -> None:
     assert traced(session, packet).explained.trace.outputs == [port]
 
 
+@pytest.mark.taped
 def test_a_node_port(running_lab: RunningLab, session: Cluster) -> None:
     def change(number: int | None) -> None:
         running_lab.patch(
@@ -86,6 +88,7 @@ def test_a_node_port(running_lab: RunningLab, session: Cluster) -> None:
     assert any("kube-proxy on kube-ovn-worker" in reason.why for reason in result.plan.reasons)
 
 
+@pytest.mark.taped
 def test_a_node_port_of_local_endpoints(running_lab: RunningLab, session: Cluster) -> None:
     """Service sticky has endpoints on the control plane and on worker2."""
 
@@ -104,6 +107,7 @@ def test_a_node_port_of_local_endpoints(running_lab: RunningLab, session: Cluste
     assert result.plan.packet.ip_src == "192.0.2.7"  # which other nodes would translate
 
 
+@pytest.mark.taped
 def test_what_nothing_leads_to(session: Cluster) -> None:
     with pytest.raises(Exception, match="only if the physical network routes"):
         prepare_trace(session, parse_line(f"{OUTSIDE} default/client icmp"))
@@ -116,6 +120,7 @@ def pinged(lab: Lab, source: str, address: str) -> bool:
     return lab.run_in_pod(source, "ping", "-c1", "-W0.2", address, check=False).returncode == 0
 
 
+@on_tape
 @contextmanager
 def gateway_pod(
     running_lab: RunningLab, name: str, labels: dict[str, str], switch: str
@@ -202,6 +207,7 @@ def _commands(own: str) -> str:
     )
 
 
+@pytest.mark.taped
 def test_a_trace_goes_on_through_the_gateway(lab_cluster: Lab, session: Cluster, gateway: str) -> None:
     assert lab_cluster.ping("vpc2/tenant-a", OUTSIDE)
     result = traced(session, f"vpc2/tenant-a {OUTSIDE} icmp")
@@ -211,6 +217,7 @@ def test_a_trace_goes_on_through_the_gateway(lab_cluster: Lab, session: Cluster,
     assert " 1 connections" not in result.explained.headline
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("line", [f"vpc2/tenant-a {OUTSIDE} icmp", f"{OUTSIDE} {EIP} tcp 8022"])
 def test_the_kernel_of_the_gateway_is_read(running_lab: RunningLab, gateway: str, line: str) -> None:
@@ -224,6 +231,7 @@ def test_the_kernel_of_the_gateway_is_read(running_lab: RunningLab, gateway: str
     assert document["reason"] == "kernel.firewall"
 
 
+@pytest.mark.taped
 def test_a_missing_rule_is_named(lab_cluster: Lab, session: Cluster, gateway: str) -> None:
     enter = ("ip", "netns", "exec", gateway, *NAT.split())
     run(*enter, "-D", *SNAT.split())
@@ -239,6 +247,7 @@ def test_a_missing_rule_is_named(lab_cluster: Lab, session: Cluster, gateway: st
     assert lost == {"vpc2/tenant-a", "vpc2/tenant-b"}
 
 
+@pytest.mark.taped
 def test_a_gateway_without_a_route(session: Cluster, gateway: str) -> None:
     run("ip", "-n", gateway, "route", "del", "default")
     result = traced(session, "vpc2/tenant-a 192.0.2.7 icmp")
@@ -247,6 +256,7 @@ def test_a_gateway_without_a_route(session: Cluster, gateway: str) -> None:
     assert result.explained.headline.endswith("it has no route to 192.0.2.7.")
 
 
+@pytest.mark.taped
 def test_in_through_the_gateway(lab_cluster: Lab, session: Cluster, gateway: str) -> None:
     result = traced(session, f"{OUTSIDE} {EIP} tcp 8022")
     assert result.explained.trace.outputs == ["tenant-b.vpc2"] and result.plan.packet.dst_port == 8080
@@ -284,6 +294,7 @@ def accepted(server: socket.socket) -> bool:
     return False
 
 
+@pytest.mark.taped
 def test_several_backends(
     lab_cluster: Lab, session: Cluster, gateway: str, servers: dict[str, socket.socket]
 ) -> None:
@@ -303,6 +314,7 @@ def test_several_backends(
     assert other.explained.trace.outputs == ["tenant-b.vpc2"] and not other.plan.warnings
 
 
+@pytest.mark.taped
 def test_an_eip_from_inside(
     lab_cluster: Lab, session: Cluster, gateway: str, servers: dict[str, socket.socket]
 ) -> None:
@@ -396,6 +408,7 @@ def egress(running_lab: RunningLab) -> Iterator[str]:
         run("ip", "-n", outside, "addr", "del", f"{OUTSIDE6}/64", "dev", "eth0")
 
 
+@pytest.mark.taped
 def test_ipv6_through_an_egress_gateway(lab_cluster: Lab, session: Cluster, egress: str) -> None:
     def headline() -> str:
         session.refresh()
@@ -415,6 +428,7 @@ def test_ipv6_through_an_egress_gateway(lab_cluster: Lab, session: Cluster, egre
     assert not pinged(*way)
 
 
+@pytest.mark.taped
 def test_a_nat_gateway_has_no_ipv6(session: Cluster, gateway: str) -> None:
     with pytest.raises(Exception, match="a VpcNatGateway translates IPv4 only"):
         prepare_trace(session, parse_line(f"{OUTSIDE6} 2001:db8::20 tcp 8022"))

@@ -19,8 +19,9 @@ from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import WORKER
 from tests.support.moved_clock import MovedClock
+from tests.support.tapes.handles import on_tape
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 Refresh = Callable[[], dict[str, Finding]]
 PING = ("default/server", "default/web-1", "icmp")
 SET = "ovs-vsctl set Open_vSwitch . external_ids:"
@@ -29,7 +30,7 @@ PAUSE = "ovn-appctl -t ovn-controller debug/pause", "ovn-appctl -t ovn-controlle
 
 @pytest.fixture(scope="module")
 def pingers(changed_lab: RunningLab) -> Pingers:
-    return Pingers(changed_lab)
+    return on_tape(Pingers)(changed_lab)
 
 
 @pytest.fixture
@@ -98,10 +99,8 @@ def test_loss_between_the_nodes_is_not_delivered(
         assert trace.status == 3
         return {finding["key"] for finding in json.loads(trace.out)["findings"]}
 
-    # The fault has also cut off the databases, so ovn-controller may not have reconnected yet.
-    assert findings() & {"pinger.isolated", "chassis.disconnected"}
-    changed_lab.wait_for_raft()
-    until(lambda: findings() >= {"pinger.isolated", "between_nodes"}, "the note on the tunnel")
+    changed_lab.wait_for_raft()  # the fault has also cut off the databases
+    assert findings() >= {"pinger.isolated", "between_nodes"}
     until(lambda: not pingers.run_round(), "all pings to pass")
     assert line(changed_lab, "trace", *PING).status == 0
 

@@ -24,8 +24,6 @@ from ko_tui.backend.access.guard.check import check
 from tests.support.folders import FIXTURES
 from tests.support.lab.places import until
 
-pytestmark = pytest.mark.lab
-
 CORPUS = FIXTURES / "policy" / "allowed.txt"
 SCHEMAS = {
     "conf": "/usr/share/openvswitch/vswitch.ovsschema",

@@ -29,7 +29,7 @@ from tests.support.lab_connections import (
 )
 from tests.support.round_trip import json_hops
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 STATUS = {"delivered": 0, "allowed": 0, "blocked": 1, "fails": 1, "not_checked": 3}
 FAR_NODE = "kube-ovn-control-plane"
 
@@ -53,7 +53,6 @@ def udp_server(lab: RunningLab, port: int) -> socket.socket:
     return server
 
 
-@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("target", "read", "tried"),
     [
@@ -100,7 +99,7 @@ def test_one_failing_endpoint_does_not_explain_why_all_attempts_fail(lab: Runnin
 FIRST_PACKETS = "-m connbytes --connbytes 0:9 --connbytes-dir both --connbytes-mode packets"
 
 
-@pytest.mark.sample(cases=1)
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(
     ("place", "target", "rule", "named"),
     [
@@ -208,7 +207,6 @@ def test_address_that_ovn_does_not_list_can_be_probed(lab: RunningLab) -> None:
         assert trace(lab, target)["outcome"] == "not_checked"
 
 
-@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("target", "outcome"),
     [

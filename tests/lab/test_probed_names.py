@@ -28,7 +28,7 @@ from tests.support.lab.topology import pod
 from tests.support.lab_connections import CLIENT, SERVER, changed, read_outcome
 from tests.support.moved_clock import MovedClock
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 NAME_SERVER = pod(SERVER).ips[0]
 PEERS = (pod("default/web-0"), pod("default/web-1"))
 RECORDS = {  # by the first label
@@ -75,7 +75,7 @@ def lab() -> Iterator[RunningLab]:
             server.shutdown()
 
 
-@pytest.mark.sample(cases=1)
+@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(
     ("target", "outcome"),
     [
@@ -103,7 +103,7 @@ def test_name_is_looked_up_once_in_the_pod(
     assert (answer.get("outcome"), len(queries)) == (outcome, 1), answer["headline"]
 
 
-@pytest.mark.sample(cases=1)
+@pytest.mark.sample(cases=2)
 @pytest.mark.parametrize("options", [(), ("--probe",)])
 @pytest.mark.parametrize("peer", [each.key for each in PEERS])
 def test_each_endpoint_of_a_headless_service_counts(

@@ -11,7 +11,7 @@ from tests.support.lab.recorded import RECORDING
 from tests.support.lab.running import RunningLab
 from tests.support.recordings import read_records
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 
 
 def test_the_objects_are_those_of_the_recording() -> None:

@@ -20,7 +20,7 @@ from tests.support.lab_connections import (
     read_outcome,
 )
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 ADDRESS = WEB.split()[0]
 
 
@@ -68,7 +68,6 @@ CHANGES = {  # the change, its undoing, whether the connection works, and the ou
 }
 
 
-@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("name", CHANGES)
 def test_the_outcome_after_a_further_change(lab: RunningLab, name: str) -> None:
     change, undo, works, outcomes = CHANGES[name]

@@ -8,7 +8,7 @@ import json
 import re
 import shlex
 import subprocess
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
 from typing import Any
@@ -29,7 +29,7 @@ from ko_tui.backend.commands.status.model import Health
 from ko_tui.backend.commands.status.overview import table_commands
 from ko_tui.backend.model.checks import check_all
 from ko_tui.backend.model.facts import clock as cluster_clock
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.control_plane import translation
@@ -69,6 +69,7 @@ def keys(health: Health) -> set[str]:
     return {finding.key for finding in health.findings}
 
 
+@pytest.mark.taped
 def test_a_healthy_cluster(running_lab: RunningLab) -> None:
     assert health_of(running_lab, mode="strict").severity is None
     health = health_of(running_lab)
@@ -104,6 +105,7 @@ def test_the_commands_that_were_run_can_be_run_by_hand(running_lab: RunningLab) 
         assert done.returncode == 0 and done.stdout, f"{line}\n{done.stderr}"
 
 
+@pytest.mark.taped
 def test_who_may_not_exec_learns_nothing_bad(
     running_lab: RunningLab, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -120,6 +122,7 @@ def test_who_may_not_exec_learns_nothing_bad(
 DIALS = "error dialing backend: dial tcp 172.18.0.2:10250: connect: connection refused"
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("asked", "status"),
@@ -141,6 +144,7 @@ def test_pods_that_cannot_be_asked_are_not_called_dead(
     assert "restore" not in finding.next_step and health.exit_code == status
 
 
+@pytest.mark.taped
 def test_a_proxy_that_cuts_every_stream_is_no_dead_database(running_lab: RunningLab) -> None:
     with running_lab.faults.active("cut_stream"):
         health = health_of(running_lab)
@@ -212,6 +216,7 @@ FAULTS = [  # the key, the change, its undoing, and a value that the finding nam
 ]
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=2)
 @pytest.mark.parametrize(("key", "change", "undo", "value"), FAULTS, ids=[row[0] for row in FAULTS])
 def test_a_fault_is_reported_until_it_ends(
@@ -226,34 +231,30 @@ def test_a_fault_is_reported_until_it_ends(
     health_when(changed_lab, lambda h: not keys(h))
 
 
+@pytest.mark.taped
 def test_diagnose_and_a_snapshot_have_the_findings_of_status(tmp_path: Path) -> None:
-    def lasting(findings: Sequence[Finding]) -> list[Finding]:
-        """Leave out that the Service ovn-northd loses its endpoint, which happens some time after the pause."""
-        return [finding for finding in findings if finding.key != "northd.untranslated"]
-
     with RunningLab() as lab, opened_session(lab) as live:
         lab.cluster.sbctl("chassis-add", "11111111-2222-3333-4444-555555555555", "geneve", "172.18.0.99")
         at(lab, f"{WORKER}: ip link set eth1 down")
         for index in range(3):
             lab.cluster.pause_northd(index)
-        expected = {"northd.paused", "chassis.stray", "node.interface"}
-        health = health_when(lab, lambda h: {f.key for f in lasting(h.findings)} == expected)
+        expected = {"northd.paused", "chassis.stray", "node.interface", "northd.untranslated"}
+        health = health_when(lab, lambda h: keys(h) == expected)
         report = diagnose(live, probes=False)
         save_snapshot(live, tmp_path / "broken.kosnap")
     assert health.exit_code == 2
     problems = [check for check in report.checks if check.severity in ("critical", "warning")]
     # Only diagnose traces the pods, and a source route of the lab misroutes one.
-    assert [check for check in lasting(problems) if check.key != "unreachable.dns"] == lasting(
-        health.findings
-    )
+    assert [check for check in problems if check.key != "unreachable.dns"] == health.findings
     with closing(Cluster(open_snapshot(tmp_path / "broken.kosnap"))) as saved:
         again = collect_health(saved)
-    assert [(f.severity, f.title, f.evidence) for f in lasting(again.findings)] == [
-        (f.severity, f.title, f.evidence) for f in lasting(health.findings)
+    assert [(f.severity, f.title, f.evidence) for f in again.findings] == [
+        (f.severity, f.title, f.evidence) for f in health.findings
     ]
     assert not again.partial
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("mode", ["read-only", "strict"])
 def test_a_change_that_a_paused_northd_leaves(
@@ -288,6 +289,7 @@ def test_a_change_that_a_paused_northd_leaves(
     health_when(changed_lab, lambda h: not keys(h))
 
 
+@pytest.mark.taped
 def test_a_stuck_node_without_a_tunnel(changed_lab: RunningLab, monkeypatch: pytest.MonkeyPatch) -> None:
     """Its ovn-controller answers and does nothing, so it does not restore the tunnel either."""
     cluster = changed_lab.cluster
@@ -319,12 +321,14 @@ def test_a_stuck_node_without_a_tunnel(changed_lab: RunningLab, monkeypatch: pyt
     health_when(changed_lab, lambda h: not keys(h))
 
 
+@pytest.mark.taped
 def test_a_label_on_a_dead_pod(changed_lab: RunningLab) -> None:
     changed_lab.labels.on_dead_pod("nb")
     health_when(changed_lab, lambda h: "label.dead_pod" in keys(h))
     changed_lab.labels.follow()
 
 
+@pytest.mark.taped
 def test_clocks_that_differ(running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch) -> None:
     """Ours is ahead: nothing is wrong with the cluster. A node's is behind: its lease is renewed all the same."""
     for module in (cluster_clock, api_client):  # the lab lives in this process, with the clock as it is
@@ -341,6 +345,7 @@ def test_clocks_that_differ(running_lab: RunningLab, monkeypatch: pytest.MonkeyP
     health_when(running_lab, lambda h: not keys(h))
 
 
+@pytest.mark.taped
 def test_a_lease_from_the_start_of_a_slow_question_is_read_again(own_api: ApiOnlyLab) -> None:
     def renew(seconds_ago: int) -> None:
         time = datetime.datetime.fromtimestamp(now() - seconds_ago, datetime.UTC).isoformat()
@@ -353,6 +358,7 @@ def test_a_lease_from_the_start_of_a_slow_question_is_read_again(own_api: ApiOnl
         assert not controller_leases(Model(cluster))[0].behind
 
 
+@pytest.mark.taped
 def test_a_blind_controller(changed_lab: RunningLab, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
         "ko_tui.backend.network.control_plane.controller.RENEWAL_SECONDS", 1.0
@@ -371,6 +377,7 @@ def test_a_blind_controller(changed_lab: RunningLab, monkeypatch: pytest.MonkeyP
     changed_lab.labels.follow()
 
 
+@pytest.mark.taped
 def test_a_controller_that_renews_its_lease_and_serves_nobody(
     changed_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -406,6 +413,7 @@ def test_a_controller_that_renews_its_lease_and_serves_nobody(
     health_when(changed_lab, lambda h: not keys(h))
 
 
+@pytest.mark.taped
 def test_an_ovn_central_that_crashes_over_and_over(
     running_lab: RunningLab, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -449,6 +457,7 @@ def test_an_ovn_central_that_crashes_over_and_over(
     health_when(running_lab, lambda h: not keys(h))
 
 
+@pytest.mark.taped
 def test_the_previous_log_is_read_once_and_saved(changed_lab: RunningLab, tmp_path: Path) -> None:
     controllers = changed_lab.server.controllers
     pods = changed_lab.server.store.all(controllers.pods)[0]

@@ -23,7 +23,7 @@ from ko_tui.cli.entry import main
 from tests.lab.sessions import opened_session
 from tests.support.lab.running import RunningLab
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 
 
 @pytest.fixture

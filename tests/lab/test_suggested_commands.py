@@ -29,7 +29,6 @@ from tests.support.suggested_commands import CommandRunner, commands_in, parse
 from tests.support.texts import english_templates
 from tests.unit.network.questions import check_everything
 
-pytestmark = pytest.mark.lab
 NODE_TOOLS = ("appctl", "ofctl", "vsctl")
 # For the placeholders of a text that need more than any word.
 VALUES = {

@@ -29,7 +29,7 @@ from tests.support.lab.pingers import UNKNOWN_WITHOUT_PINGERS
 from tests.support.lab.round_trips import PATIENT, DelayedSource
 from tests.support.lab.running import RunningLab
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 DROPPED = "default/server prod/api-6b9f7 tcp 80"
 WORKING = "default/client default/web-1 tcp 8080"
 TO_SERVICE = "default/server svc/default/web tcp 80"

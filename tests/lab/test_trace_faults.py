@@ -34,6 +34,7 @@ def trace(session: Cluster) -> Effect:
     return trace_request(session, parse_line(LINE)).explained.effect
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("kind", "conditions", "error"),
@@ -63,6 +64,7 @@ def test_faults_are_told(
     assert trace(session) is Effect.PASSES  # the session is still alive
 
 
+@pytest.mark.taped
 def test_one_cut_stream_is_asked_again(running_lab: RunningLab, session: Cluster) -> None:
     with running_lab.faults.active("cut_stream", command="ovn-trace", after=500, times=1) as fault:
         assert trace(session) is Effect.PASSES
@@ -83,6 +85,7 @@ def test_a_frozen_ovn_trace_is_ended(
     assert caught.value.next_step
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=2)
 @pytest.mark.parametrize("fault", ["missing", "doubled", "moved", "on_dead_pod"])
 def test_the_leader_is_found_and_spared_whatever_the_labels(
@@ -97,6 +100,7 @@ def test_the_leader_is_found_and_spared_whatever_the_labels(
     assert found.pod == real and found.certain
 
 
+@pytest.mark.taped
 def test_errors_on_the_command_line_have_no_traceback(
     running_lab: RunningLab, capsys: pytest.CaptureFixture[str]
 ) -> None:

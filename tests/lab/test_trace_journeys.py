@@ -21,7 +21,7 @@ from tests.support.lab.running import RunningLab
 from tests.support.lab.vips import vip_without_backends
 from tests.support.rendered import holds_lines
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 
 
 @pytest.fixture(scope="module")
@@ -74,7 +74,7 @@ JOURNEYS = [
 ]
 
 
-@pytest.mark.sample(cases=3)
+@pytest.mark.sample(cases=12)
 @pytest.mark.parametrize(("line", "changes", "verdict", "end"), JOURNEYS, ids=lambda v: str(v)[:40])
 def test_journeys(
     session: Cluster, line: str, changes: dict[str, object], verdict: Effect | None, end: str
@@ -125,7 +125,6 @@ def test_the_reply_of_a_service_connection(session: Cluster) -> None:
     assert back.explained.trace.outputs == ["server.default"]
 
 
-@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(
     ("line", "why"),
     [

@@ -28,7 +28,7 @@ from tests.support.lab.vips import vip_without_backends
 from tests.support.rendered import holds_lookups
 from tests.support.saved import open_model
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 
 
 @pytest.fixture(scope="module")
@@ -60,7 +60,7 @@ WAYS = [
 ]  # fmt: skip
 
 
-@pytest.mark.sample(cases=3)
+@pytest.mark.sample(cases=6)
 @pytest.mark.parametrize(("line", "changes", "nodes", "end", "ends"), WAYS, ids=lambda v: str(v)[:40])
 def test_the_nodes_agree(
     session: Cluster, line: str, changes: dict[str, object], nodes: list[str], end: str, ends: str

@@ -32,11 +32,13 @@ def test_the_output_is_that_of_ovn_trace(running_lab: RunningLab, line: CommandL
     assert done.status == 0 and done.out == by_itself(running_lab)
 
 
+@pytest.mark.taped
 def test_the_status_is_the_verdict_s(running_lab: RunningLab, line: CommandLine) -> None:
     done = line(running_lab, "ovn-trace", "default/server", "prod/api-6b9f7", "tcp", "80", "--raw")
     assert done.status == 1 and done.out.startswith("# tcp,") and "Dropped" not in done.out
 
 
+@pytest.mark.taped
 def test_the_reply_in_that_form(running_lab: RunningLab, line: CommandLine) -> None:
     done = line(running_lab, "trace", *PING, "--reply", "--raw")
     assert done.status == 0 and 'inport="server.default")' in done.out

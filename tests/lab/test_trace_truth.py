@@ -26,7 +26,7 @@ from tests.support.lab.topology import EIP_TARGET, LISTENERS, SERVICES, pod
 from tests.support.round_trip import traced
 from tests.support.sources import reach_from
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 
 Connection = tuple[str, str, int]  # source pod, address, TCP port
 SOURCES = ("default/client", "default/server", "prod/db-0", "default/dhcp-pod", "vpc2/tenant-a")
@@ -87,7 +87,6 @@ def test_another_pod_with_the_address_that_was_meant_is_told(session: Cluster) -
     assert not any("did not come" in note for note in well.explained.notes)
 
 
-@pytest.mark.sample(cases=5)
 @pytest.mark.parametrize(
     ("source", "address", "arrives", "why"),
     [
@@ -110,7 +109,6 @@ def test_a_ping_does_what_the_trace_says_or_the_trace_says_why_not(
     assert why in told if why else explained.effect is Effect.PASSES
 
 
-@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(
     ("line", "outcome", "reason"),
     [

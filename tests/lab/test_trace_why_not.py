@@ -17,7 +17,7 @@ from tests.support.generated_faults.states import run_json
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import pod
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 
 
 def test_the_policy_is_named(running_lab: RunningLab) -> None:

@@ -32,7 +32,7 @@ from tests.support.lab.places import NETNS, PATIENCE, until
 from tests.support.lab.sockets import ask, inside
 from tests.support.lab.topology import NODES
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 CLIENT, SERVER, ADDRESS = "default/server", "default/web-1", "10.16.0.13"
 
 
@@ -243,9 +243,7 @@ def test_session_affinity_keeps_a_client_on_the_endpoint_that_its_node_has_learn
     assert verdict(trace(lab, "svc/default/sticky", "tcp", 80)) == ("fails", "first_connection")
     with running(lab, CLIENT, "retry", "10.96.0.103", 80, 0.3, 1) as client:
         client.wait_for(8, "ok")
-        # While an attempt is pending, or has timed out on a busy machine, the answer is only "allowed".
-        documents = (trace(lab, "svc/default/sticky", "tcp", 80) for _ in range(3))
-        document = next(each for each in documents if each["outcome"] != "allowed")
+        document = trace(lab, "svc/default/sticky", "tcp", 80)
     pod = ask(lab.cluster, CLIENT, "10.96.0.103", 80).split()[-3]
     assert (document["outcome"], document["outputs"]) == ("delivered", [topology.pod(pod).lsp])
 

@@ -9,7 +9,7 @@ from ko_tui.backend.commands.whois.query import whois
 from tests.lab.sessions import opened_session
 from tests.support.lab.running import RunningLab
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 WITHOUT_OWNER = ("10.16.200.200", "10.16.0.0", "198.51.100.7")
 
 

@@ -36,6 +36,7 @@ from tests.support.lab.pingers import Pingers
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.lab_connections import CLIENT, DNS, NODE, POD, SERVER, UNDO_ACLS, changed, connects
+from tests.support.tapes.handles import on_tape
 
 pytestmark = [pytest.mark.lab, pytest.mark.early]
 FLOW = "br-int table=0,priority=500,udp,tp_dst=53"
@@ -51,7 +52,7 @@ def lab() -> Iterator[RunningLab]:
 
 @pytest.fixture(scope="module")
 def pingers(lab: RunningLab) -> Pingers:
-    return Pingers(lab)
+    return on_tape(Pingers)(lab)
 
 
 @pytest.fixture(autouse=True)
@@ -64,6 +65,7 @@ def alarms(lab: RunningLab, *words: str) -> list[tuple[str, str]]:
     return [(item["key"], item["facts"].get("reason")) for item in findings if item["severity"] != "info"]
 
 
+@pytest.mark.taped
 def test_a_healthy_cluster_delivers_them(lab: RunningLab) -> None:
     steps = [step["facts"] for step in run_json(lab, "why", CLIENT).document["checks"]]
     outcomes = {step["target"]: step["outcome"] for step in steps if "target" in step}
@@ -75,6 +77,7 @@ def test_a_healthy_cluster_delivers_them(lab: RunningLab) -> None:
     assert re.search(r"routes checked in 3 of \d+ pods", status["headline"])
 
 
+@pytest.mark.taped
 def test_a_tunnel_without_real_packets_is_only_allowed(lab: RunningLab, pingers: Pingers) -> None:
     pingers.clear_logs()
     answer = run_json(lab, "why", CLIENT)
@@ -94,6 +97,7 @@ def pods_by_dns(lab: RunningLab, *words: str) -> defaultdict[str, set[str]]:
     return pods
 
 
+@pytest.mark.taped
 def test_a_loss_in_a_dns_pod_leaves_none_of_its_clients_allowed(lab: RunningLab) -> None:
     server = "kube-system/coredns-7d9c4-fghij"
     with changed(lab, f"{server}: iptables -A INPUT -p udp --dport 53 -j DROP", f"{server}: iptables -F"):
@@ -111,6 +115,7 @@ def source_outcomes(lab: RunningLab, *words: str) -> tuple[int, dict[str, str]]:
     return answer.status, {row["source"]: row["outcome"] for row in pods}
 
 
+@pytest.mark.taped
 def test_no_source_is_allowed_to_a_port_without_a_listener(lab: RunningLab) -> None:
     assert not connects(lab, "10.16.0.13 tcp 8008")
     status, outcomes = source_outcomes(lab, f"{SERVER}:8008")
@@ -118,6 +123,7 @@ def test_no_source_is_allowed_to_a_port_without_a_listener(lab: RunningLab) -> N
     assert set(source_outcomes(lab, f"{SERVER}:8080")[1].values()) <= {"allowed", "delivered"}
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("service", "server", "program", "port"),
@@ -138,6 +144,7 @@ def test_each_port_of_a_service_is_followed(
     assert (answer.status, failing) == (1, [port])
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("line", ["status", f"why {CLIENT}", f"trace {CLIENT} {DNS}"])
 def test_the_route_of_a_pod_outranks_its_gateway_annotation(lab: RunningLab, line: str) -> None:
@@ -175,6 +182,7 @@ def test_the_selected_pod_is_read_inside(lab: RunningLab) -> None:
             )
 
 
+@pytest.mark.taped
 def test_a_loss_of_the_sample_alone_is_not_spread(lab: RunningLab, pingers: Pingers) -> None:
     pinger = next(pod for pod in pingers.pods() if pod["spec"]["nodeName"] == NODE)
     rule = f"{FLOW},nw_src={pinger['status']['podIP']}"
@@ -192,6 +200,7 @@ def test_an_outage_of_the_api_server_is_not_blamed_on_nodes(lab: RunningLab) -> 
             collect_health(cluster)
 
 
+@pytest.mark.taped
 def test_a_flow_that_has_gone_with_its_row_is_not_foreign(lab: RunningLab) -> None:
     look_up = foreign_flows.flow_rows
 
@@ -220,6 +229,7 @@ def test_a_flow_that_has_gone_with_its_row_is_not_foreign(lab: RunningLab) -> No
             assert not problems()
 
 
+@pytest.mark.taped
 def test_a_flow_whose_row_is_newer_than_the_copy_is_not_foreign(lab: RunningLab) -> None:
     with opened_session(lab) as session, session.question():
         session.database("sb")
@@ -232,6 +242,7 @@ def test_a_flow_whose_row_is_newer_than_the_copy_is_not_foreign(lab: RunningLab)
                 assert not [*foreign_flows.check_cookies(Model(session), foreign_flows.NodeDrops(NODE, NODE))]
 
 
+@pytest.mark.taped
 def test_a_loss_between_the_nodes(lab: RunningLab, pingers: Pingers) -> None:
     table = "table bridge loss { chain main { type filter hook forward priority 0; udp dport 6081 drop; }; }"
     with changed(lab, f"wire: echo '{table}' | nft -f -", "wire: nft delete table bridge loss"):
@@ -241,6 +252,7 @@ def test_a_loss_between_the_nodes(lab: RunningLab, pingers: Pingers) -> None:
     assert "pinger.isolated" in findings and "UDP 6081" in findings["between_nodes"]["title"]
 
 
+@pytest.mark.taped
 def test_an_unread_name_server_is_not_checked(lab: RunningLab, pingers: Pingers) -> None:
     pinger = next(pod for pod in pingers.pods() if pod["spec"]["nodeName"] == NODE)
     file = lab.made_pods.resolv_conf(lab.server.controllers.sandbox(pinger))
@@ -248,6 +260,7 @@ def test_an_unread_name_server_is_not_checked(lab: RunningLab, pingers: Pingers)
         assert alarms(lab, "why", CLIENT) == [("pod.resolver", None)]
 
 
+@pytest.mark.taped
 def test_a_mounted_resolv_conf_is_not_checked(lab: RunningLab) -> None:
     mounts = [{"name": "dns", "mountPath": "/etc/resolv.conf", "subPath": "resolv.conf"}]
     lab.patch("Pod", "web-1", "default", lambda pod: pod["spec"]["containers"][0].update(volumeMounts=mounts))
@@ -257,6 +270,7 @@ def test_a_mounted_resolv_conf_is_not_checked(lab: RunningLab) -> None:
         lab.patch("Pod", "web-1", "default", lambda pod: pod["spec"]["containers"][0].update(volumeMounts=[]))
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("engine", ["local", "ovn-trace"])
 @pytest.mark.parametrize("hops", [(3, 4), (4, 3)])
@@ -271,6 +285,7 @@ def test_equal_priorities_are_no_fault_of_a_node(lab: RunningLab, engine: str, h
             assert "node_differs" not in keys
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("pod", "server", "target", "outcomes"),
@@ -354,6 +369,7 @@ def test_an_unrelated_change_hides_no_difference(lab: RunningLab) -> None:
         assert alarms(lab, "why", CLIENT) == [("connection.dns", "node_differs")]
 
 
+@pytest.mark.taped
 def test_an_acl_on_established_connections(lab: RunningLab) -> None:
     acl = "nb: acl-add ovn-default to-lport 1500 'tcp.dst == 8080 && ct.est' drop"
     assert connects(lab, POD)
@@ -362,6 +378,7 @@ def test_an_acl_on_established_connections(lab: RunningLab) -> None:
         assert run_json(lab, "trace", CLIENT, *POD.split()).status == 1
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("place", "rules", "keys"),
@@ -378,12 +395,14 @@ def test_each_rule_of_a_firewall_is_a_cause(lab: RunningLab, place: str, rules: 
     assert sorted(found) == [(f"connection.{key}", "kernel.firewall") for key in sorted(keys)]
 
 
+@pytest.mark.taped
 def test_status_finds_openflow_that_differs(lab: RunningLab) -> None:
     with changed(lab, MISDIRECT, REDIRECT):
         assert not connects(lab, DNS)
         assert alarms(lab, "status") == [("unreachable.dns", "node_differs")]
 
 
+@pytest.mark.taped
 def test_the_probe_finds_what_cannot_be_read(lab: RunningLab) -> None:
     rule = "INPUT -p udp -m u32 --u32 0=0:0xffffffff -j DROP"
     with changed(lab, f"{CLIENT}: iptables -A {rule}", f"{CLIENT}: iptables -D {rule}"):
@@ -391,6 +410,7 @@ def test_the_probe_finds_what_cannot_be_read(lab: RunningLab) -> None:
         assert "connection.dns" in dict(alarms(lab, "why", CLIENT, "--probe"))
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("pod", [SERVER, "kube-system/coredns-7d9c4-abcde"], ids=["a client", "itself"])
 def test_a_single_pod_is_sampled_against_each_dns_pod(lab: RunningLab, pod: str) -> None:
@@ -423,6 +443,7 @@ NO_OPENFLOW = {"kind": "http_status", "command": "ofproto/trace", "code": 403}
 NO_ADDRESSES = {"kind": "no_status", "command": "nsenter .* ip addr show"}
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=2)
 @pytest.mark.parametrize(
     ("line", "fault"),

@@ -18,7 +18,7 @@ from tests.support.broken_pods import (
 from tests.support.lab.pingers import UNKNOWN_WITHOUT_PINGERS
 from tests.support.lab.running import RunningLab
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.taped]
 
 
 @pytest.fixture
@@ -29,7 +29,7 @@ def pod(running_lab: RunningLab) -> Iterator[BrokenPod]:
     made.stop()
 
 
-@pytest.mark.sample(cases=1)
+@pytest.mark.sample(cases=6)
 @pytest.mark.parametrize("undo", STATES, ids=lambda undo: undo.__name__)
 def test_the_first_missing_step_is_named(
     pod: BrokenPod, line: CommandLine, undo: Callable[[BrokenPod], None]

@@ -13,7 +13,6 @@ from functools import cache
 from typing import Any
 
 import pytest
-import re2
 
 from ko_tui.backend.access.cluster.runner import CommandRunner
 from ko_tui.backend.access.guard import capture
@@ -25,6 +24,7 @@ from ko_tui.backend.access.kube.exec import with_time_limit
 from ko_tui.backend.access.kube.exec_stream import ExecRequest
 from ko_tui.backend.access.source import ExecResult, PodRef, Source, program_name
 from tests.support.folders import ROOT
+from tests.support.lab.api.admission import compiled_re2
 
 DEPLOY = ROOT / "deploy"
 violations: list[str] = []
@@ -35,9 +35,7 @@ def _expressions(profile: str) -> list[tuple[int, Any]]:
     """Return the expression of each known command, after the longest text that the policy compares with it."""
     text = (DEPLOY / f"rbac-{profile}.yaml").read_text().replace("''", "'")  # as YAML quotes it
     tests = re.findall(r"<= (\d+) && variables\.line\.matches\(r'([^']+\$)'\)", text)
-    options = re2.Options()
-    options.max_mem = 64 << 20  # with the default, RE2 logs an error and uses a slower engine
-    return [(int(length), re2.compile(expression, options)) for length, expression in tests]
+    return [(int(length), compiled_re2(expression)) for length, expression in tests]
 
 
 def is_admitted(argv: Sequence[str]) -> bool:

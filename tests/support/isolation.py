@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import tempfile
 from collections.abc import Generator, Iterator
+from contextlib import ExitStack, contextmanager
 from functools import partial
 from pathlib import Path
 from typing import NoReturn
@@ -45,32 +46,47 @@ SETTINGS = (
 )
 
 
-_patches = pytest.MonkeyPatch()
+_of_test = ExitStack()
 _refused: list[str] = []
 
 
 def _refuse(name: str, *arguments: object, **_: object) -> NoReturn:
     _refused.append(f"{name}{arguments[:1]}")
-    raise PermissionError(f"{name} is not allowed in make test")
+    raise PermissionError(f"{name} is not allowed in this test")
+
+
+@contextmanager
+def isolated() -> Iterator[None]:
+    """Replace the FORBIDDEN functions during a block."""
+    with pytest.MonkeyPatch.context() as patches:
+        for name in FORBIDDEN:
+            patches.setattr(name, partial(_refuse, name))
+        yield
+
+
+def take_refused() -> list[str]:
+    """Return the calls that were refused since the last time, even if the program handled the error."""
+    calls, _refused[:] = [*_refused], []
+    return calls
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup() -> None:
-    """Replace the FORBIDDEN functions, also for the fixtures of a wider scope."""
-    _refused.clear()
-    for name in () if IS_RECORDING else FORBIDDEN:
-        _patches.setattr(name, partial(_refuse, name))
+    """Isolate a test, and also its fixtures of a wider scope."""
+    if not IS_RECORDING:
+        _of_test.enter_context(isolated())
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_teardown() -> Generator[None]:
-    """Fail a test that called one of them, even if the program handled the error."""
+    """Fail a test that called a forbidden function."""
     try:
         yield
     finally:
-        _patches.undo()
-    if _refused:
-        pytest.fail(f"Move this test to tests/integration. It used: {', '.join(_refused)}")
+        _of_test.close()
+        refused = take_refused()
+    if refused:
+        pytest.fail(f"Move this test to tests/integration. It used: {', '.join(refused)}")
 
 
 @pytest.fixture(autouse=True)

@@ -1,6 +1,7 @@
 """A pytest plugin that samples the cases of large tables. Every test function runs, with at least one case.
 
 ``@pytest.mark.sample(cases=N)`` chooses N cases by a hash of their name and a seed, so every run has the same ones.
+The cases in ``tests/sample.txt`` run too: each has lines of its own (``choose_cases.py``), or has once failed.
 A case with the marker ``long`` is too large for CI. A file or test that the command line names runs all other cases.
 """
 
@@ -12,11 +13,13 @@ import os
 import shlex
 from collections import defaultdict
 from collections.abc import Generator, Iterator, Sequence
+from functools import cache
 from pathlib import Path
 
 import pytest
 
 SEED = "KO_TUI_TEST_SEED"
+LISTED = Path(__file__).parent.parent / "sample.txt"
 _DEFAULT_SEED = "0abe88704"  # any constant
 
 
@@ -25,6 +28,12 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption(
         "--long", action="store_true", help="run only the tests of which CI leaves out cases, whole"
     )
+
+
+@cache
+def listed_cases() -> set[str]:
+    """Return the cases that are in every sample."""
+    return set(LISTED.read_text().splitlines())
 
 
 def _seed() -> str:
@@ -78,9 +87,13 @@ def _chosen(config: pytest.Config, cases: Sequence[pytest.Item]) -> Sequence[pyt
         raise pytest.UsageError(
             f"All cases of {function_of(first.nodeid)} are long. Add one that CI can run."
         )
-    if sample is None or _is_named(config, first) or first.nodeid.startswith(tuple(config.option.all_cases)):
+    is_on_tape = config.getoption("tapes", None) and first.get_closest_marker("taped")
+    is_whole = _is_named(config, first) or first.nodeid.startswith(tuple(config.option.all_cases))
+    if sample is None or (is_whole and not is_on_tape):
         return usual or cases
-    return sorted(usual, key=_draw)[: max(1, sample.kwargs["cases"])]
+    seed = _DEFAULT_SEED if is_on_tape else _seed()
+    drawn = sorted(usual, key=lambda item: _draw(seed, item))[: max(1, sample.kwargs["cases"])]
+    return [*drawn, *(item for item in usual if item.nodeid in listed_cases())]
 
 
 def _is_named(config: pytest.Config, item: pytest.Item) -> bool:
@@ -88,8 +101,8 @@ def _is_named(config: pytest.Config, item: pytest.Item) -> bool:
     return any(config.invocation_params.dir / file == item.path for file in files)
 
 
-def _draw(item: pytest.Item) -> bytes:
-    return hashlib.sha256(f"{_seed()} {item.nodeid}".encode()).digest()
+def _draw(seed: str, item: pytest.Item) -> bytes:
+    return hashlib.sha256(f"{seed} {item.nodeid}".encode()).digest()
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
@@ -97,8 +110,9 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
     stats = terminalreporter.stats
     if failed := sorted({report.nodeid for key in ("failed", "error") for report in stats.get(key, ())}):
         terminalreporter.section("to repeat a failure")
+        tapes = " --tapes=replay" if terminalreporter.config.getoption("tapes", None) == "replay" else ""
         for nodeid in failed:
-            terminalreporter.line(f".venv/bin/python -m pytest {shlex.quote(nodeid)}")
+            terminalreporter.line(f".venv/bin/python -m pytest{tapes} {shlex.quote(nodeid)}")
     for function in _skipped_in_ci(terminalreporter):
         terminalreporter.line(f"{function} was skipped, but CI must run every test function.", red=True)
 

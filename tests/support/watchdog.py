@@ -19,7 +19,7 @@ import pytest
 
 LOG = Path("build/tests.log")
 GIGABYTES = 2.5
-INTERVAL = 0.5  # seconds between two measurements
+INTERVAL = 2.0  # seconds between two measurements
 MAX_LOG_BYTES = 20_000_000
 
 

@@ -73,11 +73,15 @@ def not_ready(lab: ApiOnlyLab, kind: str, name: str, namespace: str) -> Iterator
 
 
 @pytest.fixture
-def release_1_12(running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch) -> None:
+def release_1_12(running_lab: RunningLab) -> Iterator[None]:
     """The last release whose kube-ovn-cni mounts /etc/cni/net.d."""
-    monkeypatch.setattr(running_lab.image, "release", (1, 12))
+    image = running_lab.image
+    before, image.release = image.release, (1, 12)
+    yield
+    image.release = before
 
 
+@pytest.mark.taped
 def test_the_groups_of_every_node(running_lab: RunningLab, line: CommandLine) -> None:
     done = line(running_lab, "env-check", "--json")
     assert done.status == 0
@@ -97,6 +101,7 @@ def test_the_groups_of_every_node(running_lab: RunningLab, line: CommandLine) ->
     assert {c["severity"] for c in found if group(c) == "cni"} == {"skipped"}  # the directory is not mounted
 
 
+@pytest.mark.taped
 @pytest.mark.usefixtures("release_1_12")
 def test_another_plugin_on_one_node(running_lab: RunningLab, line: CommandLine) -> None:
     directory = running_lab.cluster.node_place(WORKER).directory / "etc-layer" / "cni" / "net.d"
@@ -113,6 +118,7 @@ def test_another_plugin_on_one_node(running_lab: RunningLab, line: CommandLine) 
         other.unlink()
 
 
+@pytest.mark.taped
 def test_nodes_that_cannot_be_asked(
     running_lab: RunningLab, line: CommandLine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -131,6 +137,7 @@ def test_nodes_that_cannot_be_asked(
         assert "ls /etc/cni/net.d" in shown
 
 
+@pytest.mark.taped
 @pytest.mark.parametrize("words", [("env-check",), ("tuning", "check")])
 def test_a_node_without_its_pod(words: tuple[str, ...], running_lab: RunningLab, line: CommandLine) -> None:
     kind = running_lab.server.catalogue.of("Node")
@@ -149,6 +156,7 @@ def test_a_node_without_its_pod(words: tuple[str, ...], running_lab: RunningLab,
 # -- diagnose ---------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("scope", ["all", "subnet ovn-default"])
 def test_a_well_cluster(running_lab: RunningLab, line: CommandLine, scope: str) -> None:
@@ -158,6 +166,7 @@ def test_a_well_cluster(running_lab: RunningLab, line: CommandLine, scope: str) 
     assert [c["evidence"] for c in bad if group(c) == "pinger"] == ["no packets are sent in this mode"]
 
 
+@pytest.mark.taped
 def test_a_node_passes_with_its_settings_and_a_port_without_a_device(
     running_lab: RunningLab, line: CommandLine
 ) -> None:
@@ -175,6 +184,7 @@ def test_a_node_passes_with_its_settings_and_a_port_without_a_device(
     assert "left-over" in broken["evidence"] and broken["severity"] == "info"
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=2)
 @pytest.mark.parametrize(
     ("state", "expected"),
@@ -209,6 +219,7 @@ def test_dns_and_who_serves_services(
     assert found["coredns"] == "ok 2 of 2 available" and found["kube-proxy"].startswith(expected)
 
 
+@pytest.mark.taped
 def test_pingers_that_are_not_there_are_no_success(running_lab: RunningLab, line: CommandLine) -> None:
     status, bad = checks(line, running_lab, "diagnose", "IPPorts", "tcp-10.16.0.12-8080")
     assert status == 3 and {c["severity"] for c in bad} == {"unknown"} and len(bad) == 3
@@ -216,6 +227,7 @@ def test_pingers_that_are_not_there_are_no_success(running_lab: RunningLab, line
     assert shown.count("kube-ovn-pinger") == 3  # once for each node
 
 
+@pytest.mark.taped
 def test_strict_sends_nothing(running_lab: RunningLab, line: CommandLine) -> None:
     before = len(running_lab.audit)
     done = line(running_lab, "--read-only-strict", "diagnose", "IPPorts", "tcp-10.16.0.12-8080")
@@ -224,6 +236,7 @@ def test_strict_sends_nothing(running_lab: RunningLab, line: CommandLine) -> Non
     assert not execs, execs
 
 
+@pytest.mark.taped
 def test_what_is_wrong_is_found(running_lab: RunningLab, line: CommandLine) -> None:
     words = ("diagnose", "node", WORKER, "--no-probes")
     with not_ready(running_lab, "Node", WORKER, ""):
@@ -237,6 +250,7 @@ def test_what_is_wrong_is_found(running_lab: RunningLab, line: CommandLine) -> N
         running_lab.labels.follow()
 
 
+@pytest.mark.taped
 def test_a_dead_controller_of_a_node(running_lab: RunningLab, line: CommandLine) -> None:
     running_lab.cluster.stop_controller(WORKER)
     try:
@@ -247,6 +261,7 @@ def test_a_dead_controller_of_a_node(running_lab: RunningLab, line: CommandLine)
         running_lab.cluster.start_controller(WORKER)
 
 
+@pytest.mark.taped
 def test_a_full_subnet(own_api: ApiOnlyLab, line: CommandLine) -> None:
     def full(subnet: Object) -> None:
         subnet.setdefault("status", {}).update(v4availableIPs=0, v4usingIPs=253)
@@ -256,6 +271,7 @@ def test_a_full_subnet(own_api: ApiOnlyLab, line: CommandLine) -> None:
     assert status == 1 and "subnet.full" in {c["key"] for c in bad}
 
 
+@pytest.mark.taped
 @pytest.mark.parametrize(
     ("words", "said"),
     [
@@ -275,6 +291,7 @@ def test_targets(words: tuple[str, ...], said: str, running_lab: RunningLab, lin
 # -- tuning -----------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.taped
 def test_settings_of_every_node(running_lab: RunningLab, line: CommandLine) -> None:
     done = line(running_lab, "tuning", "check", "--json")
     assert done.status == 0

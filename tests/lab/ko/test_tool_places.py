@@ -52,6 +52,7 @@ def ending(pod: dict[str, Any]) -> None:
     pod["metadata"]["finalizers"] = ["example.com/held"]
 
 
+@pytest.mark.taped
 def test_of_two_pods_the_younger_that_is_ready(
     changed_lab: RunningLab, second: str, line: CommandLine
 ) -> None:
@@ -69,6 +70,7 @@ def test_of_two_pods_the_younger_that_is_ready(
         assert (last["pod"].rpartition("/")[2], last["container"]) == (wanted, "openvswitch"), change
 
 
+@pytest.mark.taped
 def test_a_dpdk_node(changed_lab: RunningLab, line: CommandLine) -> None:
     lab = changed_lab
     (pod,) = pods_of(lab, WORKER, "ovs")
@@ -95,6 +97,7 @@ def test_a_dpdk_node(changed_lab: RunningLab, line: CommandLine) -> None:
         lab.patch("Pod", pod, NAMESPACE, back)
 
 
+@pytest.mark.taped
 def test_daemons_of_ovn_central_are_asked_in_its_pod(changed_lab: RunningLab, line: CommandLine) -> None:
     """Their process IDs mean nothing in the Open vSwitch container, where kubectl ko asks."""
     (pod,) = pods_of(changed_lab, WORKER, "ovn-central")
@@ -109,6 +112,7 @@ def test_daemons_of_ovn_central_are_asked_in_its_pod(changed_lab: RunningLab, li
     assert elsewhere.status == 2 and "not found" in elsewhere.err
 
 
+@pytest.mark.taped
 def test_a_node_without_open_vswitch(changed_lab: RunningLab, line: CommandLine) -> None:
     (pod,) = pods_of(changed_lab, WORKER, "ovs")
     changed_lab.patch("Pod", pod, NAMESPACE, not_ready)
@@ -124,6 +128,7 @@ def ready(pod: dict[str, Any]) -> None:
         condition["status"] = "True"
 
 
+@pytest.mark.taped
 @pytest.mark.parametrize(("word", "database"), [("nbctl", "nb"), ("sbctl", "sb")])
 def test_the_real_leader_answers(
     word: str, database: str, changed_lab: RunningLab, line: CommandLine
@@ -199,6 +204,7 @@ def test_writing_asks_for_the_name(changed_lab: RunningLab, line: CommandLine) -
     place.run("ovs-vsctl", "remove", "Open_vSwitch", ".", "external_ids", "probe-switch")
 
 
+@pytest.mark.taped
 def test_a_program_that_fails(changed_lab: RunningLab, line: CommandLine) -> None:
     done = line(changed_lab, "ofctl", WORKER, "dump-flows", "br-none")
     assert done.status == 3 and "br-none is not a bridge or a socket" in done.err

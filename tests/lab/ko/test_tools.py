@@ -10,7 +10,6 @@ from ko_tui.cli.entry import main
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NODES
 
-pytestmark = pytest.mark.lab
 NODE = "kube-ovn-worker"
 SERVER = "10.16.0.11"
 
@@ -46,6 +45,7 @@ def test_a_tool_prints_what_the_real_one_prints(
     assert shown in capfd.readouterr().out
 
 
+@pytest.mark.taped
 def test_members_are_named_whole_into_a_pipe_and_speak_for_themselves(
     running_lab: RunningLab, capfd: pytest.CaptureFixture[str]
 ) -> None:
@@ -62,6 +62,7 @@ def test_members_are_named_whole_into_a_pipe_and_speak_for_themselves(
     assert raw.index("Role: leader") < raw.index("Role: follower")
 
 
+@pytest.mark.taped
 def test_a_tool_that_fails_hands_on_its_words_and_status(
     running_lab: RunningLab, capfd: pytest.CaptureFixture[str]
 ) -> None:
@@ -71,6 +72,7 @@ def test_a_tool_that_fails_hands_on_its_words_and_status(
     assert "nowhere" in capfd.readouterr().err
 
 
+@pytest.mark.taped
 @pytest.mark.parametrize("words", ["nbctl show", f"vsctl {NODE} show", f"trace default/client {SERVER} icmp"])
 def test_a_namespace_that_is_not_kube_ovns(
     running_lab: RunningLab, capfd: pytest.CaptureFixture[str], words: str
@@ -80,6 +82,7 @@ def test_a_namespace_that_is_not_kube_ovns(
     assert "in namespace 'default'" in said and "KUBE_OVN_NS" in said
 
 
+@pytest.mark.taped
 @pytest.mark.parametrize("address", ["300.1.1.1", "10.16.0.11/16", "fd00::zz"])
 def test_what_was_meant_as_an_address(
     running_lab: RunningLab, capfd: pytest.CaptureFixture[str], address: str
@@ -88,6 +91,7 @@ def test_what_was_meant_as_an_address(
     assert "nor a valid IP address" in capfd.readouterr().err
 
 
+@pytest.mark.taped
 @pytest.mark.parametrize("word", ["icnbctl", "icsbctl"])
 def test_interconnection_that_is_not_there(
     running_lab: RunningLab, capfd: pytest.CaptureFixture[str], word: str
@@ -114,6 +118,7 @@ def test_what_would_change_something_needs_no_cluster_to_be_refused(
     assert "read-only" in capfd.readouterr().err
 
 
+@pytest.mark.taped
 def test_targets_are_checked_first(
     capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

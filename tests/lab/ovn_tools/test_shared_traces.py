@@ -16,7 +16,6 @@ from ko_tui.ovn.addresses import parse_network
 from tests.support.changed_rows import ChangedCluster
 from tests.support.folders import FIXTURES
 
-pytestmark = pytest.mark.lab
 STATES = int(os.environ.get("STATES", "4"))
 TARGETS = ("svc/kube-system/kube-dns udp 53", "10.30.0.254 icmp", "default/in-mtu tcp 80")
 RULES = (

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from tests.support.lab import application
 from tests.support.lab.places import LabFailed, until
+from tests.support.tapes.handles import on_tape
 
 if TYPE_CHECKING:
     from tests.support.lab.kernel.host import KernelLab
@@ -47,6 +48,7 @@ class Application:
         return self.events()[start:]
 
 
+@on_tape
 @contextmanager
 def running(lab: RunningLab | KernelLab, place: str, *words: object) -> Iterator[Application]:
     """Run an application with its arguments during the block, which begins after the first event."""

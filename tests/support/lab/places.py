@@ -17,6 +17,8 @@ import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 
+from tests.support.tapes.handles import on_tape
+
 MOUNTS = (
     "/var/run/ovn",
     "/var/run/openvswitch",
@@ -43,6 +45,7 @@ class LabFailed(RuntimeError):
     """The lab could not do what was asked; the message holds the command and its words."""
 
 
+@on_tape
 def run(
     *argv: str, check: bool = True, timeout: float = PATIENCE, stdin: str = ""
 ) -> subprocess.CompletedProcess[str]:
@@ -55,6 +58,7 @@ def run(
     return done
 
 
+@on_tape
 def script(text: str, prefix: Sequence[str] = (), timeout: float = PATIENCE) -> str:
     """Run a shell script that stops at its first error; gives its standard output."""
     argv = [*prefix, "sh", "-eu", "-c", text]
@@ -66,11 +70,23 @@ def script(text: str, prefix: Sequence[str] = (), timeout: float = PATIENCE) -> 
 
 def until(condition: Callable[[], object], what: str, seconds: float = PATIENCE, step: float = 0.02) -> None:
     """Wait until ``condition`` gives something true. The one place where the lab's code waits on time."""
-    deadline = time.monotonic() + seconds
+    poll = _Poll(what, seconds, step)
     while not condition():
-        if time.monotonic() > deadline:
-            raise LabFailed(f"waited {seconds:.0f} s for {what}")
-        time.sleep(step)
+        _wait(poll)
+
+
+class _Poll:
+    def __init__(self, what: str, seconds: float, step: float) -> None:
+        self.deadline = time.monotonic() + seconds
+        self.failure = f"waited {seconds:.0f} s for {what}"
+        self.step = step
+
+
+@on_tape
+def _wait(poll: _Poll) -> None:
+    if time.monotonic() > poll.deadline:
+        raise LabFailed(poll.failure)
+    time.sleep(poll.step)
 
 
 class Place:
@@ -230,6 +246,7 @@ def alive(pid: int) -> bool:
         return False
 
 
+@on_tape
 def send_signal(pid: int, number: signal.Signals) -> None:
     """Signal a daemon. Raises LabFailed for 0, the id of one that does not run: that would signal the tests."""
     if not pid:

@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING
 
 from tests.support.lab.places import NETNS
 from tests.support.lab.topology import LISTENERS, Listener
+from tests.support.tapes.handles import on_tape
 
 if TYPE_CHECKING:
     from tests.support.lab.cluster import Lab
@@ -27,6 +28,7 @@ CLONE_NEWNET = 0x40000000
 _KINDS = {"TCP": socket.SOCK_STREAM, "UDP": socket.SOCK_DGRAM}
 
 
+@on_tape
 def inside(namespace: Path, make: Callable[[], socket.socket]) -> socket.socket:
     """Make a socket in a network namespace, through a thread that goes there and ends."""
     made: list[socket.socket] = []
@@ -53,6 +55,7 @@ def inside(namespace: Path, make: Callable[[], socket.socket]) -> socket.socket:
     return made[0]
 
 
+@on_tape
 def ask(lab: Lab, source: str, address: str, port: int, protocol: str = "TCP", seconds: float = 2.0) -> str:
     """Ask a server from a pod (``ns/name``) over TCP or UDP; what it said, "" when nothing came back in time."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET

@@ -30,7 +30,7 @@ from ko_tui.util.escaping import utc_time
 def trace_report(result: Connection, info: SourceInfo | None, taken_at: float) -> TraceReport:
     """Return the report of a trace, with its reply and its OpenFlow trace if it has them.
 
-    ``info`` describes the cluster, and ``taken_at`` is in time.time() seconds.
+    ``info`` describes the cluster, and ``taken_at`` is in seconds since the epoch.
     """
     fields = explained_fields(result.explained)
     fields["flow"] = result.leg.flows.trace.flow

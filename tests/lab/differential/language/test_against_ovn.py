@@ -11,8 +11,6 @@ from ko_tui.ovn.language.arguments import ActionError
 from tests.lab.differential.language import oracle
 from tests.lab.differential.language.generate import Generator
 
-pytestmark = [pytest.mark.lab]
-
 COUNT = 6000
 TABLE = 5
 

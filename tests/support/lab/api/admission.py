@@ -8,12 +8,23 @@ from __future__ import annotations
 import json
 import threading
 from collections.abc import Callable, Mapping, Sequence
+from functools import cache
 from typing import Any
+
+import re2
 
 from tests.support.lab.api.identity import User
 from tests.support.lab.api.kinds import Catalogue
 from tests.support.lab.api.status import ApiError
 from tests.support.lab.api.store import Store
+
+
+@cache
+def compiled_re2(pattern: str) -> Any:
+    """Return an expression of a policy, compiled by the library that the API server's CEL follows."""
+    options = re2.Options()
+    options.max_mem = 64 << 20  # with the default, RE2 logs an error and uses a slower engine
+    return re2.compile(pattern, options)
 
 
 class Admission:
@@ -39,7 +50,11 @@ class Admission:
         def join(words: cel.ListType, separator: cel.StringType) -> cel.StringType:
             return cel.StringType(str(separator).join(str(w) for w in words))
 
-        program = self._environment.program(self._environment.compile(expression), functions={"join": join})
+        def matches(text: cel.StringType, pattern: cel.StringType) -> cel.BoolType:
+            return cel.BoolType(compiled_re2(str(pattern)).search(str(text)) is not None)
+
+        functions: Any = {"join": join, "matches": matches}
+        program = self._environment.program(self._environment.compile(expression), functions=functions)
         return program.evaluate
 
     def refusal(
