@@ -21,7 +21,7 @@ from tests.support.lab.places import LabFailed, script, until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NODES, PODS
 
-pytestmark = [pytest.mark.lab, pytest.mark.taped]
+pytestmark = pytest.mark.lab
 
 POD = "default/server"
 NODE = next(node for node in NODES for pod in PODS if (pod.key, pod.node) == (POD, node.name))
@@ -84,6 +84,7 @@ def enable_tls(deployment: dict[str, Any]) -> None:
     container["env"] = [*others, {"name": "ENABLE_SSL", "value": "true"}]
 
 
+@pytest.mark.taped
 def test_a_server_that_cannot_read_its_file(lab: RunningLab) -> None:
     index = (lab.cluster.leader("nb") + 1) % len(NODES)
     file = lab.cluster.central_place(index).path("/etc/ovn/ovnnb_db.db")
@@ -100,6 +101,7 @@ def test_a_server_that_cannot_read_its_file(lab: RunningLab) -> None:
     assert finding.facts["message"] == "damaged"
 
 
+@pytest.mark.taped
 def test_a_wrong_address_of_the_database(lab: RunningLab) -> None:
     set_remote(lab, f"tcp:{NODES[0].ip}:6652")
     until(logs(lab, "6652: connection attempt failed"), "an attempt")

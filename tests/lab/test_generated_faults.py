@@ -9,11 +9,12 @@ from tests.support.generated_faults.large_services import LargeServicesLab, Ping
 from tests.support.generated_faults.scenarios import SCENARIOS, generate
 from tests.support.generated_faults.states import judge, judge_why_and_status
 
-pytestmark = [pytest.mark.lab, pytest.mark.taped]
+pytestmark = pytest.mark.lab
 SEED = 1
 STATES = list(enumerate((*SCENARIOS, *["any-layer"] * 12)))
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(("number", "scenario"), STATES)
 def test_verdict_is_not_false(number: int, scenario: str) -> None:

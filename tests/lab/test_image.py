@@ -51,7 +51,6 @@ def test_a_namespace_that_cannot_be_entered_is_not_a_missing_route(cluster: Clus
         route_to(cluster, cluster.ovs(WORKER), "10.16.0.1", netns="/var/run/netns/absent")
 
 
-@pytest.mark.taped
 def test_refused_files_are_not_checked(running_lab: RunningLab, cluster: Cluster) -> None:
     with running_lab.image.refusing(*FILES.values()):
         assert unknown_checks(cluster) == FILES.keys()

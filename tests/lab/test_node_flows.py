@@ -17,10 +17,11 @@ from tests.support.lab.places import until
 from tests.support.lab.release import RELEASE
 from tests.support.lab.running import RunningLab
 
-pytestmark = [pytest.mark.lab, pytest.mark.taped]
+pytestmark = pytest.mark.lab
 NODE = "kube-ovn-worker"
 
 
+@pytest.mark.taped
 def test_every_table_has_a_name(session: Cluster) -> None:
     dump = node_flows.dump_flows(session, NODE)
     tables = table_keys(RELEASE)
@@ -36,6 +37,7 @@ def test_every_table_has_a_name(session: Cluster) -> None:
     assert {dump.datapaths[datapath] for datapath, _ in dump.ports} == set(dump.datapaths.values())
 
 
+@pytest.mark.taped
 def test_a_node_is_looked_at_while_the_southbound_database_is_down(
     session: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -48,6 +50,7 @@ def test_a_node_is_looked_at_while_the_southbound_database_is_down(
     assert dump.command.endswith("-- ovs-ofctl --timeout=60 --no-names dump-flows br-int")
 
 
+@pytest.mark.taped
 def test_what_is_made_without_a_logical_flow_names_its_row(session: Cluster) -> None:
     dump = node_flows.dump_flows(session, NODE)
     rows = {cookie: f"{row.kind} {row.name}" for cookie, row in dump.other_rows.items()}

@@ -17,7 +17,7 @@ from tests.support.lab.cluster import Lab
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import WORKER, WORKER2
 
-pytestmark = [pytest.mark.lab, pytest.mark.taped]
+pytestmark = pytest.mark.lab
 TO_SERVICE = ("default/server", "svc/default/web", "tcp", "80")
 MOVED = "203.0.113.77"
 OLD_MAC = "02:00:00:00:00:77"
@@ -54,6 +54,7 @@ def full_zone(lab: Lab) -> Iterator[None]:
         run("ovs-appctl", "dpctl/ct-del-limits", zone)
 
 
+@pytest.mark.taped
 def test_a_full_table_reaches_a_trace_and_is_saved(
     running_lab: RunningLab, line: CommandLine, tmp_path: Path
 ) -> None:
@@ -70,6 +71,7 @@ def test_a_full_table_reaches_a_trace_and_is_saved(
     assert "conntrack_full" in line(running_lab, "--snapshot", saved, "drops", "--json").out
 
 
+@pytest.mark.taped
 def test_a_full_zone_concerns_only_its_port(running_lab: RunningLab) -> None:
     with full_zone(running_lab.cluster):
         assert run_json(running_lab, "trace", *TO_SERVICE).document["reason"] == "node.conntrack_zone_full"

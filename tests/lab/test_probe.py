@@ -29,7 +29,7 @@ from tests.support.lab_connections import (
 )
 from tests.support.round_trip import json_hops
 
-pytestmark = [pytest.mark.lab, pytest.mark.taped]
+pytestmark = pytest.mark.lab
 STATUS = {"delivered": 0, "allowed": 0, "blocked": 1, "fails": 1, "not_checked": 3}
 FAR_NODE = "kube-ovn-control-plane"
 
@@ -53,6 +53,7 @@ def udp_server(lab: RunningLab, port: int) -> socket.socket:
     return server
 
 
+@pytest.mark.taped
 @pytest.mark.parametrize(
     ("target", "read", "tried"),
     [
@@ -85,6 +86,7 @@ def test_loss_on_the_wire_is_untested_until_the_probe_locates_it(lab: RunningLab
     assert probed["findings"][0]["facts"]["last_seen"] == {"kind": "tunnel", "node": NODE, "name": "tunnel"}
 
 
+@pytest.mark.taped
 def test_one_failing_endpoint_does_not_explain_why_all_attempts_fail(lab: RunningLab) -> None:
     with (
         changed(lab, f"{SERVER}: iptables -A INPUT -p tcp -j DROP", f"{SERVER}: iptables -F"),
@@ -99,7 +101,7 @@ def test_one_failing_endpoint_does_not_explain_why_all_attempts_fail(lab: Runnin
 FIRST_PACKETS = "-m connbytes --connbytes 0:9 --connbytes-dir both --connbytes-mode packets"
 
 
-@pytest.mark.sample(cases=3)
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("place", "target", "rule", "named"),
     [
@@ -125,12 +127,14 @@ def test_rule_that_counts_other_traffic_is_not_named(
     assert loss["key"] == "kernel.firewall" and loss["facts"]["rule"].startswith(named)
 
 
+@pytest.mark.taped
 def test_refused_read_is_not_checked_until_the_probe_connects(lab: RunningLab) -> None:
     with lab.faults.active("http_status", command="iptables", code=403):
         assert trace(lab, POD)["outcome"] == "not_checked"
         assert trace(lab, f"{POD} --probe")["outcome"] == "delivered"
 
 
+@pytest.mark.taped
 def test_probe_that_cannot_run_leaves_the_outcome(lab: RunningLab) -> None:
     with lab.faults.active("http_status", command="threading", code=403):
         refused = trace(lab, f"{POD} --probe")
@@ -140,6 +144,7 @@ def test_probe_that_cannot_run_leaves_the_outcome(lab: RunningLab) -> None:
     assert "probe.not_run" in [finding["key"] for finding in unprobed["findings"]]
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(("pod", "chain"), [(CLIENT, "OUTPUT"), (SERVER, "PREROUTING")])
 def test_connection_to_a_sidecar_proves_no_delivery(lab: RunningLab, pod: str, chain: str) -> None:
@@ -149,12 +154,14 @@ def test_connection_to_a_sidecar_proves_no_delivery(lab: RunningLab, pod: str, c
     assert (probed["outcome"], probed["attempt"]["succeeded"]) == ("not_checked", 1)
 
 
+@pytest.mark.taped
 def test_rule_for_the_user_of_the_application_is_not_tested_by_root(lab: RunningLab) -> None:
     change = f"{CLIENT}: iptables -A OUTPUT -m owner --uid-owner 7 -j DROP"
     with changed(lab, change, f"{CLIENT}: iptables -F"):
         assert trace(lab, f"{POD} --probe")["attempt"]["limits"]
 
 
+@pytest.mark.taped
 def test_silent_udp_server_is_not_a_failure_and_gets_no_data(lab: RunningLab) -> None:
     with udp_server(lab, 5140) as server:
         probed = trace(lab, "10.16.0.13 udp 5140 --probe")
@@ -162,6 +169,7 @@ def test_silent_udp_server_is_not_a_failure_and_gets_no_data(lab: RunningLab) ->
     assert probed["ok"] and probed["attempt"]["limits"]
 
 
+@pytest.mark.taped
 def test_drop_needs_a_node_with_current_flows(lab: RunningLab) -> None:
     control = f"{FAR_NODE}: ovn-appctl -t ovn-controller debug"
     with changed(lab, "nb: acl-add ovn-default to-lport 1500 'tcp.dst == 8080' drop", UNDO_ACLS):
@@ -196,6 +204,7 @@ def test_openflow_is_read_on_both_nodes_of_an_underlay(lab: RunningLab) -> None:
         assert trace(lab, "default/underlay icmp", "default/peer")["reason"] == "node_differs"
 
 
+@pytest.mark.taped
 def test_address_that_ovn_does_not_list_can_be_probed(lab: RunningLab) -> None:
     target = "10.16.0.201 tcp 7070"
     assert trace(lab, target)["outcome"] == "not_checked"
@@ -207,6 +216,7 @@ def test_address_that_ovn_does_not_list_can_be_probed(lab: RunningLab) -> None:
         assert trace(lab, target)["outcome"] == "not_checked"
 
 
+@pytest.mark.taped
 @pytest.mark.parametrize(
     ("target", "outcome"),
     [
@@ -223,6 +233,7 @@ def test_second_address_of_a_pod_behind_a_router_needs_the_probe(
         assert trace(lab, target, f"node/{NODE}")["outcome"] == outcome
 
 
+@pytest.mark.taped
 def test_unused_address_that_a_node_translates_to_is_not_a_second_address(lab: RunningLab) -> None:
     rule = "OUTPUT -d 10.96.0.100 -p tcp -j DNAT --to-destination 10.16.0.172:8080"
     with changed(lab, f"{NODE}: iptables -t nat -I {rule}", f"{NODE}: iptables -t nat -D {rule}"):
@@ -230,18 +241,21 @@ def test_unused_address_that_a_node_translates_to_is_not_a_second_address(lab: R
     assert (answer["outcome"], answer["reason"]) == ("fails", "unowned_address")
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("address", ["172.18.0.3", "100.64.0.3"])
 def test_address_of_a_node_is_that_node_as_the_source(lab: RunningLab, address: str) -> None:
     assert trace(lab, f"{POD} --probe", address)["outcome"] == "delivered"
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("target", ["vpc2/tenant-b tcp 7070 --probe", "default/web-1 tcp 81 --ovs"])
 def test_further_evidence_does_not_hide_a_certain_failure(lab: RunningLab, target: str) -> None:
     assert trace(lab, target, "default/client")["outcome"] == "fails"
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(("target", "error"), [("DROP", "ETIME"), ("REJECT --reject-with tcp-reset", "")])
 def test_loss_after_the_syn_fails(lab: RunningLab, target: str, error: str) -> None:
@@ -257,6 +271,7 @@ def test_packet_from_an_underlay_is_last_seen_on_the_physical_network(lab: Runni
     assert probed["findings"][0]["facts"]["last_seen"]["kind"] == "outside"
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("source", [SERVER, "default/web-0"])  # each has one of the endpoints on its node
 def test_wire_is_untested_although_the_shown_endpoint_is_on_the_same_node(

@@ -50,7 +50,7 @@ from tests.support.moved_clock import MovedClock
 from tests.support.prerequisites import needs_kubectl
 from tests.support.startup_records import RECORDS
 
-pytestmark = [pytest.mark.lab, pytest.mark.early]
+pytestmark = pytest.mark.early
 
 
 def health_of(lab: RunningLab, **options: Any) -> Health:
@@ -232,6 +232,7 @@ def test_a_fault_is_reported_until_it_ends(
 
 
 @pytest.mark.taped
+@pytest.mark.lab
 def test_diagnose_and_a_snapshot_have_the_findings_of_status(tmp_path: Path) -> None:
     with RunningLab() as lab, opened_session(lab) as live:
         lab.cluster.sbctl("chassis-add", "11111111-2222-3333-4444-555555555555", "geneve", "172.18.0.99")
@@ -328,7 +329,6 @@ def test_a_label_on_a_dead_pod(changed_lab: RunningLab) -> None:
     changed_lab.labels.follow()
 
 
-@pytest.mark.taped
 def test_clocks_that_differ(running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch) -> None:
     """Ours is ahead: nothing is wrong with the cluster. A node's is behind: its lease is renewed all the same."""
     for module in (cluster_clock, api_client):  # the lab lives in this process, with the clock as it is
@@ -345,7 +345,6 @@ def test_clocks_that_differ(running_lab: RunningLab, monkeypatch: pytest.MonkeyP
     health_when(running_lab, lambda h: not keys(h))
 
 
-@pytest.mark.taped
 def test_a_lease_from_the_start_of_a_slow_question_is_read_again(own_api: ApiOnlyLab) -> None:
     def renew(seconds_ago: int) -> None:
         time = datetime.datetime.fromtimestamp(now() - seconds_ago, datetime.UTC).isoformat()
@@ -413,7 +412,6 @@ def test_a_controller_that_renews_its_lease_and_serves_nobody(
     health_when(changed_lab, lambda h: not keys(h))
 
 
-@pytest.mark.taped
 def test_an_ovn_central_that_crashes_over_and_over(
     running_lab: RunningLab, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -457,7 +455,6 @@ def test_an_ovn_central_that_crashes_over_and_over(
     health_when(running_lab, lambda h: not keys(h))
 
 
-@pytest.mark.taped
 def test_the_previous_log_is_read_once_and_saved(changed_lab: RunningLab, tmp_path: Path) -> None:
     controllers = changed_lab.server.controllers
     pods = changed_lab.server.store.all(controllers.pods)[0]

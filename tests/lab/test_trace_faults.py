@@ -100,7 +100,6 @@ def test_the_leader_is_found_and_spared_whatever_the_labels(
     assert found.pod == real and found.certain
 
 
-@pytest.mark.taped
 def test_errors_on_the_command_line_have_no_traceback(
     running_lab: RunningLab, capsys: pytest.CaptureFixture[str]
 ) -> None:

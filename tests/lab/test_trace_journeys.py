@@ -16,6 +16,7 @@ from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.output.ovn_trace import parse
+from tests.lab.sessions import opened_session
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.vips import vip_without_backends
@@ -157,15 +158,17 @@ def test_the_path_after_an_assumed_arp_reply_is_that_of_ovn_trace_after_a_real_o
 ) -> None:
     cluster = running_lab.cluster
     request = parse_line("default/dhcp-pod 203.0.113.1 tcp 443")
-    real = trace_request(session, request).explained
+    assert cluster.ping("default/dhcp-pod", "203.0.113.1")
+    cluster.run_outside("ip", "link", "set", "eth0", "arp", "off")  # or OVN learns the address again
     (row,) = cluster.sbctl("--bare", "--columns=_uuid", "find", "MAC_Binding", "ip=203.0.113.1").split()
-    cluster.sbctl("set", "MAC_Binding", row, "ip=203.0.113.99")
     try:
-        session.cache.forget()
-        assumed = trace_request(session, replace(request, engine="local")).explained
+        real = trace_request(session, request).explained
+        cluster.sbctl("set", "MAC_Binding", row, "ip=203.0.113.99")
+        with opened_session(running_lab, no_cache=True) as later:
+            assumed = trace_request(later, replace(request, engine="local")).explained
     finally:
+        cluster.run_outside("ip", "link", "set", "eth0", "arp", "on")
         cluster.sbctl("set", "MAC_Binding", row, "ip=203.0.113.1")
-        session.cache.forget()
     assumed = assumed.resumed or assumed
     flows = [stage.stage.uuid for stage in assumed.stages if stage.assumed]
     assert flows

@@ -13,9 +13,19 @@ from ko_tui.util.escaping import utc_time
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import WORKER, WORKER2
+from tests.support.tapes.handles import on_tape
 
 NOTES = "ovn.kubernetes.io/"
 Object = dict[str, Any]
+
+
+@on_tape
+def _write_log(file: Path, error: str) -> None:
+    file.parent.mkdir(parents=True, exist_ok=True)
+    now = time.strftime("%m%d %H:%M:%S.000000")
+    file.write_text(
+        f"E{now}       7 {error}\nI{now}       7 handler.go:82] add port request of default/other\n"
+    )
 
 
 class BrokenPod:
@@ -105,11 +115,8 @@ class BrokenPod:
     def log(self, component: str, line: str) -> None:
         """Let a component on the pod's node log an error, and then something else."""
         file = self.node.path(f"/var/log/kube-ovn/{component}.log")
-        file.parent.mkdir(parents=True, exist_ok=True)
-        now, self.logged = time.strftime("%m%d %H:%M:%S.000000"), line
-        file.write_text(
-            f"E{now}       7 {line}\nI{now}       7 handler.go:82] add port request of default/other\n"
-        )
+        self.logged = line
+        _write_log(file, line)
         self._logs.append(file)
 
 

@@ -19,7 +19,6 @@ from tests.support.lab.recorded import chart_container
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import CONTROL, NAMESPACE, NODES, WORKER, WORKER2
 
-pytestmark = pytest.mark.lab
 NAMES = {n.name for n in NODES}
 MISROUTED = ("default/web-0", "unreachable.dns")  # by a source route of the lab
 Object = dict[str, Any]
@@ -118,7 +117,6 @@ def test_another_plugin_on_one_node(running_lab: RunningLab, line: CommandLine) 
         other.unlink()
 
 
-@pytest.mark.taped
 def test_nodes_that_cannot_be_asked(
     running_lab: RunningLab, line: CommandLine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -184,7 +182,6 @@ def test_a_node_passes_with_its_settings_and_a_port_without_a_device(
     assert "left-over" in broken["evidence"] and broken["severity"] == "info"
 
 
-@pytest.mark.taped
 @pytest.mark.sample(cases=2)
 @pytest.mark.parametrize(
     ("state", "expected"),
@@ -261,7 +258,6 @@ def test_a_dead_controller_of_a_node(running_lab: RunningLab, line: CommandLine)
         running_lab.cluster.start_controller(WORKER)
 
 
-@pytest.mark.taped
 def test_a_full_subnet(own_api: ApiOnlyLab, line: CommandLine) -> None:
     def full(subnet: Object) -> None:
         subnet.setdefault("status", {}).update(v4availableIPs=0, v4usingIPs=253)

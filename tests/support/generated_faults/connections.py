@@ -15,6 +15,7 @@ from tests.support.lab.cluster import Lab
 from tests.support.lab.places import NETNS
 from tests.support.lab.sockets import inside
 from tests.support.lab.topology import EXTERNAL_GATEWAY, NODES, SERVICES, Node, Pod, Service
+from tests.support.tapes.handles import on_tape
 
 ROUTER, REMOTE_HOST = "172.18.0.1", "198.51.100.7"
 """The default gateway of the nodes, and a host behind it. Both are in the lab's namespace ``wire``."""
@@ -173,6 +174,7 @@ def _to_node_port(client: End, node: Node) -> Connection:
     return Connection("NodePort", client, endpoints_of(WEB), node.ip, node.ip, "tcp", NODE_PORT, WEB, node)
 
 
+@on_tape
 def works(lab: Lab, connection: Connection, *timeouts: float) -> bool:
     """Return whether every request of one attempt gets a reply from one of the servers.
 

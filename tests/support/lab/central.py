@@ -11,6 +11,7 @@ import msgspec
 
 from tests.support.lab.places import LabFailed, until
 from tests.support.lab.topology import NODES
+from tests.support.tapes.handles import on_tape
 
 if TYPE_CHECKING:
     from tests.support.lab.cluster import Database, Lab
@@ -110,6 +111,7 @@ def transact(lab: Lab, index: int, database: Database, operations: Sequence[dict
     return results
 
 
+@on_tape
 def call(lab: Lab, index: int, database: Database, method: str, *parameters: Any) -> Any:
     """Return the result of a JSON-RPC request to a member. Raises LabFailed."""
     with socket.socket(socket.AF_UNIX) as connection:

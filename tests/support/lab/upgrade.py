@@ -15,6 +15,7 @@ from tests.support.lab.image import NODE_AGENT
 from tests.support.lab.objects.made import Object, container, pod_of, template
 from tests.support.lab.objects.parts import SUFFIXES
 from tests.support.lab.topology import NAMESPACE, NODES
+from tests.support.tapes.handles import on_tape
 
 ALL_NODES = tuple(node.name for node in NODES)
 _CNI_RIGHTS = {
@@ -25,6 +26,7 @@ _CNI_RIGHTS = {
 }
 
 
+@on_tape
 @contextmanager
 def upgraded(
     lab: ApiOnlyLab, *, cni: Collection[str] = ALL_NODES, agents: Collection[str] = ALL_NODES

@@ -5,6 +5,7 @@ The commands of a batch are stored one by one, since the order of threads can de
 
 from __future__ import annotations
 
+import re
 import shlex
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, Unpack
@@ -32,7 +33,6 @@ from ko_tui.backend.access.source import (
     NotInSnapshotError,
     PodRef,
     ProgramStartError,
-    RequestCancelledError,
     Resource,
     SourceInfo,
     WatchEvent,
@@ -44,6 +44,7 @@ from tests.support.tapes.handles import short
 from tests.support.tapes.tape import Replay, Tape
 
 _BYTES = "latin-1"  # one character for each byte
+_RANDOM_LIMIT = re.compile(r"(timeout -k \d+ \d+)\[?\.]?\d{6}")  # see long_running.py
 
 
 class TapedSource:
@@ -56,7 +57,7 @@ class TapedSource:
         self._tape = tape
         tape.sessions += 1
         self._name = f"session {tape.sessions}"
-        self._closed = Cancel()
+        self._is_closed = False
         self._live: Any = None if tape.is_replay else open_live()
         info = tape.call(f"{self._name} as {context}", lambda: msgspec.to_builtins(self._live.info))
         self.info = msgspec.convert(info, SourceInfo)
@@ -123,7 +124,7 @@ class TapedSource:
         """Do nothing: the lab's users have no login."""
 
     def close(self) -> None:
-        self._closed.cancel()
+        self._is_closed = True
         if self._live:
             self._live.close()
 
@@ -164,10 +165,12 @@ class TapedSource:
         self._tape.audit.append(Audit(self.info.user, "", verb, path, urlencode(query), "ko-tui", 0.0))
 
     def _request(self, key: str, run: Callable[[], Any]) -> Any:
-        if self._closed.cancelled:
-            return encode_error(RequestCancelledError("The session is closed."))
         response = self._tape.request(f"{self._name}: {key}", lambda: _or_error(run))
-        return encode_error(NotInSnapshotError(f"Not on the tape: {key}")) if response is None else response
+        if response is not None:
+            return response
+        if not (self._is_closed or self._tape.was_cut_short(self._name)):
+            self._tape.missed.append(f"{self._name}: {key}")
+        return encode_error(NotInSnapshotError(f"Not on the tape: {key}"))
 
     def _checked(self, response: Any) -> Any:
         if isinstance(response, dict) and "error" in response:
@@ -180,7 +183,7 @@ class TapedSource:
 
 
 def _exec_key(pod: PodRef, argv: Sequence[str]) -> str:
-    return f"exec {pod} {shlex.join(map(short, argv))}"
+    return _RANDOM_LIMIT.sub(r"\1", f"exec {pod} {shlex.join(map(short, argv))}")
 
 
 def _or_error(run: Callable[[], Any]) -> Any:

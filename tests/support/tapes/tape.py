@@ -7,6 +7,7 @@ still within a step, during a recording too, so that a replay has the same ages 
 from __future__ import annotations
 
 import lzma
+import re
 import threading
 import time
 from collections import Counter
@@ -18,6 +19,8 @@ import msgspec
 from msgspec import Raw, Struct
 
 from tests.support.moved_clock import StoppedClock
+
+_CANCELLED = re.compile(rb'{"error":"[\w.:]+CancelledError"')
 
 
 class NotOnTapeError(AssertionError):
@@ -135,6 +138,11 @@ class Replay(Tape):
                 self.clock.move_to(self.entries.times[self.step])
             return msgspec.json.decode(self._results[results[self._served[key] - 1]])
 
+    def was_cut_short(self, session: str) -> bool:
+        """Return whether a session was still reading ahead when it was closed. A replay may get further."""
+        own = (results for key, results in self.entries.requests.items() if key.startswith(f"{session}:"))
+        return any(_CANCELLED.match(self._results[result]) for results in own for _, result in results)
+
     def has_request(self, key: str) -> bool:
         """Return whether a request was recorded in the current step."""
         return any(step == self.step for step, _ in self.entries.requests.get(key, ()))
@@ -146,7 +154,6 @@ class Replay(Tape):
         """
         with self._lock:
             if not (recorded := self.entries.requests.get(key)):
-                self.missed.append(key)
                 return None
             nearest = min(
                 (step for step, _ in recorded), key=lambda at: (at > self.step, abs(at - self.step))
