@@ -1,4 +1,4 @@
-"""Check that CI runs every test function, and that no module imports a test module: ``python -m lint.tests``.
+"""Check that each test function has a target, and that no module imports a test module: ``python -m lint.tests``.
 
 The folder of a test decides its target. ``tests/support/sampling.py`` checks the rest while CI runs: no function is
 skipped, and each has a case that is not ``long``.

@@ -45,4 +45,4 @@ jobs:
           persist-credentials: false
       - name: Install micromamba, for the single executable and a real kube-apiserver
         uses: mamba-org/setup-micromamba@v3
-      - run: make test-long
+      - run: make --keep-going test-lab test-long

@@ -1,4 +1,4 @@
-"""The rules that keep every test function in CI: sampling, skips, the limit on memory, and their lint."""
+"""The rules of the test targets: sampling, skips, resuming, the limit on memory, and their lint."""
 
 from __future__ import annotations
 
@@ -7,11 +7,15 @@ import re
 import shlex
 import subprocess
 import sys
+import zlib
+from array import array
 from pathlib import Path
 
 import pytest
 
 from lint.tests import violations
+from tests.support.choose_cases import chosen
+from tests.support.covered_lines import Measured
 from tests.support.folders import ROOT
 from tests.support.sampling import SEED
 
@@ -118,3 +122,25 @@ def test_lint_finds_the_tests_that_can_go_stale(tmp_path: Path, path: str, sourc
     file.parent.mkdir(parents=True)
     file.write_text(source)
     assert len(list(violations(tmp_path))) == count
+
+
+def test_a_resumed_run_has_only_the_cases_that_have_not_passed(tmp_path: Path) -> None:
+    resume = ("-p", "tests.support.resume", "--long", "--resume", "passed.txt")
+    assert "1 failed, 20 passed" in run(tmp_path, TABLE.replace("FAILING", "7"), *resume).stdout
+    assert passed(tmp_path, *resume) == {"test_table[7]"}
+    assert run(tmp_path, TABLE, *resume).returncode == 0
+
+
+def test_coverage_adds_the_cheapest_case_for_each_new_line() -> None:
+    def case(name: str, cpu: float, *lines: int) -> Measured:
+        return Measured(name, cpu, cpu, zlib.compress(array("I", lines)))
+
+    cases = [
+        case("test_a[known]", 0.1, 1),
+        case("test_a[dear]", 1.0, 2, 3),
+        case("test_a[cheap]", 0.1, 1, 2, 3),
+        case("test_a[too dear]", 5.0, 2, 4),
+        case("test_a[own line]", 0.5, 3, 5),
+        case("test_function", 0.1, 6),
+    ]
+    assert list(chosen({1}, cases)) == ["test_a[cheap]", "test_a[own line]"]

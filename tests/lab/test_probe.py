@@ -86,7 +86,6 @@ def test_loss_on_the_wire_is_untested_until_the_probe_locates_it(lab: RunningLab
     assert probed["findings"][0]["facts"]["last_seen"] == {"kind": "tunnel", "node": NODE, "name": "tunnel"}
 
 
-@pytest.mark.taped
 def test_one_failing_endpoint_does_not_explain_why_all_attempts_fail(lab: RunningLab) -> None:
     with (
         changed(lab, f"{SERVER}: iptables -A INPUT -p tcp -j DROP", f"{SERVER}: iptables -F"),

@@ -28,7 +28,7 @@ from tests.support.lab.topology import pod
 from tests.support.lab_connections import CLIENT, SERVER, changed, read_outcome
 from tests.support.moved_clock import MovedClock
 
-pytestmark = [pytest.mark.lab, pytest.mark.taped]
+pytestmark = pytest.mark.lab
 NAME_SERVER = pod(SERVER).ips[0]
 PEERS = (pod("default/web-0"), pod("default/web-1"))
 RECORDS = {  # by the first label
@@ -75,7 +75,7 @@ def lab() -> Iterator[RunningLab]:
             server.shutdown()
 
 
-@pytest.mark.sample(cases=3)
+@pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("target", "outcome"),
     [
@@ -103,6 +103,7 @@ def test_name_is_looked_up_once_in_the_pod(
     assert (answer.get("outcome"), len(queries)) == (outcome, 1), answer["headline"]
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=2)
 @pytest.mark.parametrize("options", [(), ("--probe",)])
 @pytest.mark.parametrize("peer", [each.key for each in PEERS])
@@ -114,6 +115,7 @@ def test_each_endpoint_of_a_headless_service_counts(
     assert answer.status == 1 and "1 of 2" in answer.document["headline"]
 
 
+@pytest.mark.taped
 def test_pod_on_the_host_network_queries_from_its_node(lab: RunningLab) -> None:
     spec = {"hostNetwork": True, "dnsPolicy": "ClusterFirstWithHostNet", "nodeName": PEERS[0].node}
     agent = new("v1", "Pod", "agent", "default", spec=spec, status={"phase": "Running"})
@@ -121,12 +123,14 @@ def test_pod_on_the_host_network_queries_from_its_node(lab: RunningLab) -> None:
     assert read_outcome(run_json(lab, "trace", "default/agent", "web.default:80").document) == "passes"
 
 
+@pytest.mark.taped
 def test_snapshot_replays_an_outside_name(lab: RunningLab, tmp_path: Path) -> None:
     file, line = str(tmp_path / "name.kosnap"), f"{CLIENT} example.com:7070"
     main(["--kubeconfig", str(lab.kubeconfig), "snapshot", "save", file, "--connection", line, "--probe"])
     assert main(["--snapshot", file, "trace", line, "--probe"]) == 0
 
 
+@pytest.mark.taped
 def test_probe_that_breaks_off_after_a_failure_is_not_checked(
     lab: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:

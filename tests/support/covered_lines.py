@@ -58,6 +58,9 @@ class _Collector:
             self._lines.add(index | line)
         return sys.monitoring.DISABLE
 
+    def pytest_unconfigure(self) -> None:
+        sys.monitoring.free_tool_id(_TOOL)
+
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, object, object]:
         sys.monitoring.set_events(_TOOL, sys.monitoring.events.LINE)

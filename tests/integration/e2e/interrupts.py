@@ -150,7 +150,7 @@ class Starts:
         )  # takes connections and says nothing
         kubeconfig = folder / "kubeconfig"
         kubeconfig.write_text(KUBECONFIG.format(port=self.silent.getsockname()[1]))
-        cluster = ["--kubeconfig", str(kubeconfig)]
+        cluster = ["--kubeconfig", str(kubeconfig), "--request-timeout", "10m"]
         # None of them ends by itself.
         self.waiting = [
             ["--demo"],

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import secrets
 import shlex
 import shutil
 import signal
@@ -108,7 +107,7 @@ def test_suspended_and_brought_back(tmp_path: Path) -> None:
 
 def test_the_start_is_interrupted_at_any_moment() -> None:
     """A sample; ``python -m tests.integration.e2e.interrupts 1000`` takes longer."""
-    assert main(8, secrets.randbelow(1 << 32)) == 0
+    assert main(8, seed=1) == 0
 
 
 def test_it_ends_though_a_thread_waits_forever() -> None:

@@ -20,8 +20,10 @@ from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.config import Settings
 from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import plain
 from ko_tui.render.trace.commands import shell_commands, trace_command
 from ko_tui.render.trace.export import as_text
+from ko_tui.render.trace.preview import preview_lines
 from ko_tui.screens.frame.tasks import TaskResult
 from ko_tui.screens.trace.builder import BuilderScreen
 from ko_tui.screens.trace.recent import recent_traces
@@ -88,7 +90,12 @@ async def test_the_builder_shows_the_resolved_packet(running: Running) -> None:
         driven.app.screen.field("destination").value = "10.96.0.10"
         driven.app.screen.field("port").value = "53"
         # The last is why it has this MAC.
-        await driven.sees("No preview", "ea:1c:e1:14:28:c8", "Another subnet")
+        await driven.sees("Packet to trace", "ea:1c:e1:14:28:c8", "Another subnet")
+
+
+def test_the_preview_without_flows_has_no_verdict() -> None:
+    (line,) = preview_lines(None, 80, {}, flows_alone=True)
+    assert plain(line).startswith("No preview")
 
 
 async def test_what_is_missing_is_said_while_one_types(running: Running) -> None:

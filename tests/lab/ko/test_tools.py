@@ -82,7 +82,6 @@ def test_a_namespace_that_is_not_kube_ovns(
     assert "in namespace 'default'" in said and "KUBE_OVN_NS" in said
 
 
-@pytest.mark.taped
 @pytest.mark.parametrize("address", ["300.1.1.1", "10.16.0.11/16", "fd00::zz"])
 def test_what_was_meant_as_an_address(
     running_lab: RunningLab, capfd: pytest.CaptureFixture[str], address: str

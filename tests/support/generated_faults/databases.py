@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextlib import ExitStack
+from functools import partial
 from typing import Any
 
 from tests.support.faults.making import at
@@ -15,6 +17,7 @@ from tests.support.lab.row_loader import load_rows
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NODES, dotted
 from tests.support.recordings import FlatRow
+from tests.support.tapes.handles import on_tape
 
 _TABLES = (
     "ACL", "Address_Set", "Load_Balancer", "Logical_Router", "Logical_Router_Policy", "Logical_Router_Port",
@@ -27,7 +30,7 @@ def northbound(command: str, *names: str) -> Change:
     """Return a change by ovn-nbctl. Its undo restores the rows as they were."""
 
     def apply(lab: RunningLab, stack: ExitStack) -> None:
-        stack.callback(_restore, lab.cluster, _rows(lab.cluster, lab.cluster.leader("nb")))
+        stack.callback(_restorer(lab.cluster))
         at(lab, f"nb: --wait=hv {command}")
         lab.cluster.sync()
 
@@ -38,11 +41,17 @@ def added_rows(rows: list[FlatRow]) -> Change:
     """Return a change that adds northbound rows."""
 
     def apply(lab: RunningLab, stack: ExitStack) -> None:
-        stack.callback(_restore, lab.cluster, _rows(lab.cluster, lab.cluster.leader("nb")))
+        stack.callback(_restorer(lab.cluster))
         load_rows(lab.cluster, rows)
         lab.cluster.sync()
 
     return Change(f"add {rows}", apply, ())
+
+
+@on_tape
+def _restorer(lab: Lab) -> Callable[[], None]:
+    """Return the function that restores the northbound rows as they are now."""
+    return partial(_restore, lab, _rows(lab, lab.leader("nb")))
 
 
 def _rows(lab: Lab, leader: int) -> Rows:

@@ -10,6 +10,7 @@ from uuid import uuid4
 from tests.support.lab import central
 from tests.support.lab.recorded import for_schema, topology_rows
 from tests.support.recordings import FlatRow, Object
+from tests.support.tapes.handles import on_tape
 
 if TYPE_CHECKING:
     from tests.support.lab.cluster import Lab
@@ -17,6 +18,7 @@ if TYPE_CHECKING:
 _PARENTS = ("Logical_Router", "Logical_Switch", "Logical_Switch_Port", "Port_Group")
 
 
+@on_tape
 def load_rows(lab: Lab, rows: Iterable[FlatRow]) -> None:
     """Add rows in one transaction. A member whose parent does not exist is left out. Raises LabFailed."""
     leader = lab.leader("nb")

@@ -15,6 +15,7 @@ import msgspec
 
 from ko_tui.backend.access.cluster.batch_output import BatchOutput
 from ko_tui.backend.access.cluster.gathering import SmallRead
+from ko_tui.backend.access.cluster.object_list import ObjectList, ObjectScope
 from ko_tui.backend.access.guard.batch import split_batch
 from ko_tui.backend.access.kube.client import LiveSource
 from ko_tui.backend.access.kube.decoding import read_object, read_page
@@ -30,6 +31,7 @@ from ko_tui.backend.access.source import (
     ExecResult,
     Listing,
     ListOptions,
+    NotFoundError,
     NotInSnapshotError,
     PodRef,
     ProgramStartError,
@@ -63,24 +65,50 @@ class TapedSource:
         self.info = msgspec.convert(info, SourceInfo)
 
     def list(self, resource: Resource, **options: Unpack[ListOptions]) -> Listing:
-        on_page, only_pages = options.pop("on_page", None), options.pop("only_pages", False)
-        query = selector_query(options.get("label_selector", ""), options.get("field_selector", ""))
-
-        def run() -> Any:
-            return {"kind": "List", "items": msgspec.to_builtins(self._live.list(resource, **options).items)}
-
-        body = self._api("list", collection_path(resource, options.get("namespace")), query, run)
-        items = read_page(resource, msgspec.json.encode(body), "list").items or []
-        if items and on_page:
+        selectors = (options.get("label_selector", ""), options.get("field_selector", ""))
+        scope = ObjectScope(resource, options.get("namespace") or None, *selectors)
+        self._log("list", *_list_request(scope))
+        items = self._listed(self._recorded_scope(scope) or scope, options.get("cancel")).select(scope).items
+        if items and (on_page := options.get("on_page")):
             on_page(items)
-        return Listing([] if only_pages else items, "1")
+        return Listing([] if options.get("only_pages") else items, "1")
 
     def get(self, resource: Resource, namespace: str, name: str) -> KubeObject:
-        def run() -> Any:
-            return msgspec.to_builtins(self._live.get(resource, namespace, name))
-
-        body = self._api("get", object_path(resource, namespace, name), {}, run)
+        path = object_path(resource, namespace, name)
+        if self._lacks("get", path, {}) and (
+            scope := self._recorded_scope(ObjectScope.of_name(resource, namespace, name))
+        ):
+            self._log("get", path, {})
+            if item := self._listed(scope, None).find(namespace, name):
+                return item
+            raise NotFoundError(f'{resource.plural} "{name}" not found')
+        body = self._api(
+            "get", path, {}, lambda: msgspec.to_builtins(self._live.get(resource, namespace, name))
+        )
         return read_object(msgspec.json.encode(body), "get")
+
+    def _recorded_scope(self, scope: ObjectScope) -> ObjectScope | None:
+        """Return a list on the tape that covers a scope. In the recording, it may have arrived before the request."""
+        return next(
+            (wider for wider in scope.covering()[::-1] if not self._lacks("list", *_list_request(wider))),
+            None,
+        )
+
+    def _lacks(self, verb: str, path: str, query: dict[str, Any]) -> bool:
+        return (
+            self._tape.is_replay
+            and f"{self._name}: {_api_key(verb, path, query)}" not in self._tape.entries.requests
+        )
+
+    def _listed(self, scope: ObjectScope, cancel: Cancel | None) -> ObjectList:
+        def run() -> Any:
+            items = self._live.list(scope.resource, cancel=cancel, **scope.options).items
+            return {"kind": "List", "items": msgspec.to_builtins(items)}
+
+        body = self._checked(self._request(_api_key("list", *_list_request(scope)), run))
+        return ObjectList(
+            scope, Listing(read_page(scope.resource, msgspec.json.encode(body), "list").items or [])
+        )
 
     def logs(self, pod: PodRef, **options: Any) -> bytes:
         query = {"container": pod.container} | {key: options[key] for key in options if key != "timeout"}
@@ -159,7 +187,7 @@ class TapedSource:
 
     def _api(self, verb: str, path: str, query: dict[str, Any], run: Callable[[], Any]) -> Any:
         self._log(verb, path, query)
-        return self._checked(self._request(f"{verb} {path} {query or ''}", run))
+        return self._checked(self._request(_api_key(verb, path, query), run))
 
     def _log(self, verb: str, path: str, query: Any) -> None:
         self._tape.audit.append(Audit(self.info.user, "", verb, path, urlencode(query), "ko-tui", 0.0))
@@ -180,6 +208,16 @@ class TapedSource:
     def _refuse(self, key: str) -> Any:
         self._tape.missed.append(f"{key}, which only a live test can do")
         raise NotInSnapshotError(f"Not on the tape: {key}")
+
+
+def _list_request(scope: ObjectScope) -> tuple[str, dict[str, str]]:
+    return collection_path(scope.resource, scope.namespace), selector_query(
+        scope.label_selector, scope.field_selector
+    )
+
+
+def _api_key(verb: str, path: str, query: dict[str, Any]) -> str:
+    return f"{verb} {path} {query or ''}"
 
 
 def _exec_key(pod: PodRef, argv: Sequence[str]) -> str:
