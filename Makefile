@@ -75,10 +75,11 @@ record: $(STAMP)
 ## make record-tapes ARGS=tests/lab/test_why.py: record a file's tapes on the lab; without ARGS, those of the files whose replay fails
 record-tapes: $(STAMP)
 	@./tests/install-packages
-	@files='$(ARGS)'; [ -n "$$files" ] || files=$$($(PYTEST) -n auto --tapes=replay -m taped --tb=no tests/lab \
-		| sed -nE 's/^(FAILED|ERROR) ([^: ]+).*/\2/p' | sort -u); \
-	if [ -n "$$files" ]; then $(PYTEST) --tapes=record $$files && $(PYTEST) --tapes=replay -m taped $$files; \
-	else echo "All tapes are current."; fi
+	@files='$(ARGS)'; [ -n "$$files" ] || { \
+		output=$$($(PYTEST) -n auto --tapes=replay -m taped --tb=no tests/lab) && { echo "All tapes are current."; exit; }; \
+		files=$$(echo "$$output" | sed -nE 's/^(FAILED|ERROR) ([^: ]+).*/\2/p' | sort -u); \
+		[ -n "$$files" ] || { echo "$$output"; exit 1; }; }; \
+	$(PYTEST) --tapes=record $$files && $(PYTEST) --tapes=replay -m taped $$files
 
 ## make record-flows: record what ovn-northd makes of the rows that tests change; needs root
 record-flows: $(STAMP)

@@ -55,6 +55,7 @@ def retraced(session: Cluster) -> Set[str] | None:
     return traced.retraced if traced.all_traced_at == before.all_traced_at else None
 
 
+@pytest.mark.gate
 def test_a_pod_comes_restarts_and_goes(running_lab: RunningLab, session: Cluster) -> None:
     current_traces(session, None)
     pod = BrokenPod(running_lab, "added")

@@ -292,6 +292,7 @@ def test_reply_to_a_masqueraded_node_goes_to_its_join_address(lab: RunningLab) -
         assert run_json(lab, "trace", f"node/{NODE}", *DNS.split()).status == 0
 
 
+@pytest.mark.gate
 async def test_screen_selects_the_row_that_loses_the_packet(lab: RunningLab) -> None:
     messages: list[Message] = []
     options = SessionOptions(kubeconfig=str(lab.kubeconfig), context="admin")

@@ -33,12 +33,6 @@ from tests.support.lab.running import RunningLab
 pytestmark = pytest.mark.lab
 
 
-@pytest.fixture(scope="module")
-def session(running_lab: RunningLab) -> Iterator[Cluster]:
-    with opened_session(running_lab) as opened:
-        yield opened
-
-
 @pytest.fixture(scope="module", autouse=True)
 def more_rules(lab_cluster: Lab) -> Iterator[None]:
     with rules(lab_cluster):

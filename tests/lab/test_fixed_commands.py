@@ -147,6 +147,7 @@ def test_an_example_for_every_entry() -> None:
     assert not [entry.words for entry in FIXED if not any(entry.matches(e) for e in examples)]
 
 
+@pytest.mark.gate
 def test_they_run_and_change_nothing(running_lab: RunningLab) -> None:
     options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin")
     session = open_session(options)

@@ -16,7 +16,6 @@ from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.ovn.output.dump_flows import Rate
 from ko_tui.render.flows.openflow_rules import OpenFlowRules
 from tests.lab.command_line import CommandLine
-from tests.lab.sessions import opened_session
 from tests.support.lab.cluster import Lab
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
@@ -33,9 +32,9 @@ SEND = (
 POLICIES = {"pa": "web-1.default", "pb": "web-1.default", "pc": "api-6b9f7.prod"}
 
 
-@pytest.fixture(scope="module")
-def session(running_lab: RunningLab) -> Iterator[Cluster]:
-    """A cluster in which two policies isolate web-1, and a third one the pod of prod/np1."""
+@pytest.fixture(scope="module", autouse=True)
+def policies(running_lab: RunningLab) -> Iterator[None]:
+    """Two policies isolate web-1, and a third one the pod of prod/np1."""
     lab = running_lab.cluster
     assert lab.ping("default/client", "10.16.0.13")  # so that no ARP request is counted later
     for name, port in POLICIES.items():
@@ -47,8 +46,7 @@ def session(running_lab: RunningLab) -> Iterator[Cluster]:
             "acl-add", group, "to-lport", "2001", f"outport == @{group} && udp.dst == 53", "allow-related"
         )
     lab.sync()
-    with opened_session(running_lab) as opened:
-        yield opened
+    yield
     for name in POLICIES:
         lab.nbctl("pg-del", f"{name}.default")
     lab.sync()

@@ -382,6 +382,7 @@ def test_packets_from_outside_to_a_balancer_of_the_router(
     assert outcome_of(ways) is (Outcome.DELIVERED if case == "sent" else Outcome.NOT_CHECKED)
 
 
+@pytest.mark.gate
 def test_on_the_command_line(running_lab: RunningLab, line: CommandLine) -> None:
     quiet = line(running_lab, "follow", "--for", "1", "vpc2/tenant-a", "vpc2/tenant-b", "tcp", "80")
     assert quiet.status == 3 and "No packets from vpc2/tenant-a to vpc2/tenant-b" in quiet.out

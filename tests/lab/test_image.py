@@ -26,7 +26,7 @@ FILES = {
 }
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def cluster(running_lab: RunningLab) -> Iterator[Cluster]:
     with opened_session(running_lab) as opened:
         yield opened
@@ -45,7 +45,6 @@ def test_only_the_cni_pod_is_root_and_no_pod_has_nft(cluster: Cluster) -> None:
         cluster.run(cluster.cni(WORKER), ("nft", "-j", "list", "table", "ip", "kube-ovn"))
 
 
-@pytest.mark.taped
 def test_a_namespace_that_cannot_be_entered_is_not_a_missing_route(cluster: Cluster) -> None:
     with pytest.raises(ExecError, match="nsenter"):
         route_to(cluster, cluster.ovs(WORKER), "10.16.0.1", netns="/var/run/netns/absent")

@@ -92,6 +92,7 @@ def test_a_tool_follows_and_says_nothing_of_the_way(moving: Moving, database: Da
     assert [run.pod.name for run in moving.of(tool)] == [old.name, new] != [new, new]
 
 
+@pytest.mark.gate
 def test_rows_and_a_trace_follow(moving: Moving) -> None:
     session = moving.session
     plan = prepare_trace(session, parse_line(LINE))

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import json
+import re
 import shlex
 from collections.abc import Iterator
 from contextlib import contextmanager
+from urllib.parse import parse_qs
 
 import pytest
 
@@ -84,12 +86,17 @@ def test_too_many_pods_are_not_read_and_are_counted(
 ) -> None:
     monkeypatch.setattr("ko_tui.backend.model.budget.MAX_POD_EXECS", 2)
     monkeypatch.setattr("ko_tui.backend.model.budget.MAX_UNREADY", 0)
+    earlier = len(running_lab.audit)
     with running_lab.faults.active("no_status", command="nsenter .* ip addr show") as fault:
         if command == "pods":
             assert "To check inside a pod" in line(running_lab, "pods").err
         else:
             assert run_json(running_lab, "status").document["connections"]["pods_read"] <= 3
-    assert fault.hits <= 12, "the ends of each node's sample and of its repetition"
+    commands = (
+        " ".join(parse_qs(request.query).get("command", ())) for request in running_lab.audit[earlier:]
+    )
+    reads = sum(bool(re.search("nsenter .* ip addr show", command)) for command in commands)
+    assert fault.hits and 0 < reads <= 12, "the ends of each node's sample and of its repetition"
 
 
 @pytest.mark.sample(cases=1)

@@ -76,6 +76,7 @@ def test_outcome_without_and_with_the_probe(lab: RunningLab, target: str, read: 
     assert bool(probed["attempt"]["succeeded"]) is (tried == "delivered")
 
 
+@pytest.mark.gate
 def test_loss_on_the_wire_is_untested_until_the_probe_locates_it(lab: RunningLab) -> None:
     rules = "add table bridge t; add chain bridge t c { type filter hook forward priority 0; }"
     change = f"wire: nft '{rules}; add rule bridge t c udp dport 6081 drop'"

@@ -118,6 +118,7 @@ def test_reading_works_and_stays_within_the_admission_policy(
     assert [(r.verb, r.path) for r in forbidden] == []
 
 
+@pytest.mark.gate
 def test_a_refused_capture_names_the_profile_that_allows_it(member: Cluster) -> None:
     request = CaptureRequest((find_endpoint(member, "client", "default"),), seconds=1)
     with pytest.raises(CaptureFailed, match="ko-tui rbac --capture"):
@@ -129,6 +130,7 @@ def test_a_refused_connection_test_names_the_profile_that_allows_it(member: Clus
     assert checks and all("ko-tui rbac --probe" in check.next_step for check in checks)
 
 
+@pytest.mark.gate
 def test_writing_is_refused_here_and_there(member: Cluster) -> None:
     leader = member.leader("nb")
     with pytest.raises(PolicyRefusal, match="read-only"):
@@ -139,6 +141,7 @@ def test_writing_is_refused_here_and_there(member: Cluster) -> None:
         member.source.exec(PodRef("default", "client"), ["true"])
 
 
+@pytest.mark.gate
 @pytest.mark.parametrize(
     "line",
     [

@@ -80,6 +80,7 @@ def test_a_capture(lab: RunningLab, line: CommandLine) -> None:
         assert line(lab, *words, context=role).status == 0
 
 
+@pytest.mark.gate
 def test_changes_need_the_operator(lab: RunningLab, line: CommandLine) -> None:
     reload = ("reload", "--allow-write", "--yes", "kube-ovn")
     before = len(lab.audit)

@@ -109,6 +109,7 @@ def test_the_copy_equals_a_backup_after_random_changes(lab: RunningLab, rounds: 
         lab.cluster.nbctl("ls-del", "dice", "--", "pg-del", "dice")
 
 
+@pytest.mark.gate
 def test_one_download_from_a_follower_and_then_only_what_is_new(lab: RunningLab) -> None:
     with program(lab) as first:
         assert not first.has_database("nb")
@@ -221,6 +222,7 @@ def test_a_query_on_a_screen_updates_an_old_simulator(lab: RunningLab) -> None:
         assert load_simulator(read_only_view(run)).age < 200
 
 
+@pytest.mark.gate
 def test_a_screen_sends_nothing_until_a_write(lab: RunningLab) -> None:
     def poll() -> str:
         run.leader("nb", max_age=MOMENT)

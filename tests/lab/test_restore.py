@@ -137,6 +137,7 @@ def interrupt_in(lab: RunningLab, step: str) -> None:
     assert process.returncode in (3, 130) and "--resume" in said, said
 
 
+@pytest.mark.gate
 def test_a_broken_database_is_restored_from_a_backup(
     lab: RunningLab, state: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -15,7 +15,6 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.guard.check import guard_for
 from ko_tui.backend.access.replicas.databases import DatabaseName
-from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.snapshot.source import open_snapshot
 from ko_tui.backend.access.source import ExecOutputLimitError
 from ko_tui.backend.commands.ko.database.backup import backup
@@ -47,18 +46,19 @@ REQUESTS = [
 
 
 @pytest.fixture(scope="module")
-def sessions(
-    running_lab: RunningLab, tmp_path_factory: pytest.TempPathFactory
-) -> Iterator[tuple[Cluster, Cluster]]:
-    """The live cluster, and a snapshot of it."""
-    live = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
+def saved_file(running_lab: RunningLab, tmp_path_factory: pytest.TempPathFactory) -> Path:
     file = tmp_path_factory.mktemp("snapshot") / "lab.kosnap"
-    manifest = save_snapshot(live, file)
-    assert not manifest.failed
-    saved = Cluster(open_snapshot(file))
-    yield live, saved
+    with opened_session(running_lab) as live:
+        assert not save_snapshot(live, file).failed
+    return file
+
+
+@pytest.fixture
+def sessions(session: Cluster, saved_file: Path) -> Iterator[tuple[Cluster, Cluster]]:
+    """The live cluster, and a snapshot of it."""
+    saved = Cluster(open_snapshot(saved_file))
+    yield session, saved
     saved.close()
-    live.close()
 
 
 @pytest.mark.taped
@@ -126,6 +126,7 @@ def test_a_snapshot_is_saved_although_checks_crash(
         assert not collect_health(saved).unread
 
 
+@pytest.mark.gate
 def test_the_guard_is_asked(running_lab: RunningLab, tmp_path: Path) -> None:
     """What it refuses is not run, and the snapshot says that it lacks it."""
     written: list[tuple[CommandRun, bool]] = []

@@ -101,6 +101,7 @@ def diagnose_argv(lab: RunningLab) -> list[str]:
     ]
 
 
+@pytest.mark.gate
 def test_a_killed_run_is_found_and_removed(
     lab: RunningLab, capsys: pytest.CaptureFixture[str], state: Path
 ) -> None:

@@ -16,6 +16,7 @@ from tests.support.terminal_form import compose
 pytestmark = [pytest.mark.e2e, needs_tmux]
 
 
+@pytest.mark.gate
 @pytest.mark.lab
 def test_a_trace_of_a_live_cluster_by_keys_alone(running_lab: RunningLab, tmp_path: Path) -> None:
     # A shell that exports its size does not keep the program from seeing that the terminal's changes.

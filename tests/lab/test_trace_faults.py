@@ -34,7 +34,6 @@ def trace(session: Cluster) -> Effect:
     return trace_request(session, parse_line(LINE)).explained.effect
 
 
-@pytest.mark.taped
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     ("kind", "conditions", "error"),

@@ -8,8 +8,6 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import open_session
 from ko_tui.backend.paths.connection.reply import reply_request
 from ko_tui.backend.paths.connection.tracing import trace_reply, trace_request, trace_whole_path
 from ko_tui.backend.paths.trace.plan import prepare_trace
@@ -25,8 +23,8 @@ from tests.support.rendered import holds_lines
 pytestmark = [pytest.mark.lab, pytest.mark.taped]
 
 
-@pytest.fixture(scope="module")
-def session(running_lab: RunningLab) -> Iterator[Cluster]:
+@pytest.fixture(scope="module", autouse=True)
+def prepared(running_lab: RunningLab) -> Iterator[None]:
     # A real packet, so that the gateway's MAC address is learned before a trace goes there.
     cluster = running_lab.cluster
     assert cluster.ping("default/dhcp-pod", "203.0.113.1")
@@ -34,10 +32,8 @@ def session(running_lab: RunningLab) -> Iterator[Cluster]:
         lambda: cluster.sbctl("--bare", "--columns=mac", "find", "MAC_Binding", "ip=203.0.113.1"),
         "the MAC binding",
     )
-    found = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
     with vip_without_backends(running_lab.cluster):
-        yield found
-    found.close()
+        yield
 
 
 JOURNEYS = [

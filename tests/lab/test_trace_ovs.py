@@ -31,12 +31,10 @@ from tests.support.saved import open_model
 pytestmark = [pytest.mark.lab, pytest.mark.taped]
 
 
-@pytest.fixture(scope="module")
-def session(running_lab: RunningLab) -> Iterator[Cluster]:
-    found = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
+@pytest.fixture(scope="module", autouse=True)
+def empty_vip(running_lab: RunningLab) -> Iterator[None]:
     with vip_without_backends(running_lab.cluster):
-        yield found
-    found.close()
+        yield
 
 
 def traced(session: Cluster, line: str, **changes: object) -> Connection:

@@ -25,6 +25,7 @@ def by_itself(lab: RunningLab) -> str:
     return run.stdout
 
 
+@pytest.mark.gate
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("word", ["trace", "ovn-trace"])
 def test_the_output_is_that_of_ovn_trace(running_lab: RunningLab, line: CommandLine, word: str) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 import signal
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from itertools import compress
 
@@ -40,12 +40,6 @@ VIPS = [
 ]
 # Behind these is the pod with a floating address, whose replies to other subnets are lost: chance decides.
 BY_CHANCE = {ip for s in SERVICES for ip in s.ips if any(EIP_TARGET in pod(key).ips for key in s.backends)}
-
-
-@pytest.fixture(scope="module")
-def session(running_lab: RunningLab) -> Iterator[Cluster]:
-    with opened_session(running_lab) as opened:
-        yield opened
 
 
 def contradicted(lab: RunningLab, predicted: Mapping[Connection, bool]) -> list[Connection]:

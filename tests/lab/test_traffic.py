@@ -32,7 +32,7 @@ from tests.support.lab.places import NETNS, PATIENCE, until
 from tests.support.lab.sockets import ask, inside
 from tests.support.lab.topology import NODES
 
-pytestmark = [pytest.mark.lab, pytest.mark.taped]
+pytestmark = pytest.mark.lab
 CLIENT, SERVER, ADDRESS = "default/server", "default/web-1", "10.16.0.13"
 
 
@@ -89,6 +89,7 @@ def failing_destinations(lab: PingedLab) -> list[tuple[str, int, str]]:
     return [(each["destination"], each["port"], each["reason"]) for each in facts]
 
 
+@pytest.mark.taped
 def test_the_verdict_follows_the_attempts_through_a_fault_and_its_repair(
     lab: PingedLab, line: CommandLine, tmp_path: Path
 ) -> None:
@@ -115,6 +116,7 @@ def test_the_verdict_follows_the_attempts_through_a_fault_and_its_repair(
     assert (replayed.outcome, replayed.reason) == ("fails", "traffic.unanswered")
 
 
+@pytest.mark.taped
 def test_large_replies_that_are_lost_outrank_a_probe(lab: PingedLab) -> None:
     with (
         running(lab, SERVER, "serve", ADDRESS, 7201, 1, 1, 50_000),
@@ -126,6 +128,7 @@ def test_large_replies_that_are_lost_outrank_a_probe(lab: PingedLab) -> None:
         assert failing_destinations(lab) == [(ADDRESS, 7201, "traffic.unacknowledged")]
 
 
+@pytest.mark.taped
 def test_a_large_reply_is_lost_on_a_connection_that_has_worked(lab: PingedLab) -> None:
     with connected(lab, 7205) as (client, server), wire_drops(lab, "meta length > 1000"):
         for size in (10, 50_000):
@@ -137,6 +140,7 @@ def test_a_large_reply_is_lost_on_a_connection_that_has_worked(lab: PingedLab) -
         assert failing_destinations(lab) == [(ADDRESS, 7205, "traffic.unacknowledged")]
 
 
+@pytest.mark.taped
 def test_a_request_was_lost_on_a_connection_that_its_client_has_closed(lab: PingedLab) -> None:
     with connected(lab, 7206) as (client, _), ExitStack() as undo:
         rule = f"INPUT -p tcp --sport {client.getsockname()[1]} -j DROP"
@@ -148,6 +152,7 @@ def test_a_request_was_lost_on_a_connection_that_its_client_has_closed(lab: Ping
         assert failing_destinations(lab) == [(ADDRESS, 7206, "traffic.abandoned")]
 
 
+@pytest.mark.taped
 def test_resets_beside_successes_are_not_delivered(lab: PingedLab) -> None:
     with running(lab, CLIENT, "retry", ADDRESS, 7070, 0.3, 2), running(lab, CLIENT, "reset", ADDRESS, 7070):
         document = trace(lab, ADDRESS, "tcp", 7070)
@@ -155,6 +160,7 @@ def test_resets_beside_successes_are_not_delivered(lab: PingedLab) -> None:
     assert "traffic.reset" in {finding["key"] for finding in document["findings"]}
 
 
+@pytest.mark.taped
 def test_a_client_that_falls_back_to_ipv4_has_only_a_note(lab: PingedLab) -> None:
     with (
         running(lab, SERVER, "serve", ADDRESS, 7207, 1, 1, 10),
@@ -167,6 +173,7 @@ def test_a_client_that_falls_back_to_ipv4_has_only_a_note(lab: PingedLab) -> Non
     assert "connection.destination" in {step["key"] for step in answer.document["checks"]}
 
 
+@pytest.mark.taped
 def test_a_pod_on_the_host_network_has_the_failures_of_its_node_as_doubts(lab: PingedLab) -> None:
     with wire_drops(lab), running(lab, topology.WORKER, "retry", ADDRESS, 7070, 0.5, 3) as client:
         client.wait_for(1, "failed")
@@ -174,6 +181,7 @@ def test_a_pod_on_the_host_network_has_the_failures_of_its_node_as_doubts(lab: P
     assert (answer.status, answer.document["checks"][0]["key"]) == (3, "connection.destination")
 
 
+@pytest.mark.taped
 def test_a_server_that_accepts_no_connection(lab: PingedLab) -> None:
     with (
         running(lab, SERVER, "serve", ADDRESS, 7202, 0),
@@ -184,6 +192,7 @@ def test_a_server_that_accepts_no_connection(lab: PingedLab) -> None:
         assert "pod.unaccepted" in {step["key"] for step in run_json(lab, "why", SERVER).document["checks"]}
 
 
+@pytest.mark.taped
 def test_a_health_check_that_resets_its_connections_ends_a_failure(lab: PingedLab) -> None:
     for _ in range(2):
         assert not ask(lab.cluster, CLIENT, ADDRESS, 7204)
@@ -192,11 +201,13 @@ def test_a_health_check_that_resets_its_connections_ends_a_failure(lab: PingedLa
         assert trace(lab, ADDRESS, "tcp", 7204)["ok"]
 
 
+@pytest.mark.taped
 def test_one_endpoint_that_replies_does_not_stand_for_the_others(lab: PingedLab) -> None:
     assert ask(lab.cluster, CLIENT, "10.96.0.100", 80)
     assert trace(lab, "svc/default/web", "tcp", 80)["outcome"] == "allowed"
 
 
+@pytest.mark.taped
 def test_failed_attempts_in_the_other_ip_family_are_noted(lab: PingedLab) -> None:
     with wire_drops(lab), running(lab, CLIENT, "retry", "fd00:10:16::d", 7070, 0.3, 1.5) as client:
         client.wait_for(3, "failed")
@@ -204,6 +215,7 @@ def test_failed_attempts_in_the_other_ip_family_are_noted(lab: PingedLab) -> Non
     assert "traffic.other_family" in {finding["key"] for finding in findings}
 
 
+@pytest.mark.taped
 def test_attempts_that_end_early_and_pass_no_conntrack(lab: PingedLab) -> None:
     """The socket of an earlier success is still there."""
     with running(lab, "vpc2/tenant-a", "retry", "10.16.0.11", 7070, 0.3, 0.9) as client, ExitStack() as undo:
@@ -213,12 +225,14 @@ def test_attempts_that_end_early_and_pass_no_conntrack(lab: PingedLab) -> None:
         assert run_json(lab, "trace", "vpc2/tenant-a", "vpc2/tenant-b", "tcp", "7070").status == 1
 
 
+@pytest.mark.taped
 def test_a_probe_that_failed_is_not_taken_for_the_application(lab: PingedLab) -> None:
     with wire_drops(lab):
         assert trace(lab, ADDRESS, "tcp", 7070, "--probe")["outcome"] == "fails"
     assert verdict(trace(lab, ADDRESS, "tcp", 7070)) == ("allowed", "")
 
 
+@pytest.mark.taped
 def test_a_stream_that_is_older_than_its_load_balancer(lab: PingedLab) -> None:
     with running(lab, CLIENT, "datagrams", "10.96.0.77", 80) as client, ExitStack() as undo:
         client.wait_for(2)
@@ -227,6 +241,7 @@ def test_a_stream_that_is_older_than_its_load_balancer(lab: PingedLab) -> None:
         assert verdict(trace(lab, "10.96.0.77", "udp", 80, "src-port=1000")) == ("allowed", "")
 
 
+@pytest.mark.taped
 def test_new_connections_that_work_put_a_predicted_loss_in_doubt(
     lab: PingedLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -239,6 +254,7 @@ def test_new_connections_that_work_put_a_predicted_loss_in_doubt(
     assert verdict(trace(lab, ADDRESS, "tcp", 7070)) == ("fails", "kernel.no_listener")
 
 
+@pytest.mark.taped
 def test_session_affinity_keeps_a_client_on_the_endpoint_that_its_node_has_learned(lab: PingedLab) -> None:
     assert verdict(trace(lab, "svc/default/sticky", "tcp", 80)) == ("fails", "first_connection")
     with running(lab, CLIENT, "retry", "10.96.0.103", 80, 0.3, 1) as client:
@@ -248,6 +264,7 @@ def test_session_affinity_keeps_a_client_on_the_endpoint_that_its_node_has_learn
     assert (document["outcome"], document["outputs"]) == ("delivered", [topology.pod(pod).lsp])
 
 
+@pytest.mark.taped
 def test_a_pod_replies_for_a_virtual_address_that_it_has_not_claimed(lab: PingedLab) -> None:
     port = "lsp-add ovn-default vip -- lsp-set-type vip virtual"
     options = "lsp-set-options vip virtual-ip=10.16.0.251 virtual-parents=web-1.default"
@@ -270,6 +287,7 @@ def test_the_listing_of_many_sockets_is_bounded(lab: PingedLab) -> None:
     assert sum(":7203 " in line for line in lines) <= 2 * 20 + 1
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=2)
 @pytest.mark.parametrize("kind", HEALTHY)
 def test_healthy_traffic_gives_no_alarm(lab: PingedLab, kind: str) -> None:
@@ -277,6 +295,7 @@ def test_healthy_traffic_gives_no_alarm(lab: PingedLab, kind: str) -> None:
     assert not result.alarms, str(result)
 
 
+@pytest.mark.taped
 def test_a_generated_fault_is_found_without_the_checks(lab: PingedLab) -> None:
     results = (judge_failing(lab, state, Random(0)) for state in islice(failing_states(122), 20))
     result = next(filter(None, results))

@@ -48,6 +48,7 @@ def rows(remote: str, schema: str, *prefix: str) -> dict[str, int]:
     return {t: len(result["rows"]) for t, result in zip(tables, said, strict=True) if result["rows"]}
 
 
+@pytest.mark.gate
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("database", ["nb", "sb"])
 def test_a_server_opens_it(database: str, running_lab: RunningLab, line: CommandLine, tmp_path: Path) -> None:

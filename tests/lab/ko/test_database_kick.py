@@ -66,6 +66,7 @@ def rejoin(lab: RunningLab, index: int) -> None:
     lab.server.controllers.delete(lab.server.controllers.pods, pod, None)
 
 
+@pytest.mark.gate
 def test_a_dead_member_is_removed(dead: tuple[RunningLab, int], line: CommandLine) -> None:
     lab, victim = dead
     nick = known(lab)[victim]

@@ -31,6 +31,7 @@ def contents(file: Path) -> dict[str, bytes]:
         return found
 
 
+@pytest.mark.gate
 def test_all_of_every_node(running_lab: RunningLab, line: CommandLine, tmp_path: Path) -> None:
     file = tmp_path / "logs.tar.gz"
     (running_lab.cluster.node_place(WORKER).path("/var/log/kube-ovn") / "kube-ovn-cni.log").write_text(

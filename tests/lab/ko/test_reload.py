@@ -110,6 +110,7 @@ def test_a_pod_that_was_down_before_is_not_waited_for(
     assert done.status == 0 and "2 of 3 available" in done.out, done
 
 
+@pytest.mark.gate
 def test_everything_comes_back(changed_lab: RunningLab, line: CommandLine) -> None:
     before = {name: names(changed_lab, name) for name in NAMES}
     done = line(changed_lab, "reload", "--allow-write", "--yes", "kube-ovn")

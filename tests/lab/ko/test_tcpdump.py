@@ -20,6 +20,7 @@ def moments(out: str) -> list[str]:
     return [text.split()[0] for text in out.splitlines()]
 
 
+@pytest.mark.gate
 def test_pings_as_text_and_as_a_file(running_lab: RunningLab, line: CommandLine, tmp_path: Path) -> None:
     file = tmp_path / "pings.pcap"
     with capture(running_lab, line, "default/client", "icmp", "-c", "6", "-w", str(file)) as process:

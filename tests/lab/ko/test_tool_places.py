@@ -183,6 +183,7 @@ def test_the_only_member_that_is_left(changed_lab: RunningLab, line: CommandLine
     until(lambda: "leader" in {lab.cluster.role(i, "nb") for i in range(3)}, "a leader")
 
 
+@pytest.mark.gate
 def test_writing_asks_for_the_name(changed_lab: RunningLab, line: CommandLine) -> None:
     lab = changed_lab
     place = lab.cluster.node_place(WORKER)

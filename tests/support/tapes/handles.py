@@ -10,6 +10,7 @@ import dataclasses
 import functools
 import hashlib
 import re
+import sys
 import threading
 from collections.abc import Callable
 from pathlib import Path
@@ -46,12 +47,12 @@ def short(word: str) -> str:
 
 
 def _describe(value: Any) -> str:
-    """Return an argument as a part of a key. It is the same in each run, and changes when the test is edited."""
+    """Return an argument as a part of a key. Of a function, only its names and texts count."""
     match value:
         case Handle():
             return value._name
         case None | str() | bytes() | int() | float() | Path():
-            return short(_TEMPORARY.sub("TMP", repr(value)))
+            return short(_TEMPORARY.sub("TMP", repr(value).replace(sys.executable, "PYTHON")))
         case list() | tuple():
             return f"[{', '.join(map(_describe, value))}]"
         case set() | frozenset():

@@ -44,7 +44,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     mode = config.getoption("tapes")
-    if mode == "record" and (config.option.keyword or any("::" in argument for argument in config.args)):
+    selectors = (config.getoption(name, None) for name in ("keyword", "markexpr", "deselect", "lf"))
+    if mode == "record" and (any(selectors) or any("::" in argument for argument in config.args)):
         raise pytest.UsageError("The tapes of a file are recorded together. Name whole files.")
     if mode:
         config.pluginmanager.register(Tapes(is_replay=mode == "replay"))
@@ -123,7 +124,11 @@ class Tapes:
         fixturedef.addfinalizer(teardown.close)  # finalizers run in reverse order
         try:
             with _using(tape):
-                return (yield)
+                value = yield
+            assert not tape.open_sessions, (
+                "Taped tests cannot share a session: each would depend on those before it."
+            )
+            return value
         finally:
             fixturedef.addfinalizer(lambda: teardown.enter_context(_using(tape)))
             handles.current.missed += tape.missed
@@ -133,14 +138,11 @@ class Tapes:
         self, item: pytest.Item
     ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
         report = yield
-        if handles.current and (
-            missed := dict.fromkeys([*handles.current.missed, *isolation.take_refused()])
-        ):
-            handles.current.missed.clear()
-            entries = "".join(f"  {key}\n" for key in list(missed)[:_SHOWN])
+        if handles.current and (differences := _differences(handles.current, report)):
             command = f"make record-tapes ARGS={item.path.relative_to(ROOT)}"
+            advice = f"If that change is intended, record the tape again: {command}"
+            report.longrepr = "\n".join([report.longreprtext, *differences[:_SHOWN], advice]).strip()
             report.outcome = "failed"
-            report.longrepr = f"Not on the tape:\n{entries}To record it again, run: {command}"
         if report.failed:
             self._failed.add(item.path)
         return report
@@ -161,6 +163,18 @@ class Tapes:
                 file.add(name, recording)
         if module not in self._failed:
             file.save(file_of(module))
+
+
+def _differences(tape: Tape, report: pytest.TestReport) -> list[str]:
+    """Return a line for each way in which a test has left its tape since the last report."""
+    missed, tape.missed = dict.fromkeys([*tape.missed, *isolation.take_refused()]), []
+    tape.has_failed |= report.failed or bool(missed)
+    is_complete = isinstance(tape, Replay) and report.when == "teardown" and not tape.has_failed
+    unused = tape.unused_calls() if is_complete else ()
+    return [
+        *(f"Not on the tape: {key}" for key in missed),
+        *(f"Recorded, but not called: {key}" for key in unused),
+    ]
 
 
 @contextmanager

@@ -58,6 +58,7 @@ class TapedSource:
     def __init__(self, tape: Tape, context: str | None, open_live: Callable[[], LiveSource]) -> None:
         self._tape = tape
         tape.sessions += 1
+        tape.open_sessions += 1
         self._name = f"session {tape.sessions}"
         self._is_closed = False
         self._live: Any = None if tape.is_replay else open_live()
@@ -152,6 +153,7 @@ class TapedSource:
         """Do nothing: the lab's users have no login."""
 
     def close(self) -> None:
+        self._tape.open_sessions -= not self._is_closed
         self._is_closed = True
         if self._live:
             self._live.close()

@@ -70,11 +70,12 @@ class Tape:
     """
 
     is_replay = False
+    has_failed = False  # its test
 
     def __init__(self, entries: Entries) -> None:
         self.entries = entries
         self.step = 0
-        self.sessions = 0
+        self.sessions = self.open_sessions = 0
         self.missed: list[str] = []
         self.audit: list[Any] = []
         self.clock = StoppedClock(entries.times[0], is_instant=self.is_replay)
@@ -137,6 +138,10 @@ class Replay(Tape):
                 self.step += 1
                 self.clock.move_to(self.entries.times[self.step])
             return msgspec.json.decode(self._results[results[self._served[key] - 1]])
+
+    def unused_calls(self) -> list[str]:
+        """Return the calls that the recording has made more often than this replay."""
+        return [key for key, results in self.entries.calls.items() if self._served[key] < len(results)]
 
     def was_cut_short(self, session: str) -> bool:
         """Return whether a session was still reading ahead when it was closed. A replay may get further."""
