@@ -97,6 +97,7 @@ def learned_from_ovn(lab: Lab) -> Iterator[None]:
         lab.sbctl("--if-exists", "destroy", "MAC_Binding", binding)
 
 
+@pytest.mark.gate
 def test_a_mac_address_that_no_machine_has(running_lab: RunningLab) -> None:
     lab = running_lab.cluster
     words = ("trace", "default/dhcp-pod", MOVED, "icmp")

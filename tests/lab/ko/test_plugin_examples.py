@@ -37,6 +37,7 @@ def ko(running_lab: RunningLab, capsys: pytest.CaptureFixture[str]) -> Iterator[
     running_lab.patch("Node", NODE, "", unlabel)
 
 
+@pytest.mark.gate
 @pytest.mark.parametrize(
     ("line", "status", "text"),
     [
