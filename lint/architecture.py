@@ -24,6 +24,8 @@ REAL_TIME = (
     "access/priority.py",  # the load of the processor
     "access/progress.py",
     "access/guard/probe.py",  # runs in a pod
+    "commands/rollout.py",  # these waits must not expire while the machine is suspended
+    "commands/temporary/undo.py",
     "commands/follow/",  # captures, as they arrive
     "commands/ko/tcpdump/",
 )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
 from functools import partial
 
@@ -26,7 +27,6 @@ from ko_tui.backend.model.facts.rollout_state import Rollout, rollout_of
 from ko_tui.backend.model.finding import OnText, quiet
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.texts.i18n import N_, tr
-from ko_tui.util.clock import now
 
 POLL_SECONDS = 1.0
 RESTARTED_AT = "kubectl.kubernetes.io/restartedAt"
@@ -60,13 +60,13 @@ class Waiter(Struct, frozen=True):
 
         Raises RolloutStuckError with the last description and ``advice``, and ExecCancelledError.
         """
-        began = now()
+        began = time.monotonic()
         previous = ""
         while text := self._poll(pending):
             if text != previous:
                 previous = text
                 self.on_text(text)
-            if now() - began >= self.seconds:
+            if time.monotonic() - began >= self.seconds:
                 raise RolloutStuckError(
                     tr("After {seconds:.0f} s: {text}.", seconds=self.seconds, text=text), advice
                 )

@@ -16,6 +16,7 @@ from ko_tui.backend.paths.trace.local import simulate_verdict
 from ko_tui.backend.paths.trace.plan import TracePlan, _describe_inport, prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.errors import UsageError
+from ko_tui.ovn.simulate.conntrack import Ct
 
 BLOCKED = "default/server prod/api-6b9f7 tcp 80"
 
@@ -48,9 +49,9 @@ def test_the_inport_is_explained_for_a_host_network_pod_and_for_a_vm(demo: Clust
 
 
 def test_a_simulation_has_the_conntrack_state_of_its_plan(demo: Cluster) -> None:
-    result = simulate_verdict(demo, plan_of(demo, f"{BLOCKED} ct=est"))
-    hints = [stage.match for _, stage in result.simulation.trace().stages() if stage.name == "ls_in_acl_hint"]
-    assert [match.startswith("!ct.new && ct.est") for match in hints] == [True]
+    result = simulate_verdict(demo, plan_of(demo, f"{BLOCKED} ct=est,rpl"))
+    states = [step.state["ct_state"] for step in result.simulation.steps if step.state["ct_state"]]
+    assert states[0] == Ct.TRK | Ct.EST | Ct.RPL
 
 
 def test_a_new_connection_is_added_to_the_tracked_ones(demo: Cluster) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Collection
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -23,7 +24,6 @@ from ko_tui.backend.commands.temporary.pods import POLL_SECONDS
 from ko_tui.backend.model.finding import OnText, quiet
 from ko_tui.errors import KoError
 from ko_tui.texts.i18n import tr
-from ko_tui.util.clock import now, pause
 
 GONE_SECONDS = 60.0
 """How long deleted objects may take to disappear."""
@@ -53,12 +53,12 @@ class _Deletion:
         self._source = cluster.source
         self._run = run
         self._on_text = on_text
-        self._last_response = now()
+        self._last_response = time.monotonic()
         self._outage_reported = False
 
     def delete_all(self, keys: list[ObjectKey], doubtful: Collection[ObjectKey]) -> list[str]:
         """Delete objects in order, wait until they are gone, and return a message for each one that is left."""
-        began = now()
+        began = time.monotonic()
         failures: list[str] = []
         while True:
             remaining = []
@@ -68,28 +68,28 @@ class _Deletion:
                 except KoError as error:
                     failures.append(f"{key}: {error.title}: {error.what}")
                     continue
-                if exists or (key in doubtful and now() < began + DOUBT_SECONDS):
+                if exists or (key in doubtful and time.monotonic() < began + DOUBT_SECONDS):
                     remaining.append(key)
-            if not remaining or now() > began + GONE_SECONDS:
+            if not remaining or time.monotonic() > began + GONE_SECONDS:
                 return failures + [_still_there(key) for key in remaining]
             keys = remaining
-            pause(POLL_SECONDS)
+            time.sleep(POLL_SECONDS)
 
     def _delete_or_wait(self, key: ObjectKey) -> bool:
         """Return whether an object may still exist after one attempt. Raises a KoError if retrying is useless."""
         try:
             exists = self._delete(key)
         except ApiUnavailableError:
-            if now() > self._last_response + RETRY_SECONDS:
+            if time.monotonic() > self._last_response + RETRY_SECONDS:
                 raise
             if not self._outage_reported:
                 self._on_text(
                     tr("the API server does not respond; still trying to remove the created objects")
                 )
                 self._outage_reported = True
-            pause(1.0)
+            time.sleep(1.0)
             return True
-        self._last_response = now()
+        self._last_response = time.monotonic()
         return exists
 
     def _delete(self, key: ObjectKey) -> bool:
