@@ -95,3 +95,13 @@ def test_a_pause_moves_a_stopped_clock_unless_it_is_cancelled(monkeypatch: pytes
 
 def test_the_real_clock_limits_a_wait_whose_time_has_passed() -> None:
     assert not threading.Event().wait(clock.time_limit(-1))
+
+
+def test_a_thread_of_an_earlier_test_does_not_move_a_stopped_clock(monkeypatch: pytest.MonkeyPatch) -> None:
+    is_stopped = threading.Event()
+    earlier = threading.Thread(target=lambda: is_stopped.wait() and clock.pause(0.01))
+    earlier.start()
+    monkeypatch.setattr(clock, "current", StoppedClock(1000.0))
+    is_stopped.set()
+    earlier.join()
+    assert clock.now() < 1000.005

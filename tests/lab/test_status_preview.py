@@ -53,7 +53,6 @@ def test_the_preview_needs_neither_all_pods_nor_a_copy(
     assert finding in health.findings
 
 
-@pytest.mark.taped
 @pytest.mark.parametrize(
     ("is_terminal", "options", "count"), [(True, (), 1), (False, (), 0), (True, ("--json",), 0)]
 )
@@ -83,7 +82,6 @@ def test_only_a_person_gets_problems_before_the_result(
     assert "No response" not in printed.out
 
 
-@pytest.mark.taped
 @pytest.mark.parametrize(
     "command",
     ["trace default/server prod/api tcp 80", "trace default/client default/web-1 tcp 8080", "why web-0"],

@@ -69,7 +69,6 @@ def keys(report: TraceReport) -> set[str]:
     return {finding.key for finding in report.findings}
 
 
-@pytest.mark.taped
 def test_a_dropped_trace_takes_few_round_trips_and_asks_only_its_nodes(running_lab: RunningLab) -> None:
     for _ in ("with a download", "with the cache"):
         with command(running_lab) as session:
@@ -86,7 +85,6 @@ def test_a_dropped_trace_takes_few_round_trips_and_asks_only_its_nodes(running_l
             )
 
 
-@pytest.mark.taped
 def test_a_trace_between_pods_reads_the_kernel_of_each_node_once(running_lab: RunningLab) -> None:
     with command(running_lab) as session:
         assert session.report(WORKING).ok
@@ -94,7 +92,6 @@ def test_a_trace_between_pods_reads_the_kernel_of_each_node_once(running_lab: Ru
         assert len(session.pods_that_ran("query")) == 1
 
 
-@pytest.mark.taped
 def test_the_objects_of_flows_come_from_the_copy(running_lab: RunningLab) -> None:
     with command(running_lab) as session:
         flows = session.delayed.run(lambda: session.database("sb")).table("Logical_Flow").rows()
@@ -108,7 +105,6 @@ def test_the_objects_of_flows_come_from_the_copy(running_lab: RunningLab) -> Non
         assert objects and objects == flow_objects(session, cookies)
 
 
-@pytest.mark.taped
 def test_why_takes_few_round_trips(running_lab: RunningLab) -> None:
     with command(running_lab) as session:
         findings = session.delayed.run(lambda: Why("default/client").run(session)).findings
@@ -118,7 +114,6 @@ def test_why_takes_few_round_trips(running_lab: RunningLab) -> None:
         assert session.delayed.round_trips <= 28, session.delayed.timeline()
 
 
-@pytest.mark.taped
 @pytest.mark.sample(cases=1)
 @pytest.mark.usefixtures("large")
 @pytest.mark.parametrize(
@@ -134,7 +129,6 @@ def test_a_trace_lists_neither_all_pods_nor_all_services(running_lab: RunningLab
         assert lists and not {PODS, SERVICES}.intersection(whole)
 
 
-@pytest.mark.taped
 @pytest.mark.usefixtures("large")
 def test_a_large_cluster_gets_the_whole_answer_from_the_copy(running_lab: RunningLab) -> None:
     with command(running_lab) as session:
@@ -148,7 +142,6 @@ def test_a_large_cluster_gets_the_whole_answer_from_the_copy(running_lab: Runnin
         assert session.leader("sb").pod not in session.pods_that_ran("ovn-trace")
 
 
-@pytest.mark.taped
 def test_endpoints_that_cannot_be_traced_make_the_verdict_unknown(running_lab: RunningLab) -> None:
     with (
         running_lab.faults.active("cut_stream", command="gzip", after=10),
@@ -159,7 +152,6 @@ def test_endpoints_that_cannot_be_traced_make_the_verdict_unknown(running_lab: R
     assert report.ok is None and "endpoints_not_traced" in keys(report)
 
 
-@pytest.mark.taped
 def test_nodes_beyond_the_limit_make_the_verdict_unknown(
     running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -169,7 +161,6 @@ def test_nodes_beyond_the_limit_make_the_verdict_unknown(
     assert deciding.verdict is Effect.NOT_READ and deciding.facts["nodes"]
 
 
-@pytest.mark.taped
 def test_the_result_of_an_older_ovn_trace_is_not_used(
     running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -187,7 +178,6 @@ def test_the_result_of_an_older_ovn_trace_is_not_used(
     assert "old_ovn_trace" in keys(report)
 
 
-@pytest.mark.taped
 def test_a_trace_to_one_endpoint_does_not_enter_the_others(running_lab: RunningLab) -> None:
     with command(running_lab) as session:
         session.report(f"{TO_SERVICE} backend=default/web-1")
@@ -217,7 +207,6 @@ def test_a_trace_does_not_wait_for_a_list_that_it_can_do_without(
     assert report.ok and not has_timed_out.is_set()
 
 
-@pytest.mark.taped
 def test_why_keeps_its_steps_if_the_nodes_cannot_be_listed(
     running_lab: RunningLab, line: CommandLine
 ) -> None:

@@ -38,6 +38,7 @@ class StoppedClock(clock.Clock):
         self._time = time
         self._is_instant = is_instant
         self._readings = itertools.count()
+        self._older_threads = set(threading.enumerate()) - {threading.current_thread()}
 
     def now(self) -> float:
         return self._time + next(self._readings) * _TICK
@@ -49,6 +50,8 @@ class StoppedClock(clock.Clock):
         self._time = max(self._time, time)
 
     def pause(self, seconds: float, stop: threading.Event) -> bool:
+        if threading.current_thread() in self._older_threads:  # of an earlier test: its loop must not spin
+            return super().pause(seconds, stop)
         if stop.wait(0 if self._is_instant else seconds):
             return True
         self._time += seconds

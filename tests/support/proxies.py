@@ -38,7 +38,9 @@ def server(handler: Handler) -> Iterator[int]:
 def exactly(connection: socket.socket, count: int) -> bytes:
     got = b""
     while len(got) < count:
-        got += connection.recv(count - len(got))
+        if not (part := connection.recv(count - len(got))):
+            raise ConnectionResetError("the client has closed the connection")
+        got += part
     return got
 
 

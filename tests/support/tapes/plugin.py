@@ -138,7 +138,7 @@ class Tapes:
         self, item: pytest.Item
     ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
         report = yield
-        if handles.current and (differences := _differences(handles.current, report)):
+        if self._item and (differences := _differences(handles.current, report)):
             command = f"make record-tapes ARGS={item.path.relative_to(ROOT)}"
             advice = f"If that change is intended, record the tape again: {command}"
             report.longrepr = "\n".join([report.longreprtext, *differences[:_SHOWN], advice]).strip()
