@@ -19,13 +19,17 @@ def server(handler: Handler) -> Iterator[int]:
     """A TCP server on loopback; ``handler`` gets each connection in a thread."""
     listener = socket.create_server(("127.0.0.1", 0))
 
+    def serve(connection: socket.socket) -> None:
+        with contextlib.suppress(EOFError):
+            handler(connection)
+
     def accept() -> None:
         while True:
             try:
                 connection, _ = listener.accept()
             except OSError:
                 return
-            threading.Thread(target=handler, args=(connection,), daemon=True).start()
+            threading.Thread(target=serve, args=(connection,), daemon=True).start()
 
     threading.Thread(target=accept, daemon=True).start()
     try:
@@ -39,7 +43,7 @@ def exactly(connection: socket.socket, count: int) -> bytes:
     got = b""
     while len(got) < count:
         if not (part := connection.recv(count - len(got))):
-            raise ConnectionResetError("the client has closed the connection")
+            raise EOFError("the client has closed the connection")
         got += part
     return got
 
