@@ -192,9 +192,8 @@ def no_earlier_connections(request: pytest.FixtureRequest) -> None:
     from tests.support.lab.cluster import Lab
     from tests.support.tapes.handles import in_lab, real
 
-    for value in real(
-        [*request.node.funcargs.values()]
-    ):  # fixtures of a wider scope are set up before this one
+    # Fixtures of a wider scope are set up before this one.
+    for value in map(real, request.node.funcargs.values()):
         if isinstance(cluster := getattr(value, "cluster", value), Lab):
             in_lab(cluster.flush_connections)
 

@@ -72,7 +72,7 @@ class ApiServer:
         self.authority = Authority()
         self.rbac = Rbac(self.store, self.catalogue)
         self.admissions = Admissions(self.store, self.catalogue)
-        self.audit: deque[Audit] = deque(maxlen=100_000)
+        self.audit: deque[Audit] = deque(maxlen=1_000_000)  # tests count by its length
         self.resources = Resources(self.store, self.faults, self.controllers)
         self.cluster_faults: dict[str, Any] = {}
         self.port = 0
