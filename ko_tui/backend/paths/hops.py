@@ -30,6 +30,7 @@ class Hop(PathStep, frozen=True):
 
     ``finding`` states what happens, and ``causes`` name the rule or object behind that. ``doubt`` is why a loss is
     only assumed. The hop of a logical table has its ``stage``, with the flow, the headers and the registers.
+    ``unsaved`` names a part that is assumed to pass the packet, because a snapshot lacks it.
     """
 
     finding: Finding | None = None
@@ -37,6 +38,7 @@ class Hop(PathStep, frozen=True):
     next_steps: tuple[NextStep, ...] = ()
     doubt: Finding | None = None
     stage: ExplainedStage | None = None
+    unsaved: str = ""
 
     @classmethod
     def of(cls, part: Part, place: str, finding: Finding, text: str = "", basis: Basis = Basis.READ) -> Hop:

@@ -51,7 +51,7 @@ MAX_ENDPOINTS = 20  # that are followed to their sockets; those on one node shar
 def can_read_path(cluster: Cluster, plan: TracePlan) -> bool:
     """Return whether kernels can be read, and the packet is the usual first one of a connection."""
     if not cluster.live:
-        return has_whole_path(cluster, plan)
+        return has_whole_path(cluster, plan) or (cluster.has_node_outputs and plan.is_from_socket)
     return cluster.options.mode != STRICT and plan.is_from_socket
 
 

@@ -115,6 +115,8 @@ class Hosts:
                     host.kernel.firewall.filter_ack()
 
     def _read(self, name: str, nic: Endpoint) -> Host:
+        if self._record.is_unrecorded and not self._is_saved(name, nic):
+            return Host(name, [nic], None)
         stack = stack_of(self._model, nic, self._packet.family)
         if stack is None:
             self._note_missing_kernel(name, nic)
@@ -126,6 +128,16 @@ class Hosts:
         if stack.netns:
             kernel.client = client_owner(self._model, nic)
         return Host(name, [nic, *(other for other in others if other.lsp)], kernel)
+
+    def _is_saved(self, name: str, nic: Endpoint) -> bool:
+        """Return False for a pod whose kernel a snapshot lacks. A node decides too much to be left out."""
+        if nic.kind in ("node", "address") or nic.vm:
+            return True
+        with self._record.if_saved(Part.SOCKET, name, tr("the inside of {pod}", pod=name)):
+            if stack := stack_of(self._model, nic, self._packet.family):
+                stack.routing_rules()
+            return True
+        return False
 
     def _note_missing_kernel(self, name: str, nic: Endpoint) -> None:
         if nic.kind == "address" or nic.vm:

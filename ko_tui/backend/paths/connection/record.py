@@ -32,9 +32,13 @@ class PathEnds(Exception):
 
 
 class PathRecord:
-    """The hops of one connection. Where it can go to several ``endpoints``, it goes to ``endpoint`` or the first."""
+    """The hops of one connection. Where it can go to several ``endpoints``, it goes to ``endpoint`` or the first.
 
-    def __init__(self, endpoint: str = "", expected: Sequence[str] = ()) -> None:
+    ``is_unrecorded``: it is traced on a snapshot without its recording, which normally lacks some of its parts.
+    """
+
+    def __init__(self, endpoint: str = "", expected: Sequence[str] = (), *, is_unrecorded: bool = False) -> None:
+        self.is_unrecorded = is_unrecorded
         self.expected = expected  # the endpoints that the Service has
         self.request: list[Hop] = []
         self.reply: list[Hop] = []
@@ -72,6 +76,16 @@ class PathRecord:
     def assume(self, part: Part, place: str, text: str) -> None:
         """Add a part that cannot be read, and is taken to pass the packet."""
         self.current.append(Hop(part, place, text, basis=Basis.ASSUMED))
+
+    @contextmanager
+    def if_saved(self, part: Part, place: str, name: str) -> Iterator[None]:
+        """Leave the block if an unrecorded connection lacks what it reads. The verdict then has that ``name``."""
+        try:
+            yield
+        except KoError as error:
+            if not (self.is_unrecorded and UnreadError.of(error, place).is_not_saved):
+                raise
+            self.current.append(Hop(part, place, basis=Basis.ASSUMED, unsaved=name))
 
     def add_wire(self, ping: PingTest | None = None, tunnel: str = "") -> None:
         """Add the physical network between two nodes, with the last ``ping`` that has tested it.

@@ -50,7 +50,7 @@ def complete_connection(
     cluster: Cluster, trace: Connection, *, cancel: Cancel | None, ovn_only: bool = False
 ) -> Connection:
     """Return the trace of a request with its reply, and with the kernels and the OpenFlow on its path."""
-    if ovn_only or not has_whole_path(cluster, trace.plan):
+    if ovn_only or not cluster.has_node_outputs:
         return check_external_arp(cluster, _with_reentry(trace_reply(cluster, trace, cancel=cancel)))
     recording = recorded_connection(cluster, trace.plan)
     trace = read_whole_path(cluster, trace, cancel)
@@ -62,7 +62,9 @@ def read_whole_path(cluster: Cluster, trace: Connection, cancel: Cancel | None) 
     from ko_tui.backend.paths.connection.host_reads import can_read_path, walk_hosts  # loads many parsers
 
     reads_kernels = can_read_path(cluster, trace.plan)
-    trace = trace_reply(cluster, trace, cancel=cancel, reads_kernels=reads_kernels)
+    # Without a recording, some kernels may be missing, and the databases must answer for them.
+    reads_all = reads_kernels and has_whole_path(cluster, trace.plan)
+    trace = trace_reply(cluster, trace, cancel=cancel, reads_kernels=reads_all)
     return walk_hosts(cluster, trace) if reads_kernels else _with_reentry(trace)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
 from functools import cache, partial
 from itertools import pairwise
 
@@ -22,7 +23,7 @@ from ko_tui.backend.paths.connection.devices import Direction, pass_device
 from ko_tui.backend.paths.connection.faults import AFTER_SYN
 from ko_tui.backend.paths.connection.legs import ack_plan, delivered_packet, packet_with
 from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, noting, reading
-from ko_tui.backend.paths.connection.tunnels import describe_tunnel, pass_tunnel, read_tunnel_bridge
+from ko_tui.backend.paths.connection.tunnels import describe_tunnel, expected_headers, pass_tunnel, read_tunnel_bridge
 from ko_tui.backend.paths.connection.walk import Diversion, Walk
 from ko_tui.backend.paths.diagnosis.model import unconfirmed_drop
 from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, obstacle
@@ -31,9 +32,11 @@ from ko_tui.backend.paths.trace.ofproto import may_take_equal_flow, trace_datapa
 from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS, DatapathTrace
 from ko_tui.backend.paths.trace.ofproto_passes import describe_culprit, end_of, is_foreign, read_lookups
 from ko_tui.backend.paths.trace.outdated import why_outdated
+from ko_tui.backend.paths.trace.recorded import is_unrecorded
 from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.output.ofproto_trace import parse
+from ko_tui.ovn.output.sent_packets import OuterHeader
 from ko_tui.ovn.output.trace_model import MISROUTED
 from ko_tui.ovn.packet import IP_PROTOCOLS, Protocol, openflow_name
 from ko_tui.texts.i18n import N_, join, plural, tr
@@ -64,7 +67,7 @@ def check_switches(cluster: Cluster, walks: Sequence[Walk]) -> Sequence[Walk]:
     bridges = [partial(read_tunnel_bridge, leg.model, leg.plan.source.node) for leg in legs]
     restored: list[Hop] = []
     reads: list[Callable[[], DatapathTrace | None]] = [*traces, *bridges]
-    reads.append(lambda: restored.extend(_check_translated_reply(legs, traces)))
+    reads.append(lambda: restored.extend(_check_translated_reply(legs, traces, walks[0].record.is_unrecorded)))
     remaining = (outcome for outcome in cluster.runner.gather(reads) if outcome is not None)
     checked = [_check_walk(walk, [(leg, next(remaining)) for leg in _traceable(walk)]) for walk in walks]
     for walk in walks:
@@ -80,6 +83,8 @@ def unconfirmed_by_openflow(cluster: Cluster, lost: Leg) -> Finding | None:
         last = trace_datapath(cluster, lost, seconds=SECONDS, retries=0).passes[-1]
     except KoError as failure:
         error = UnreadError.of(failure, N_("OpenFlow"), lost.plan.source.node)
+        if error.is_not_saved and is_unrecorded(cluster, lost.plan):
+            return None
         return unconfirmed_drop(unread_finding(error).title, error.advice)
     filtering_port = "" if lost.traced.reason == MISROUTED else lost.traced.egress_port
     receivers = {lost.plan.destination.lsp, filtering_port} - {""}
@@ -101,11 +106,11 @@ def _receivers(leg: Leg) -> Sequence[str]:
 
 
 def _check_walk(walk: Walk, traces: Sequence[tuple[Leg, DatapathTrace | KoError]]) -> Walk:
-    record = PathRecord()
+    record = PathRecord(is_unrecorded=walk.record.is_unrecorded)
     nodes: dict[str, None] = {}
     for leg, outcome in traces:
         record.is_reply = leg.traced.is_reply
-        with record.until_end(), reading(Part.OPENFLOW, f"node/{leg.plan.source.node}"):
+        with record.until_end(), reading(Part.OPENFLOW, f"node/{leg.plan.source.node}"), _if_traced(record):
             trace = _pass_nodes(leg, outcome, record)
             if ends := _other_end(leg, trace):
                 return _follow_node(walk, leg, trace, ends, record)
@@ -118,6 +123,10 @@ def _check_walk(walk: Walk, traces: Sequence[tuple[Leg, DatapathTrace | KoError]
             _check_reply_from_outside(walk, record)
     _add_hops(walk, record, len(nodes))
     return walk
+
+
+def _if_traced(record: PathRecord) -> AbstractContextManager[None]:
+    return record.if_saved(Part.OPENFLOW, "", tr("the OpenFlow trace"))
 
 
 def _follow_node(walk: Walk, leg: Leg, trace: DatapathTrace, ends: str, record: PathRecord) -> Walk:
@@ -161,7 +170,8 @@ def _can_follow(leg: Leg, trace: DatapathTrace) -> bool:
 
 def _add_hops(walk: Walk, record: PathRecord, nodes: int) -> None:
     hops = [hop for hop in record.request if not hop.is_routine]
-    if nodes and not walk.diversion and not record.has_ended_early:
+    is_traced = not any(hop.unsaved for hop in record.hops if hop.part is Part.OPENFLOW)
+    if nodes and is_traced and not walk.diversion and not record.has_ended_early:
         text = plural(
             nodes, "matches the logical flows on {count} node", "matches the logical flows on {count} nodes"
         )
@@ -178,7 +188,7 @@ def _add_hops(walk: Walk, record: PathRecord, nodes: int) -> None:
         walk.entry = walk.legs.exit + len(hops)
 
 
-def _check_translated_reply(legs: Sequence[Leg], traces: Sequence[Callable[[], DatapathTrace]]) -> list[Hop]:
+def _check_translated_reply(legs: Sequence[Leg], traces: Sequence[Callable[[], DatapathTrace]], is_unrecorded: bool) -> list[Hop]:
     """Check one reply with the Service's address as its source, for all endpoints. ofproto/trace cannot undo a NAT."""
     replies = (
         (leg, read_or(None, trace))  # the check of its leg reports an error
@@ -190,9 +200,9 @@ def _check_translated_reply(legs: Sequence[Leg], traces: Sequence[Callable[[], D
         return []
     translated.sort(key=lambda pair: -len(pair[1].passes))  # port security is on the first node
     for leg, trace in translated:
-        record = PathRecord()
+        record = PathRecord(is_unrecorded=is_unrecorded)
         record.is_reply = True
-        with record.until_end(), reading(Part.OPENFLOW, f"node/{trace.passes[-1].node}"):
+        with record.until_end(), reading(Part.OPENFLOW, f"node/{trace.passes[-1].node}"), _if_traced(record):
             _repeat_last_pass(leg, trace)
         # A snapshot has the reply of the endpoint that was shown when it was saved.
         if leg.model.cluster.live or all(hop.effect is not Effect.NOT_READ for hop in record.reply):
@@ -232,10 +242,10 @@ def _check_reply_from_outside(walk: Walk, record: PathRecord) -> None:
     source = replace(reply.plan.source, node=request.flows.nodes[-1])
     packet = replace(reply.plan.packet, ip_dst=delivered_packet(reply).destination)
     reply = replace(reply, plan=replace(reply.plan, source=source, packet=packet))
-    with reading(Part.OPENFLOW, f"node/{source.node}"):
+    with reading(Part.OPENFLOW, f"node/{source.node}"), _if_traced(record):
         trace = trace_datapath(reply.model.cluster, reply, seconds=SECONDS)
-    if trace.passes[-1].end == "dropped" and any(map(is_foreign, trace.passes[-1].lookups[-1:])):
-        _check_end(reply, trace)
+        if trace.passes[-1].end == "dropped" and any(map(is_foreign, trace.passes[-1].lookups[-1:])):
+            _check_end(reply, trace)
 
 
 def _ends_on_first_node(walk: Walk, record: PathRecord) -> bool:
@@ -248,20 +258,46 @@ def _ends_on_first_node(walk: Walk, record: PathRecord) -> bool:
 
 def _pass_nodes(leg: Leg, trace: DatapathTrace | KoError, record: PathRecord) -> DatapathTrace:
     if isinstance(trace, KoError):
+        if record.is_unrecorded:
+            _pass_expected_nodes(leg, record)
         raise trace
     if trace.passes[-1].no_neighbour:
         trace = trace_datapath(leg.model.cluster, leg, seconds=SECONDS)
     _pass_veth(leg, trace.nodes[0], leg.plan.packet.inport, "ingress")
     for before, after in pairwise(trace.passes):
         if before.sent and before.sent.tunnel:
-            pass_tunnel(leg.model, before.sent.tunnel, before.node, after.node, record)
-            if (ends := frozenset((before.node, after.node))) not in record.tunnels:  # a ping tests both ways
-                record.tunnels.add(ends)
-                ping = tunnel_ping(leg.model, before.node, after.node, leg.plan.packet.family)
-                record.add_wire(ping, describe_tunnel(leg.model, before.node))
+            _cross_tunnel(leg, before.sent.tunnel, before.node, after.node, record)
         elif before.node != after.node:
             record.add_wire()
     return trace
+
+
+def _pass_expected_nodes(leg: Leg, record: PathRecord) -> None:
+    """Pass the saved devices and tunnels of the nodes that the logical flows lead through."""
+    nodes = leg.flows.nodes or (leg.plan.source.node,)
+    with _if_node_saved(nodes[0], record):
+        _pass_veth(leg, nodes[0], leg.plan.packet.inport, "ingress")
+    for sender, receiver in pairwise(nodes):
+        if leg.flows.is_underlay:
+            record.add_wire()
+            continue
+        with record.if_saved(Part.WIRE, "", tr("the tunnel's ends")):
+            for header in expected_headers(leg.model, sender, receiver):
+                _cross_tunnel(leg, header, sender, receiver, record)
+    with _if_node_saved(nodes[-1], record):
+        _pass_veth(leg, nodes[-1], _receivers(leg)[0], "egress")
+
+
+def _if_node_saved(node: str, record: PathRecord) -> AbstractContextManager[None]:
+    return record.if_saved(Part.DEVICE, f"node/{node}", tr("the devices of {node}", node=node))
+
+
+def _cross_tunnel(leg: Leg, header: OuterHeader, sender: str, receiver: str, record: PathRecord) -> None:
+    pass_tunnel(leg.model, header, sender, receiver, record)
+    if (ends := frozenset((sender, receiver))) not in record.tunnels:  # a ping tests both ways
+        record.tunnels.add(ends)
+        ping = tunnel_ping(leg.model, sender, receiver, leg.plan.packet.family)
+        record.add_wire(ping, describe_tunnel(leg.model, sender))
 
 
 def _check_arrival(leg: Leg, trace: DatapathTrace) -> None:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import product
+
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.model.facts.nodes import (
     TIMEOUT,
@@ -40,6 +42,12 @@ def describe_tunnel(model: Model, node: str) -> str:
     kind = bridge(model, node).tunnel_type
     name = kind.upper() if kind in ("vxlan", "stt") else "Geneve"
     return tr("{name} tunnel, {protocol} {port}", name=name, protocol=protocol.upper(), port=port)
+
+
+def expected_headers(model: Model, sender: str, receiver: str) -> list[OuterHeader]:
+    """Return the outer header between the first tunnel addresses of two nodes, if they have a family in common."""
+    pairs = product(bridge(model, sender).tunnel_addresses, bridge(model, receiver).tunnel_addresses)
+    return [OuterHeader(near, far, "") for near, far in pairs if (":" in near) == (":" in far)][:1]
 
 
 def pass_tunnel(model: Model, header: OuterHeader, sender: str, receiver: str, record: PathRecord) -> None:

@@ -24,6 +24,7 @@ from ko_tui.backend.paths.connection.sockets import accept
 from ko_tui.backend.paths.connection.tunnels import check_neighbour
 from ko_tui.backend.paths.hops import Hop, physical_route
 from ko_tui.backend.paths.trace.model import Leg
+from ko_tui.backend.paths.trace.recorded import is_unrecorded
 from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.linux.packet import KernelPacket
@@ -57,7 +58,9 @@ class Walk:
         self.diversion = diversion
         self._model = predicted.model
         self._plan = predicted.plan
-        self.record = PathRecord(endpoint, predicted.service_endpoints)
+        self.record = PathRecord(
+            endpoint, predicted.service_endpoints, is_unrecorded=is_unrecorded(self._model.cluster, self._plan)
+        )
         self.legs = Legs(predicted, self.record)
         self.entry = 0
         self.server = ""
@@ -222,7 +225,8 @@ class Walk:
     def _accept(self, server: Host, request: KernelPacket) -> None:
         self.server = server.name
         if server.kernel is not None:
-            with reading(Part.SOCKET, server.name):
+            sockets = tr("the sockets of {host}", host=server.name)
+            with reading(Part.SOCKET, server.name), self.record.if_saved(Part.SOCKET, server.name, sockets):
                 self.record.add(Part.SOCKET, server.name, accept(server.kernel, request, self._plan.service))
 
 

@@ -43,6 +43,11 @@ def has_whole_path(cluster: Cluster, plan: TracePlan) -> bool:
     return cluster.live or recorded_connection(cluster, plan) is not None
 
 
+def is_unrecorded(cluster: Cluster, plan: TracePlan) -> bool:
+    """Return whether a connection is traced on a snapshot that has saved hosts, but no recording of it."""
+    return cluster.has_node_outputs and not has_whole_path(cluster, plan)
+
+
 def recorded_packets(cluster: Cluster, plan: TracePlan) -> RecordedPackets:
     """Return what was tried and counted. For a host name, a probe counts only if it has looked up that name."""
     connection = recorded_connection(cluster, plan)
