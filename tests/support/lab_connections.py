@@ -38,12 +38,8 @@ def connects(lab: RunningLab, target: str, attempts: int = 1) -> bool:
 
 
 def read_outcome(document: Mapping[str, Any]) -> str:
-    """Return "passes" for a trace that was tried, or read to its sockets apart from the wire; else its outcome.
-
-    Whether such a trace is delivered depends on the connections that a test has made in the last seconds.
-    """
+    """Return "passes" for a trace that is allowed, and was read to its sockets apart from the wire; else its outcome."""
     hops = [hop for path in document.get("paths", ()) for hop in (*path["request"], *path["reply"])]
     assumed = {hop["part"] for hop in hops if hop["basis"] == "assumed"}
     is_whole = assumed <= {"wire"} and any(hop["part"] == "socket" for hop in hops)
-    is_tried = document["outcome"] == "delivered" and "attempt" in document
-    return "passes" if is_tried or (document["ok"] and is_whole) else document["outcome"]
+    return "passes" if document["outcome"] == "allowed" and is_whole else document["outcome"]

@@ -126,3 +126,10 @@ def physical_route(address: str, exit_hop: Hop | None = None) -> Hop:
         return replace(hop, finding=replace(hop.statement, key=PHYSICAL_ROUTE, title=title))
     finding = replace(hop.statement, key=PHYSICAL_ROUTE, title=exit_hop.statement.title)
     return replace(hop, finding=finding, causes=exit_hop.causes, next_steps=exit_hop.next_steps)
+
+
+def unread_gateway(address: str) -> Hop:
+    """Return the hop of a packet for the gateway of an underlay, which is a device outside the cluster."""
+    hop = Hop(Part.WIRE, address, tr("the physical gateway was not read"), Effect.NOT_READ)
+    title = tr("The gateway {address} is on the physical network, and was not read.", address=address)
+    return replace(hop, finding=replace(hop.statement, key=PHYSICAL_ROUTE, title=title))

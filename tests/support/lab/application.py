@@ -61,6 +61,16 @@ def hold(address: str, port: int, count: float) -> None:
     threading.Event().wait()
 
 
+def drain(address: str, port: int, count: float, interval: float) -> None:
+    """Open many connections, and end one at each interval, as a pool does."""
+    for own in [socket.create_connection((address, port)) for _ in range(int(count))]:
+        with own:
+            own.shutdown(socket.SHUT_WR)
+            report("failed" if own.recv(LARGE) else "ok")
+        time.sleep(interval)
+    threading.Event().wait()
+
+
 def reset(address: str, port: int) -> None:
     """Connect and reset, as some health checks do."""
     while True:

@@ -176,12 +176,16 @@ LIST_NAT_CHAINS = (
     "print(*{c[:-16].decode() for c in {*names} - {*todo} if todo[0]})",
 )
 # This lists the sockets of a network namespace, and looks at 30,000 at most. Sockets are alike if they have one state,
-# and all or none retransmit or have unread data. Of these it prints 100, and 20 for each peer and service port.
+# and all or none retransmit or have unread data. Of these it prints a sample, and a smaller one for each peer and
+# service port.
+MAX_ALIKE_SOCKETS = 100
+MAX_SOCKETS_OF_PEER = 20
 LIST_SOCKETS = (
     "sh",
     "-c",
     'ss -HOatuoni | awk \'NR > 30000 { exit } { p = $5; h = $6; sub(/.*:/, "", p); if (p + 0 < 32768) '
-    "sub(/[0-9*]+$/, p, h); k = $2 (/timer:.on/ && !/s,0/) ($3 > 0) } n[k h]++ < 20 && n[k]++ < 100 "
+    "sub(/[0-9*]+$/, p, h); k = $2 (/timer:.on/ && !/s,0/) ($3 > 0) } "
+    f"n[k h]++ < {MAX_SOCKETS_OF_PEER} && n[k]++ < {MAX_ALIKE_SOCKETS} "
     "{ $1 = $1; print }'",
 )
 # This lists the connections that a logical port (the first argument) has opened from some addresses (the second). First

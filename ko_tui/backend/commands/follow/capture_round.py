@@ -21,7 +21,7 @@ from ko_tui.backend.commands.follow.nodes import Tap, WatchedNodes
 from ko_tui.backend.commands.follow.probe import ProbePackets, first_probe_port, send_probe
 from ko_tui.backend.commands.follow.recorder import PacketRecorder
 from ko_tui.backend.commands.follow.sampling import SampleRate, choose_sample_rate
-from ko_tui.backend.commands.follow.segments import is_full_speed, is_stalled
+from ko_tui.backend.commands.follow.segments import directions, missing_packets, is_full_speed, is_stalled
 from ko_tui.backend.model.finding import OnText, quiet
 from ko_tui.backend.model.packets.decode import RST
 from ko_tui.texts.i18n import plural, tr
@@ -30,6 +30,7 @@ DEFAULT_SECONDS = 60.0  # to wait for enough packets
 IDLE_SECONDS = 10.0  # to wait for the first packet
 READY_SECONDS = 15.0  # for all captures to start, or to end
 LATE_SECONDS = 0.5  # for a node to report a packet; four times as long if it is busy
+LOSS_SECONDS = 3.0  # after which a packet counts as lost, and no longer as slow (the threshold of RFC 7680)
 _TRANSIT_SECONDS = 0.4  # for a packet to reach the next point
 _RETRANSMIT_SECONDS = 2.5  # for a client to retransmit its first packet
 _STALL_SECONDS = 2.5  # for a retransmission to end a stall, and for its arrival to be reported
@@ -121,10 +122,20 @@ class CaptureRound:
         grace_seconds = LATE_SECONDS * (4 if self.rate else 1) + delay
         self._wait(lambda: not any(map(has_unmatched_packets, self._paths)), grace_seconds)
         reached_limit = self._has_reached_limit()
+        if not self._options.connect:  # which has waited for its own timeout
+            self._wait(self._has_none_under_way, LOSS_SECONDS - grace_seconds, self._end)
         if any(has_unmatched_packets(path) or not path.replies[0] for path in self._paths):
             recorder.flush(pool)
             self._wait_for_all_taps(recorder.ended)
         self._overflowed = (reached_limit or recorder.has_dropped) and not self._cancel.cancelled
+
+    def _has_none_under_way(self) -> bool:
+        """Return whether the last packet in each direction has arrived, or can no longer be captured."""
+        return self._cannot_continue() or not any(
+            next(reversed(list(sent)), None) in missing_packets(path, sent, received)
+            for path in self._paths
+            for sent, received in directions(path)
+        )
 
     def _send_probe(self, delay: float) -> None:
         """Send the probe and wait for its replies, ``delay`` seconds longer than usual."""
@@ -171,8 +182,8 @@ class CaptureRound:
         self._stalled_since = min(self._stalled_since, now) if any(map(is_stalled, self._paths)) else inf
         return now - self._stalled_since >= _STALL_SECONDS
 
-    def _wait(self, is_done: Callable[[], bool], seconds: float) -> None:
-        """Count and report the packets as they arrive, until ``is_done``, the timeout, or cancellation."""
+    def _wait(self, is_done: Callable[[], bool], seconds: float, end: float = inf) -> None:
+        """Count and report the packets from before ``end`` as they arrive, until ``is_done``, timeout or cancellation."""
         deadline = time.monotonic() + seconds
         recorder = self._recorder
         self._counted = None
@@ -180,7 +191,7 @@ class CaptureRound:
             while True:
                 if self._counted != len(recorder.packets):
                     self._counted = len(recorder.packets)
-                    self._count(inf)
+                    self._count(end)
                     shown = (path for path in self._paths if path.sent or path is self._paths[0])
                     self._options.on_counts([replace(path) for path in shown])
                 remaining = deadline - time.monotonic()

@@ -19,7 +19,7 @@ from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.guard.probe import FIRST_SOURCE_PORT
-from ko_tui.backend.access.guard.tables import LIST_CONNTRACK, LIST_SOCKETS, MAX_CONNTRACK_ENTRIES
+from ko_tui.backend.access.guard.tables import LIST_CONNTRACK, LIST_SOCKETS, MAX_ALIKE_SOCKETS, MAX_CONNTRACK_ENTRIES, MAX_SOCKETS_OF_PEER
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.facts.nodes import TIMEOUT, node_fact
@@ -64,6 +64,9 @@ class State(Enum):
     RESET = auto()  # after its handshake, as by a health check
     STREAMING = auto()  # UDP from a socket that is still open
     OTHER = auto()
+
+
+_ENDED = (State.COMPLETED, State.RESET, State.REFUSED)
 
 
 class _Reading(NamedTuple):
@@ -111,6 +114,11 @@ class Traffic(NamedTuple):
 
     connections: Sequence[SeenConnection]
     unread: Sequence[UnreadError] = ()
+
+    def has_all_open(self, to_target: Iterable[SeenConnection]) -> bool:
+        """Return whether no open connection to a target can be missing. ``to_target`` are those that were seen."""
+        alike, total = (sum(each.state not in _ENDED for each in some) for some in (to_target, self.connections))
+        return not self.unread and alike < MAX_SOCKETS_OF_PEER and total < MAX_ALIKE_SOCKETS
 
     def by_target(self) -> dict[tuple[str, str], list[SeenConnection]]:
         """Return the connections to other hosts, by their protocol and target."""

@@ -103,10 +103,14 @@ def has_stopped(successes: Sequence[SeenConnection]) -> bool:
     return len(successes) >= MIN_REGULAR and _is_overdue(successes, ONGOING_SECONDS)
 
 
+def pace(events: Sequence[SeenConnection]) -> float:
+    """Return the mean interval in seconds of some events, which come newest first; infinity for a single one."""
+    return (events[-1].age - events[0].age) / (len(events) - 1) if len(events) > 1 else inf
+
+
 def _is_overdue(events: Sequence[SeenConnection], seconds: int) -> bool:
     """Return whether the newest of some events is older than twice their mean interval, by more than ``seconds``."""
-    interval = (events[-1].age - events[0].age) / (len(events) - 1)
-    return events[0].age > seconds + 2 * interval
+    return events[0].age > seconds + 2 * pace(events)
 
 
 def recent_successes(seen: Sequence[SeenConnection]) -> list[SeenConnection]:

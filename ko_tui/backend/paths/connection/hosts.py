@@ -115,7 +115,7 @@ class Hosts:
                     host.kernel.firewall.filter_ack()
 
     def _read(self, name: str, nic: Endpoint) -> Host:
-        if self._record.is_unrecorded and not self._is_saved(name, nic):
+        if self._record.skips_unsaved and not self._is_saved(name, nic):
             return Host(name, [nic], None)
         stack = stack_of(self._model, nic, self._packet.family)
         if stack is None:

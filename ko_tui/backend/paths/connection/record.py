@@ -34,11 +34,11 @@ class PathEnds(Exception):
 class PathRecord:
     """The hops of one connection. Where it can go to several ``endpoints``, it goes to ``endpoint`` or the first.
 
-    ``is_unrecorded``: it is traced on a snapshot without its recording, which normally lacks some of its parts.
+    With ``skips_unsaved``, it continues past the parts that a snapshot lacks.
     """
 
-    def __init__(self, endpoint: str = "", expected: Sequence[str] = (), *, is_unrecorded: bool = False) -> None:
-        self.is_unrecorded = is_unrecorded
+    def __init__(self, endpoint: str = "", expected: Sequence[str] = (), *, skips_unsaved: bool = False) -> None:
+        self.skips_unsaved = skips_unsaved
         self.expected = expected  # the endpoints that the Service has
         self.request: list[Hop] = []
         self.reply: list[Hop] = []
@@ -79,11 +79,11 @@ class PathRecord:
 
     @contextmanager
     def if_saved(self, part: Part, place: str, name: str) -> Iterator[None]:
-        """Leave the block if an unrecorded connection lacks what it reads. The verdict then has that ``name``."""
+        """Skip the rest of the block if a snapshot lacks what it reads. The verdict then has that ``name``."""
         try:
             yield
         except KoError as error:
-            if not (self.is_unrecorded and UnreadError.of(error, place).is_not_saved):
+            if not (self.skips_unsaved and UnreadError.of(error, place).is_not_saved):
                 raise
             self.current.append(Hop(part, place, basis=Basis.ASSUMED, unsaved=name))
 

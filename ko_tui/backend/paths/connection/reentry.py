@@ -17,7 +17,7 @@ from ko_tui.backend.model.names.lookup import node_with_address, owner_of_addres
 from ko_tui.backend.model.unread import UnreadError, read_if_available
 from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.diagnosis.internal_addresses import UNTRANSLATED
-from ko_tui.backend.paths.hops import Hop, physical_route
+from ko_tui.backend.paths.hops import Hop, physical_route, unread_gateway
 from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Effect, Part
@@ -47,11 +47,13 @@ def walk_reentry(path: Path) -> Path:
 
 
 def reentry_hop(path: Path) -> Hop | None:
-    """Return the unread hop of a path from the databases alone, if its request leaves OVN and will enter it again."""
+    """Return the unread hop of a path from the databases alone, if its request leaves OVN for the cluster or its gateway."""
     if path.end.effect is not Effect.LEAVES:
         return None
     leg = path.legs[-1]
     address = leg.traced.last_address() or leg.plan.packet.ip_dst
+    if address == leg.physical_gateway:
+        return unread_gateway(address)
     try:
         return physical_route(address, path.end) if _enters_again(leg, address) else None
     except KoError as error:
@@ -69,8 +71,6 @@ def _enters_again(leg: Leg, address: str) -> bool:
         return True
     if not leg.traced.goes_to_physical_network:
         return bool(known_bindings(model).localnet_of(leg.plan.destination.lsp)) or _is_eip(model, address)
-    if node_with_address(model.cluster, address):
-        return leg.plan.proxied is not None  # a node's own socket is outside of OVN
     return is_for_cluster(model, leg.plan, address, passed_proxy=False)
 
 

@@ -32,7 +32,7 @@ from ko_tui.backend.paths.trace.ofproto import may_take_equal_flow, trace_datapa
 from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS, DatapathTrace
 from ko_tui.backend.paths.trace.ofproto_passes import describe_culprit, end_of, is_foreign, read_lookups
 from ko_tui.backend.paths.trace.outdated import why_outdated
-from ko_tui.backend.paths.trace.recorded import is_unrecorded
+from ko_tui.backend.paths.trace.recorded import may_skip_unsaved
 from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.output.ofproto_trace import parse
@@ -67,7 +67,7 @@ def check_switches(cluster: Cluster, walks: Sequence[Walk]) -> Sequence[Walk]:
     bridges = [partial(read_tunnel_bridge, leg.model, leg.plan.source.node) for leg in legs]
     restored: list[Hop] = []
     reads: list[Callable[[], DatapathTrace | None]] = [*traces, *bridges]
-    reads.append(lambda: restored.extend(_check_translated_reply(legs, traces, walks[0].record.is_unrecorded)))
+    reads.append(lambda: restored.extend(_check_translated_reply(legs, traces, walks[0].record.skips_unsaved)))
     remaining = (outcome for outcome in cluster.runner.gather(reads) if outcome is not None)
     checked = [_check_walk(walk, [(leg, next(remaining)) for leg in _traceable(walk)]) for walk in walks]
     for walk in walks:
@@ -83,7 +83,7 @@ def unconfirmed_by_openflow(cluster: Cluster, lost: Leg) -> Finding | None:
         last = trace_datapath(cluster, lost, seconds=SECONDS, retries=0).passes[-1]
     except KoError as failure:
         error = UnreadError.of(failure, N_("OpenFlow"), lost.plan.source.node)
-        if error.is_not_saved and is_unrecorded(cluster, lost.plan):
+        if error.is_not_saved and may_skip_unsaved(cluster, lost.plan):
             return None
         return unconfirmed_drop(unread_finding(error).title, error.advice)
     filtering_port = "" if lost.traced.reason == MISROUTED else lost.traced.egress_port
@@ -106,7 +106,7 @@ def _receivers(leg: Leg) -> Sequence[str]:
 
 
 def _check_walk(walk: Walk, traces: Sequence[tuple[Leg, DatapathTrace | KoError]]) -> Walk:
-    record = PathRecord(is_unrecorded=walk.record.is_unrecorded)
+    record = PathRecord(skips_unsaved=walk.record.skips_unsaved)
     nodes: dict[str, None] = {}
     for leg, outcome in traces:
         record.is_reply = leg.traced.is_reply
@@ -188,7 +188,7 @@ def _add_hops(walk: Walk, record: PathRecord, nodes: int) -> None:
         walk.entry = walk.legs.exit + len(hops)
 
 
-def _check_translated_reply(legs: Sequence[Leg], traces: Sequence[Callable[[], DatapathTrace]], is_unrecorded: bool) -> list[Hop]:
+def _check_translated_reply(legs: Sequence[Leg], traces: Sequence[Callable[[], DatapathTrace]], skips_unsaved: bool) -> list[Hop]:
     """Check one reply with the Service's address as its source, for all endpoints. ofproto/trace cannot undo a NAT."""
     replies = (
         (leg, read_or(None, trace))  # the check of its leg reports an error
@@ -200,7 +200,7 @@ def _check_translated_reply(legs: Sequence[Leg], traces: Sequence[Callable[[], D
         return []
     translated.sort(key=lambda pair: -len(pair[1].passes))  # port security is on the first node
     for leg, trace in translated:
-        record = PathRecord(is_unrecorded=is_unrecorded)
+        record = PathRecord(skips_unsaved=skips_unsaved)
         record.is_reply = True
         with record.until_end(), reading(Part.OPENFLOW, f"node/{trace.passes[-1].node}"), _if_traced(record):
             _repeat_last_pass(leg, trace)
@@ -258,7 +258,7 @@ def _ends_on_first_node(walk: Walk, record: PathRecord) -> bool:
 
 def _pass_nodes(leg: Leg, trace: DatapathTrace | KoError, record: PathRecord) -> DatapathTrace:
     if isinstance(trace, KoError):
-        if record.is_unrecorded:
+        if record.skips_unsaved:
             _pass_expected_nodes(leg, record)
         raise trace
     if trace.passes[-1].no_neighbour:

@@ -33,6 +33,7 @@ from ko_tui.backend.paths.connection.failures import (
     find_failure,
     has_stopped,
     in_state,
+    pace,
     recent_successes,
 )
 from ko_tui.backend.paths.connection.host_reads import receivers_of
@@ -49,6 +50,7 @@ from ko_tui.texts.i18n import N_, tr
 NO_CAUSE = "traffic.no_cause"
 MAX_SERVERS = 3  # endpoints of a Service whose sockets are read; of a larger one, only the client's are
 MAX_WAIT_SECONDS = 5  # for the next connection of a client that contradicts the trace
+MAX_CONFIRM_SECONDS = 3  # for that of a client that agrees with it, which only turns Allowed into Delivered
 CHECK_SERVER = N_(
     "The network delivers these connections. Check whether the server is blocked or overloaded."
 )
@@ -89,6 +91,7 @@ def with_traffic(
         return result
     model = current_model(cluster)
     model.read_ahead(reads_for_traffic(cluster, plan))
+    is_for_one = own is None
     own = own or outgoing_traffic(model, plan.client, plan.dialled)
     seen, unread = _seen(model, result, own)
     result = result.noting(*(_unread_note(plan, error.what) for error in unread[:1]))
@@ -99,13 +102,22 @@ def with_traffic(
     if not any(each.backend for each in _to_target(result, own.connections)):
         # Without conntrack, a later attempt that failed has left no sign.
         seen = [each for each in seen if each.age < ONGOING_SECONDS]
-    return _with_successes(model, result, seen, cancel)
+    return _with_successes(model, result, seen, own, cancel, needs_delivered=is_for_one)
 
 
 def _with_successes(
-    model: Model, result: Connection, seen: Sequence[SeenConnection], cancel: Cancel | None
+    model: Model,
+    result: Connection,
+    seen: Sequence[SeenConnection],
+    own: Traffic,
+    cancel: Cancel | None,
+    *,
+    needs_delivered: bool,
 ) -> Connection:
-    """Return a connection with a hop for its recent successes, or with a note if they do not show that it works."""
+    """Return a connection with a hop for its new successes, or with a note if they do not show that it works.
+
+    Without ``needs_delivered``, it waits for a new connection only if that can change the exit status.
+    """
     successes = recent_successes(seen)
     if doubt := _doubt_about(successes, seen):
         return result.noting(doubt)
@@ -113,14 +125,26 @@ def _with_successes(
         return result
     predicted = predicted_hop(result)
     is_wire_doubt = predicted.part is Part.WIRE and not predicted.is_loss
-    if predicted.passes or is_wire_doubt or outlasts_handshake(predicted):
-        if len(result.paths) > 1 and result.endpoints.keys() - {each.backend for each in successes}:
-            return result.noting(_some_endpoints_note(result, successes))
+    if not (predicted.passes or is_wire_doubt or outlasts_handshake(predicted)):
+        new = _next_successes(model, result, own, successes, MAX_WAIT_SECONDS, cancel)
+        doubtful = {address for address, path in result.endpoints.items() if not path.end.passes}
+        if new and (len(doubtful) == len(result.paths) or doubtful <= {each.backend for each in new}):
+            return replace(result, traffic=_success_hop(result, new))
+        text = tr("A connection worked {age} s ago, perhaps before the cause arose.", age=successes[0].age)
+        return result.noting(info_note("traffic.earlier", text))
+    if not _cover_endpoints(result, successes):
+        return result.noting(_some_endpoints_note(result, successes))
+    if result.plan.packet.protocol is Protocol.UDP:  # its entry shows one request and the reply
         return replace(result, traffic=_success_hop(result, successes))
-    if newer := _next_successes(model, result, seen, cancel):
-        return replace(result, traffic=_success_hop(result, newer))
-    text = tr("A connection worked {age} s ago, perhaps before the cause arose.", age=successes[0].age)
-    return result.noting(info_note("traffic.earlier", text))
+    longest = MAX_WAIT_SECONDS if is_wire_doubt else MAX_CONFIRM_SECONDS if needs_delivered else 0
+    if (new := _next_successes(model, result, own, successes, longest, cancel)) and _cover_endpoints(result, new):
+        return replace(result, traffic=_success_hop(result, new))
+    text = tr("A connection was closed normally {age} s ago. It may have been opened long before.", age=successes[0].age)
+    return result.noting(info_note("traffic.closed", text))
+
+
+def _cover_endpoints(result: Connection, successes: Iterable[SeenConnection]) -> bool:
+    return len(result.paths) == 1 or result.endpoints.keys() <= {each.backend for each in successes}
 
 
 def _doubt_about(successes: Sequence[SeenConnection], seen: Sequence[SeenConnection]) -> Finding | None:
@@ -219,23 +243,26 @@ def _may_be_other_server(result: Connection) -> bool:
 
 
 def _next_successes(
-    model: Model, result: Connection, seen: Sequence[SeenConnection], cancel: Cancel | None
+    model: Model,
+    result: Connection,
+    own: Traffic,
+    successes: Sequence[SeenConnection],
+    longest: float,
+    cancel: Cancel | None,
 ) -> list[SeenConnection]:
-    """Wait for a client that keeps connecting, and return its new successes on the paths that are not known to pass.
+    """Wait for a client that keeps connecting, and return the successes that began after ``own`` was read.
 
-    Only these have certainly begun after the trace has read its cause.
+    The close of a connection does not date its start. There are none if the wait would exceed ``longest`` seconds.
     """
-    newest, *others = dict.fromkeys(each.age for each in recent_successes(seen))
-    interval = others[0] - newest if others else 0
-    if not model.cluster.live or not 0 < interval < MAX_WAIT_SECONDS or newest > interval:
+    seconds = pace(successes) + 1
+    is_complete = own.has_all_open(list(_to_target(result, own.connections)))
+    if not (model.cluster.live and is_complete and successes[0].age <= seconds <= longest):
         return []
-    (cancel or Cancel()).wait(interval + 1)
-    known = {each.port for each in seen}
+    (cancel or Cancel()).wait(seconds)
+    known = {each.port for each in _to_target(result, own.connections)}
     again = _to_target(result, outgoing_traffic(model, result.plan.client, is_again=True).connections)
-    new = recent_successes([each for each in again if each.port not in known])
-    doubtful = {address for address, path in result.endpoints.items() if not path.end.passes}
-    is_enough = len(doubtful) == len(result.paths) or doubtful <= {each.backend for each in new}
-    return new if is_enough else []
+    # The first reading has only a sample of those that had already ended. Ages are rounded down.
+    return [each for each in recent_successes([each for each in again if each.port not in known]) if each.age + 1 <= seconds]
 
 
 def _some_endpoints_note(result: Connection, successes: Sequence[SeenConnection]) -> Finding:

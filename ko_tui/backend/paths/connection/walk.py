@@ -22,9 +22,9 @@ from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, noting,
 from ko_tui.backend.paths.connection.reentry import is_diverted, is_for_cluster
 from ko_tui.backend.paths.connection.sockets import accept
 from ko_tui.backend.paths.connection.tunnels import check_neighbour
-from ko_tui.backend.paths.hops import Hop, physical_route
+from ko_tui.backend.paths.hops import Hop, physical_route, unread_gateway
 from ko_tui.backend.paths.trace.model import Leg
-from ko_tui.backend.paths.trace.recorded import is_unrecorded
+from ko_tui.backend.paths.trace.recorded import may_skip_unsaved
 from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.linux.packet import KernelPacket
@@ -59,7 +59,7 @@ class Walk:
         self._model = predicted.model
         self._plan = predicted.plan
         self.record = PathRecord(
-            endpoint, predicted.service_endpoints, is_unrecorded=is_unrecorded(self._model.cluster, self._plan)
+            endpoint, predicted.service_endpoints, skips_unsaved=may_skip_unsaved(self._model.cluster, self._plan)
         )
         self.legs = Legs(predicted, self.record)
         self.entry = 0
@@ -179,6 +179,8 @@ class Walk:
             raise PathEnds.unread(Part.ROUTE, "OVN", tr("it is flooded to {count} ports", count=len(ports)))
         if leg.traced.goes_to_physical_network:
             self._check_diversion(leg)
+            if routed.packet.destination == leg.physical_gateway and not routed.packet.is_reply:
+                self.record.request.append(unread_gateway(leg.physical_gateway))
             return self._outside(delivered_packet(leg), ports[0], leg.traced.last_packet.get("eth.dst", ""))
         return self._receive(leg, ports[0], delivered_packet(leg), leg.traced.last_packet.get("eth.dst", ""))
 

@@ -43,9 +43,13 @@ def has_whole_path(cluster: Cluster, plan: TracePlan) -> bool:
     return cluster.live or recorded_connection(cluster, plan) is not None
 
 
-def is_unrecorded(cluster: Cluster, plan: TracePlan) -> bool:
-    """Return whether a connection is traced on a snapshot that has saved hosts, but no recording of it."""
-    return cluster.has_node_outputs and not has_whole_path(cluster, plan)
+def may_skip_unsaved(cluster: Cluster, plan: TracePlan) -> bool:
+    """Return whether a trace continues past the parts that a snapshot lacks.
+
+    It does not if the recording has failed or has a gap, since the cause may be in those parts.
+    """
+    recording = recorded_connection(cluster, plan)
+    return not cluster.live and (recording is None or bool(recording.works))
 
 
 def recorded_packets(cluster: Cluster, plan: TracePlan) -> RecordedPackets:
