@@ -90,6 +90,8 @@ def test_100_packets_raise_the_flows_on_their_path_and_no_rival(session: Cluster
     traffic = last.of(both)
     assert traffic and traffic.per_second
     assert traffic.packets == packets(last, drop.uuid), "a shared counter is summed once"
+    alone = last.of([drop.uuid])
+    assert alone and alone.is_shared and not traffic.is_shared
 
 
 def test_trace_and_drops_name_both_policies(

@@ -119,7 +119,10 @@ def test_the_verdict_follows_the_attempts_through_a_fault_and_its_repair(
 @pytest.mark.parametrize(("size", "port"), [(18, 7208), (100, 7209)])
 def test_a_pool_that_closes_old_connections_is_not_delivered(lab: PingedLab, size: int, port: int) -> None:
     """The sample of the sockets lacks most connections of the large pool."""
-    with running(lab, SERVER, "serve", ADDRESS, port), running(lab, CLIENT, "drain", ADDRESS, port, size, 1) as client:
+    with (
+        running(lab, SERVER, "serve", ADDRESS, port),
+        running(lab, CLIENT, "drain", ADDRESS, port, size, 1) as client,
+    ):
         client.wait_for(3, "ok")
         document = trace(lab, ADDRESS, "tcp", port)
     assert document["outcome"] == "allowed"

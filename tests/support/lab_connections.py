@@ -38,7 +38,7 @@ def connects(lab: RunningLab, target: str, attempts: int = 1) -> bool:
 
 
 def read_outcome(document: Mapping[str, Any]) -> str:
-    """Return "passes" for a trace that is allowed, and was read to its sockets apart from the wire; else its outcome."""
+    """Return "passes" for an allowed trace that was read to its sockets apart from the wire; else its outcome."""
     hops = [hop for path in document.get("paths", ()) for hop in (*path["request"], *path["reply"])]
     assumed = {hop["part"] for hop in hops if hop["basis"] == "assumed"}
     is_whole = assumed <= {"wire"} and any(hop["part"] == "socket" for hop in hops)

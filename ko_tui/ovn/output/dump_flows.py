@@ -91,10 +91,14 @@ class Rate(Struct, frozen=True):
 
 
 class Traffic(Struct, frozen=True):
-    """The packets of several flows together, and their rate; None if no flow has one yet."""
+    """The packets of several flows together, and their rate; None if no flow has one yet.
+
+    ``is_shared``: another rule has the same counter, so the packets of both must not be added.
+    """
 
     packets: int
     per_second: float | None
+    is_shared: bool = False
 
 
 def total_traffic(flows: Sequence[Rate]) -> Traffic | None:

@@ -166,6 +166,8 @@ class LogicalRules(Struct):
             plural(count, "{node}: {count:,} packet", "{node}: {count:,} packets", node=node)
             for node, count in sorted(packets.items(), key=lambda item: (-item[1], item[0]))
         ]
+        if (traffic := self.traffic([twins])) and traffic.is_shared:
+            texts.append(tr("= Another ACL has the same OpenFlow flow. These are the packets of both."))
         if others := len(self.counts.nodes) - len(packets):
             texts.append(plural(others, "not installed on {count} node", "not installed on {count} nodes"))
         return texts

@@ -13,9 +13,14 @@ if TYPE_CHECKING:
 
 
 def packets_text(traffic: Traffic | None) -> str:
-    """Return a count in at most seven cells; a dash for a flow that is on none of the nodes that were read."""
+    """Return a count in at most seven cells; a dash for a flow that is on none of the nodes that were read.
+
+    ``=`` marks a counter that several rules share.
+    """
     if traffic is None:
         return "-"
+    if traffic.is_shared:
+        return f"={traffic.packets:,}" if traffic.packets < 100_000 else f"={short_count(traffic.packets)}"
     return f"{traffic.packets:,}" if traffic.packets < 1_000_000 else short_count(traffic.packets)
 
 

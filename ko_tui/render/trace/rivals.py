@@ -130,4 +130,5 @@ def _traffic(flow: ListedFlow, counts: FlowCounts | None) -> str:
     if traffic is None:
         return tr("not installed")
     rate = f", {rate_text(traffic.per_second)}" if traffic.per_second else ""
-    return plural(traffic.packets, "{count:,} packet", "{count:,} packets") + rate
+    text = plural(traffic.packets, "{count:,} packet", "{count:,} packets") + rate
+    return tr("{packets}, shared with another ACL", packets=text) if traffic.is_shared else text

@@ -43,9 +43,9 @@ def check(lab: KernelLab, client: str, target: str, reason: str) -> None:
     """Compare a real connection and its trace with the ``reason`` for which it fails, or ""."""
     real = lab.shell(client.removeprefix("node/"), f"curl -s --noproxy '*' -m 8 http://{target}/")
     assert bool(real.returncode) == bool(reason)
-    for options in ((), ("--probe",)):
+    for options, passing in (((), "passes"), (("--probe",), "delivered")):
         document = run_json(lab, "trace", client, target, *options).document
-        outcome = "fails" if reason else "passes"
+        outcome = "fails" if reason else passing
         assert (document["reason"], read_outcome(document)) == (reason, outcome), document["headline"]
     assert bool(document["attempt"]["error"]) == bool(reason)
 

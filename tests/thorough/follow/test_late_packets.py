@@ -196,7 +196,9 @@ def test_packets_that_only_one_node_reports_as_it_stops_are_not_lost(path: PathC
 
 @pytest.mark.parametrize("step", [REQUEST_AT_SERVER, REPLY_AT_CLIENT])
 @pytest.mark.parametrize("seconds", [0.3, 2.5])
-def test_packets_that_arrive_after_the_round_are_not_lost(path: PathCapture, step: int, seconds: float) -> None:
+def test_packets_that_arrive_after_the_round_are_not_lost(
+    path: PathCapture, step: int, seconds: float
+) -> None:
     captured = run_round(path, traffic(path, step, since=2.9, until=ROUND_END + seconds))
     assert captured.sent and captured.loss is None
 

@@ -21,7 +21,7 @@ from ko_tui.backend.commands.follow.nodes import Tap, WatchedNodes
 from ko_tui.backend.commands.follow.probe import ProbePackets, first_probe_port, send_probe
 from ko_tui.backend.commands.follow.recorder import PacketRecorder
 from ko_tui.backend.commands.follow.sampling import SampleRate, choose_sample_rate
-from ko_tui.backend.commands.follow.segments import directions, missing_packets, is_full_speed, is_stalled
+from ko_tui.backend.commands.follow.segments import directions, is_full_speed, is_stalled, missing_packets
 from ko_tui.backend.model.finding import OnText, quiet
 from ko_tui.backend.model.packets.decode import RST
 from ko_tui.texts.i18n import plural, tr
@@ -183,7 +183,7 @@ class CaptureRound:
         return now - self._stalled_since >= _STALL_SECONDS
 
     def _wait(self, is_done: Callable[[], bool], seconds: float, end: float = inf) -> None:
-        """Count and report the packets from before ``end`` as they arrive, until ``is_done``, timeout or cancellation."""
+        """Count and report the packets sent before ``end``, until ``is_done``, the timeout, or cancellation."""
         deadline = time.monotonic() + seconds
         recorder = self._recorder
         self._counted = None

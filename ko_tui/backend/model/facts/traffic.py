@@ -19,7 +19,13 @@ from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.guard.probe import FIRST_SOURCE_PORT
-from ko_tui.backend.access.guard.tables import LIST_CONNTRACK, LIST_SOCKETS, MAX_ALIKE_SOCKETS, MAX_CONNTRACK_ENTRIES, MAX_SOCKETS_OF_PEER
+from ko_tui.backend.access.guard.tables import (
+    LIST_CONNTRACK,
+    LIST_SOCKETS,
+    MAX_ALIKE_SOCKETS,
+    MAX_CONNTRACK_ENTRIES,
+    MAX_SOCKETS_OF_PEER,
+)
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.facts.nodes import TIMEOUT, node_fact
@@ -117,7 +123,9 @@ class Traffic(NamedTuple):
 
     def has_all_open(self, to_target: Iterable[SeenConnection]) -> bool:
         """Return whether no open connection to a target can be missing. ``to_target`` are those that were seen."""
-        alike, total = (sum(each.state not in _ENDED for each in some) for some in (to_target, self.connections))
+        alike, total = (
+            sum(each.state not in _ENDED for each in some) for some in (to_target, self.connections)
+        )
         return not self.unread and alike < MAX_SOCKETS_OF_PEER and total < MAX_ALIKE_SOCKETS
 
     def by_target(self) -> dict[tuple[str, str], list[SeenConnection]]:

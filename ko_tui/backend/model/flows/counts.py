@@ -56,10 +56,16 @@ class FlowCounts(Struct, frozen=True):
     places: Mapping[
         str, Sequence[tuple[str, int]]
     ] = {}  # by cookie: the node and index of each OpenFlow flow
+    sharing: Mapping[
+        str, Collection[str]
+    ] = {}  # by cookie: the cookies with which it has an OpenFlow flow in common
 
     def of(self, uuids: Iterable[str]) -> Traffic | None:
         """Return the packets of some logical flows together; None if no node that was read has any of them."""
-        return total_traffic([rate for _, rate in self.openflow(uuids)])
+        cookies = {uuid[:8] for uuid in uuids}
+        traffic = total_traffic([rate for _, rate in self.openflow(cookies)])
+        is_shared = any(not cookies.issuperset(self.sharing.get(cookie, ())) for cookie in cookies)
+        return traffic and replace(traffic, is_shared=is_shared)
 
     def by_node(self, uuids: Iterable[str]) -> Counter[str]:
         """Return the packets of some logical flows on each node that has any of these flows."""
@@ -102,7 +108,7 @@ def count_packets(
         nodes = (flows.nodes or nodes_of_match(cluster, match, datapath))[:MAX_NODES]
     selector = openflow_selector(cluster, datapath, flows.table)
     counts = _read_nodes(cluster, nodes, selector, previous.nodes if previous else {}, cancel)
-    return replace(counts, places=_places(cluster, counts.nodes))
+    return _with_places(cluster, counts)
 
 
 def datapath_packets(cluster: Cluster, cancel: Cancel) -> tuple[Counter[int], FlowCounts]:
@@ -160,11 +166,15 @@ def _read_node(
     return NodeReading(rates([rate.flow for rate in earlier.rates], flows, now() - earlier.taken_at), now())
 
 
-def _places(cluster: Cluster, readings: Mapping[str, NodeReading]) -> dict[str, list[tuple[str, int]]]:
+def _with_places(cluster: Cluster, counts: FlowCounts) -> FlowCounts:
     shared = shared_flows(cluster)
     places = defaultdict(list)
-    for node, reading in readings.items():
+    sharing = defaultdict[str, set[str]](set)
+    for node, reading in counts.nodes.items():
         for index, rate in enumerate(reading.rates):
-            for cookie in (rate.flow.cookie, *shared.of_openflow(rate.flow)):
+            cookies = (rate.flow.cookie, *shared.of_openflow(rate.flow))
+            for cookie in cookies:
                 places[cookie].append((node, index))
-    return places
+                if len(cookies) > 1:
+                    sharing[cookie].update(cookies)
+    return replace(counts, places=places, sharing=sharing)

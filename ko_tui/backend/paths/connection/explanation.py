@@ -79,7 +79,9 @@ def _allowed_headline(connection: ConnectionData, found: Diagnosis) -> str:
     if gateway := path.legs[-1].physical_gateway:
         sentences.append(tr("The gateway {address} was not read.", address=gateway))
     if unsaved := list(dict.fromkeys(name for each in (path, *connection.paths) for name in each.unsaved)):
-        sentences.append(tr("Not saved: {parts}.", parts=abbreviate(unsaved, MAX_NAMED, text_for("join.list"))))
+        sentences.append(
+            tr("Not saved: {parts}.", parts=abbreviate(unsaved, MAX_NAMED, text_for("join.list")))
+        )
     return join(" ", sentences)
 
 

@@ -37,7 +37,9 @@ class PathRecord:
     With ``skips_unsaved``, it continues past the parts that a snapshot lacks.
     """
 
-    def __init__(self, endpoint: str = "", expected: Sequence[str] = (), *, skips_unsaved: bool = False) -> None:
+    def __init__(
+        self, endpoint: str = "", expected: Sequence[str] = (), *, skips_unsaved: bool = False
+    ) -> None:
         self.skips_unsaved = skips_unsaved
         self.expected = expected  # the endpoints that the Service has
         self.request: list[Hop] = []

@@ -47,7 +47,7 @@ def walk_reentry(path: Path) -> Path:
 
 
 def reentry_hop(path: Path) -> Hop | None:
-    """Return the unread hop of a path from the databases alone, if its request leaves OVN for the cluster or its gateway."""
+    """Return the unread hop of a path in the databases, if its request leaves OVN for the cluster or its gateway."""
     if path.end.effect is not Effect.LEAVES:
         return None
     leg = path.legs[-1]

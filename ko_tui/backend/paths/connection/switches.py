@@ -23,7 +23,12 @@ from ko_tui.backend.paths.connection.devices import Direction, pass_device
 from ko_tui.backend.paths.connection.faults import AFTER_SYN
 from ko_tui.backend.paths.connection.legs import ack_plan, delivered_packet, packet_with
 from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, noting, reading
-from ko_tui.backend.paths.connection.tunnels import describe_tunnel, expected_headers, pass_tunnel, read_tunnel_bridge
+from ko_tui.backend.paths.connection.tunnels import (
+    describe_tunnel,
+    expected_headers,
+    pass_tunnel,
+    read_tunnel_bridge,
+)
 from ko_tui.backend.paths.connection.walk import Diversion, Walk
 from ko_tui.backend.paths.diagnosis.model import unconfirmed_drop
 from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, obstacle
@@ -67,7 +72,9 @@ def check_switches(cluster: Cluster, walks: Sequence[Walk]) -> Sequence[Walk]:
     bridges = [partial(read_tunnel_bridge, leg.model, leg.plan.source.node) for leg in legs]
     restored: list[Hop] = []
     reads: list[Callable[[], DatapathTrace | None]] = [*traces, *bridges]
-    reads.append(lambda: restored.extend(_check_translated_reply(legs, traces, walks[0].record.skips_unsaved)))
+    reads.append(
+        lambda: restored.extend(_check_translated_reply(legs, traces, walks[0].record.skips_unsaved))
+    )
     remaining = (outcome for outcome in cluster.runner.gather(reads) if outcome is not None)
     checked = [_check_walk(walk, [(leg, next(remaining)) for leg in _traceable(walk)]) for walk in walks]
     for walk in walks:
@@ -188,7 +195,9 @@ def _add_hops(walk: Walk, record: PathRecord, nodes: int) -> None:
         walk.entry = walk.legs.exit + len(hops)
 
 
-def _check_translated_reply(legs: Sequence[Leg], traces: Sequence[Callable[[], DatapathTrace]], skips_unsaved: bool) -> list[Hop]:
+def _check_translated_reply(
+    legs: Sequence[Leg], traces: Sequence[Callable[[], DatapathTrace]], skips_unsaved: bool
+) -> list[Hop]:
     """Check one reply with the Service's address as its source, for all endpoints. ofproto/trace cannot undo a NAT."""
     replies = (
         (leg, read_or(None, trace))  # the check of its leg reports an error

@@ -137,9 +137,14 @@ def _with_successes(
     if result.plan.packet.protocol is Protocol.UDP:  # its entry shows one request and the reply
         return replace(result, traffic=_success_hop(result, successes))
     longest = MAX_WAIT_SECONDS if is_wire_doubt else MAX_CONFIRM_SECONDS if needs_delivered else 0
-    if (new := _next_successes(model, result, own, successes, longest, cancel)) and _cover_endpoints(result, new):
+    if (new := _next_successes(model, result, own, successes, longest, cancel)) and _cover_endpoints(
+        result, new
+    ):
         return replace(result, traffic=_success_hop(result, new))
-    text = tr("A connection was closed normally {age} s ago. It may have been opened long before.", age=successes[0].age)
+    text = tr(
+        "A connection was closed normally {age} s ago. It may have been opened long before.",
+        age=successes[0].age,
+    )
     return result.noting(info_note("traffic.closed", text))
 
 
@@ -261,8 +266,9 @@ def _next_successes(
     (cancel or Cancel()).wait(seconds)
     known = {each.port for each in _to_target(result, own.connections)}
     again = _to_target(result, outgoing_traffic(model, result.plan.client, is_again=True).connections)
+    new = recent_successes([each for each in again if each.port not in known])
     # The first reading has only a sample of those that had already ended. Ages are rounded down.
-    return [each for each in recent_successes([each for each in again if each.port not in known]) if each.age + 1 <= seconds]
+    return [each for each in new if each.age + 1 <= seconds]
 
 
 def _some_endpoints_note(result: Connection, successes: Sequence[SeenConnection]) -> Finding:

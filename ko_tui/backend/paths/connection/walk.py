@@ -59,7 +59,9 @@ class Walk:
         self._model = predicted.model
         self._plan = predicted.plan
         self.record = PathRecord(
-            endpoint, predicted.service_endpoints, skips_unsaved=may_skip_unsaved(self._model.cluster, self._plan)
+            endpoint,
+            predicted.service_endpoints,
+            skips_unsaved=may_skip_unsaved(self._model.cluster, self._plan),
         )
         self.legs = Legs(predicted, self.record)
         self.entry = 0

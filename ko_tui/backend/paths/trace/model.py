@@ -24,6 +24,7 @@ from ko_tui.backend.paths.diagnosis.traced_packet import NO_OBSERVATIONS, Observ
 from ko_tui.backend.paths.hops import Hop, last_described, obstacle
 from ko_tui.backend.paths.trace.request import Engine, TraceRequest
 from ko_tui.errors import ClusterError
+from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.explain.trace.verdict import main_outcome, packet_at
@@ -198,6 +199,14 @@ class Leg(Struct, frozen=True, dict=True):
         if self.plan.proxied:
             return self.plan.proxied.addresses
         return self.balanced or load_balancer_backends(self.flows.trace)
+
+    @property
+    def physical_gateway(self) -> str:
+        """The gateway of the sender's underlay, if the packet leaves OVN for it or through it; otherwise ""."""
+        source, target = self.plan.source, self.traced.last_address() or self.plan.packet.ip_dst
+        gateway = next((each for each in source.gateway.split(",") if (":" in each) == (":" in target)), "")
+        leaves = self.traced.goes_to_physical_network and self.traced.stays_on_switch
+        return gateway if leaves and (target == gateway or not in_networks(target, source.cidr)) else ""
 
     def went_to(self, endpoint: str) -> bool:
         """Return whether the packet ends with ``ADDRESS:PORT`` as its destination."""
