@@ -60,6 +60,7 @@ class ChangedCluster:
         self._source = uncached(self.session)
         if not keeps_connections:  # what the nodes did with these does not follow the changes
             self._source.recorded = {}
+            self._source.has_stacks = False
             runs = self._source._runs.items()
             self._source._runs = {key: run for key, run in runs if _TRAFFIC.isdisjoint(run.argv)}
         self._objects: dict[tuple[Resource, str], KubeObject | None] = {}

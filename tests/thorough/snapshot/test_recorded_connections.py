@@ -70,20 +70,19 @@ def test_each_fault_has_a_probe_and_counts(demo: Cluster) -> None:
         assert report.counts[0].requests and not report.counts[0].replies
 
 
-def test_similar_connections_get_only_the_answer_of_ovn(demo: Cluster) -> None:
-    for line in (
-        "server host-agent tcp 9100",
-        "client host-agent udp 9100",
-        "client host-agent tcp 9101",
-        "client host-agent tcp 9100 src-port=999",
-        "client server icmp family=6",
-        "client server icmp ttl=9",
-        "server svc/web tcp 80 backend=web-1",
-    ):
+def test_similar_connections_use_the_saved_hosts_and_no_recording(demo: Cluster) -> None:
+    for line, reason in {
+        "server host-agent tcp 9100": "kernel.firewall",
+        "client host-agent udp 9100": "kernel.no_listener",
+        "client host-agent tcp 9101": "kernel.no_listener",
+        "client host-agent tcp 9100 src-port=999": "kernel.firewall",
+        "client server icmp family=6": "",
+        "client server icmp ttl=9": "",
+        "server svc/web tcp 80 backend=web-1": "",
+    }.items():
         report = trace(demo, line)
-        assert (
-            report.outcome is Outcome.ALLOWED and not report.explained.steps and not report.traced.recorded_at
-        )
+        assert (report.ok, report.reason) == (not reason, reason), line
+        assert not report.traced.recorded_at
         with pytest.raises(UsageError):
             trace(demo, line, probe=True)
         with pytest.raises(NoDatapathTrace):

@@ -157,6 +157,11 @@ class SnapshotSource:
             warnings=tuple(redaction_warnings(saved)),
         )
 
+    @cached_property
+    def has_stacks(self) -> bool:
+        """Whether it has the routing of any host. Database files lack that, as do strict mode and version 0.1."""
+        return any(argv[-2:] == ("rule", "show") for _, argv in self._runs)
+
     def database(self, name: DatabaseName) -> Database:
         """Return the northbound (``nb``) or southbound (``sb``) database, read once. Raises NotInSnapshotError."""
         with self._lock:

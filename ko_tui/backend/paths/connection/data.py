@@ -94,12 +94,8 @@ class Path(Struct, frozen=True, dict=True):
     @property
     def is_whole(self) -> bool:
         """Whether it passes, and no part of it is only assumed."""
-        return self.end.passes and self.is_read and not (self.has_untested_wire or self.unsaved)
-
-    @property
-    def unsaved(self) -> list[str]:
-        """The names of its parts that a snapshot lacks."""
-        return [hop.unsaved for hop in self.hops if hop.unsaved]
+        is_assumed = self.has_untested_wire or any(hop.unsaved for hop in self.hops)
+        return self.end.passes and self.is_read and not is_assumed
 
     @property
     def responds(self) -> bool | None:

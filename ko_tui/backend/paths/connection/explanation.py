@@ -78,7 +78,8 @@ def _allowed_headline(connection: ConnectionData, found: Diagnosis) -> str:
         sentences.append(tr("The link between the nodes was not tested."))
     if gateway := path.legs[-1].physical_gateway:
         sentences.append(tr("The gateway {address} was not read.", address=gateway))
-    if unsaved := list(dict.fromkeys(name for each in (path, *connection.paths) for name in each.unsaved)):
+    hops = (*connection.shared, *path.hops, *(hop for each in connection.paths for hop in each.hops))
+    if unsaved := list(dict.fromkeys(hop.unsaved for hop in hops if hop.unsaved)):
         sentences.append(
             tr("Not saved: {parts}.", parts=abbreviate(unsaved, MAX_NAMED, text_for("join.list")))
         )

@@ -39,7 +39,7 @@ from ko_tui.backend.paths.diagnosis.model import BETWEEN_NODES
 from ko_tui.backend.paths.diagnosis.subject_rules import packet_path
 from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, NextStep
 from ko_tui.backend.paths.trace.model import Leg, TracePlan
-from ko_tui.backend.paths.trace.recorded import has_whole_path
+from ko_tui.backend.paths.trace.recorded import has_stacks, has_whole_path
 from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.packet import host_of
 from ko_tui.texts.i18n import tr
@@ -51,7 +51,7 @@ MAX_ENDPOINTS = 20  # that are followed to their sockets; those on one node shar
 def can_read_path(cluster: Cluster, plan: TracePlan) -> bool:
     """Return whether kernels can be read, and the packet is the usual first one of a connection."""
     if not cluster.live:
-        return has_whole_path(cluster, plan) or (cluster.has_node_outputs and plan.is_from_socket)
+        return has_whole_path(cluster, plan) or (has_stacks(cluster) and plan.is_from_socket)
     return cluster.options.mode != STRICT and plan.is_from_socket
 
 

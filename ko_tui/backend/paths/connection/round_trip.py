@@ -25,7 +25,7 @@ from ko_tui.backend.paths.trace.local import stage_texts
 from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.paths.trace.plan import make_plan, plan_between
-from ko_tui.backend.paths.trace.recorded import has_whole_path, recorded_connection
+from ko_tui.backend.paths.trace.recorded import has_stacks, has_whole_path, recorded_connection
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.sender_port import (
     LostAtGatewayError,
@@ -34,6 +34,7 @@ from ko_tui.backend.paths.trace.sender_port import (
 )
 from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Basis, Part
+from ko_tui.texts.i18n import tr
 
 VERDICT_ERRORS = (
     NoDestinationMacError,
@@ -50,8 +51,9 @@ def complete_connection(
     cluster: Cluster, trace: Connection, *, cancel: Cancel | None, ovn_only: bool = False
 ) -> Connection:
     """Return the trace of a request with its reply, and with the kernels and the OpenFlow on its path."""
-    if ovn_only or not cluster.has_node_outputs:
-        return check_external_arp(cluster, _with_reentry(trace_reply(cluster, trace, cancel=cancel)))
+    if ovn_only or not (has_whole_path(cluster, trace.plan) or has_stacks(cluster)):
+        trace = _with_reentry(trace_reply(cluster, trace, cancel=cancel))
+        return check_external_arp(cluster, trace if ovn_only else _without_hosts(trace))
     recording = recorded_connection(cluster, trace.plan)
     trace = read_whole_path(cluster, trace, cancel)
     return check_external_arp(cluster, checked_replay(trace, recording) if recording else trace)
@@ -62,10 +64,13 @@ def read_whole_path(cluster: Cluster, trace: Connection, cancel: Cancel | None) 
     from ko_tui.backend.paths.connection.host_reads import can_read_path, walk_hosts  # loads many parsers
 
     reads_kernels = can_read_path(cluster, trace.plan)
-    # Without a recording, some kernels may be missing, and the databases must answer for them.
-    reads_all = reads_kernels and has_whole_path(cluster, trace.plan)
-    trace = trace_reply(cluster, trace, cancel=cancel, reads_kernels=reads_all)
+    trace = trace_reply(cluster, trace, cancel=cancel, reads_kernels=reads_kernels)
     return walk_hosts(cluster, trace) if reads_kernels else _with_reentry(trace)
+
+
+def _without_hosts(trace: Connection) -> Connection:
+    hop = Hop(Part.ROUTE, "", basis=Basis.ASSUMED, unsaved=tr("the hosts' routes and firewalls"))
+    return trace.depending_on(hop)
 
 
 def _with_reentry(trace: Connection) -> Connection:

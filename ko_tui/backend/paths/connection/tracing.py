@@ -22,6 +22,7 @@ from ko_tui.backend.paths.diagnosis.traced_packet import NO_OBSERVATIONS
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.backend.paths.trace.plan import make_plan, prepare_trace
+from ko_tui.backend.paths.trace.recorded import has_whole_path
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.run import trace_leg
 from ko_tui.errors import KoError
@@ -75,14 +76,15 @@ def untraced(cluster: Cluster, plan: TracePlan, why: Finding) -> Connection:
 def trace_reply(
     cluster: Cluster, result: Connection, *, cancel: Cancel | None = None, reads_kernels: bool = False
 ) -> Connection:
-    """Return a connection with the hops of its reply. Unless the kernels are read later, also trace ARP and ND."""
+    """Return a connection with the hops of its reply. Unless the pods are sure to be read, also trace ARP and ND."""
     if result.endpoints:
         return result
     try:
         path = walk_reply(
             result.path, partial(trace_leg, cluster, cancel=cancel), reads_kernels=reads_kernels
         )
-        return result.showing(path if reads_kernels else walk_neighbours(path))
+        reads_pods = reads_kernels and has_whole_path(cluster, result.plan)
+        return result.showing(path if reads_pods else walk_neighbours(path))
     except ExecCancelledError, RequestCancelledError:
         raise
     except KoError as error:

@@ -43,6 +43,11 @@ def has_whole_path(cluster: Cluster, plan: TracePlan) -> bool:
     return cluster.live or recorded_connection(cluster, plan) is not None
 
 
+def has_stacks(cluster: Cluster) -> bool:
+    """Return False for a saved cluster without the routes and firewalls of any host."""
+    return getattr(cluster.source, "has_stacks", True)
+
+
 def may_skip_unsaved(cluster: Cluster, plan: TracePlan) -> bool:
     """Return whether a trace continues past the parts that a snapshot lacks.
 
