@@ -114,8 +114,8 @@ def test_a_write_is_not_run_twice(moving: Moving) -> None:
     call = prepare_call(["nbctl", "set", "NB_Global", ".", "external_ids:moved=1"], "allow-write")
     assert call.decision.writes
     assert run_tool(moving.session, call).exit_code == 0
-    (only,) = moving.of("ovn-nbctl")
-    assert only.pod.name == new
+    before, after = moving.of("ovn-nbctl")
+    assert before.is_unsent and after.pod.name == new
     moving.lab.cluster.nbctl("remove", "NB_Global", ".", "external_ids", "moved")
 
 

@@ -73,6 +73,7 @@ from msgspec.structs import asdict, fields, replace
 from ko_tui import JSON_SCHEMA
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.question import fresh_facts, question
+from ko_tui.backend.access.cluster.sent_writes import reporting_writes
 from ko_tui.backend.access.progress import step
 from ko_tui.backend.access.source import Cancel, SourceInfo
 from ko_tui.backend.commands.query_fields import Parameter, given_fields
@@ -416,7 +417,13 @@ class Query[R: Result](Struct, frozen=True, kw_only=True):
             return self.execute_offline(options, cancel or Cancel(), frontend or Frontend())
         if cluster is None:
             raise TypeError(f"{type(self).__name__}.run() needs a cluster")
-        with fresh_facts() if self.observes_changes else question(), collecting_crashes() as crashes:
+        note = (frontend or Frontend()).note
+        may_write = options.mode == "allow-write" and not options.is_long_lived  # on screens, only the console does
+        with (
+            reporting_writes(cluster.runner.sent_writes, note) if may_write else nullcontext(),
+            fresh_facts() if self.observes_changes else question(),
+            collecting_crashes() as crashes,
+        ):
             result = self._execute_without_own_commands(cluster, cancel or Cancel(), frontend or Frontend())
             if self.judges_network and not self.observes_changes:
                 result = _with_doubts(result, cluster, frontend or Frontend())

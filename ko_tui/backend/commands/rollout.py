@@ -108,11 +108,11 @@ class Waiter(Struct, frozen=True):
 
     def restart(self, resource: Resource, name: str, stamp: str, *, down: int = 0) -> Rollout:
         """Replace the pods of a workload, and return its state. A second call with the same ``stamp`` only waits."""
-        source = self.cluster.source
         namespace = self.cluster.namespace_of(name)
         patch = {"spec": {"template": {"metadata": {"annotations": {RESTARTED_AT: stamp}}}}}
-        source.patch(resource, namespace, name, patch)
-        workload = source.get(resource, namespace, name)
+        self._check_cancelled()
+        self.cluster.patch(resource, namespace, name, patch)
+        workload = self.cluster.source.get(resource, namespace, name)
         if Workload(workload).spec.update_strategy.type == "OnDelete":
             self._delete_one_by_one(resource, workload, stamp, down)
         return self.rollout(resource, name, down=down)
@@ -131,8 +131,17 @@ class Waiter(Struct, frozen=True):
             return str(state) if pod in old_pods() or state.available < state.desired - down else ""
 
         for pod in old_pods():
-            source.delete(PODS, namespace, pod)
+            self.delete_pod(namespace, pod)
             self.until(partial(pending, pod))
+
+    def delete_pod(self, namespace: str, name: str) -> None:
+        """Delete a pod. Raises ExecCancelledError instead if the user has stopped the command."""
+        self._check_cancelled()
+        self.cluster.delete(PODS, namespace, name)
+
+    def _check_cancelled(self) -> None:
+        if self.cancel.cancelled:
+            raise ExecCancelledError(tr("Stopped. Restarts that have begun continue in the cluster."))
 
     def _read(self, resource: Resource, name: str) -> Rollout:
         return rollout_of(self.cluster.source.get(resource, self.cluster.namespace_of(name), name), resource)

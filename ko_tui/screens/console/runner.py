@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from textual.timer import Timer
 
 from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.cluster.sent_writes import reporting_writes
 from ko_tui.backend.access.cluster.tool_calls import ToolCall, prepare_call
 from ko_tui.backend.commands.ko.tools.run import run_tool
 from ko_tui.command_line.plugin_aliases import expand_alias
@@ -30,6 +31,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.source import Cancel
 
 WATCH_SECONDS = 5.0
+WARNING_SECONDS = 60.0
 SHELL_OPERATORS = frozenset({"|", ">", ">>", "<", "&", "&&", "||", ";"})
 
 
@@ -109,7 +111,10 @@ class ToolRunner:
         def report(chunk: bytes) -> None:
             self._screen.report_progress(cancel, decoder.decode(chunk))
 
-        return run_tool(session, call, cancel=cancel, on_stdout=report, on_stderr=report)
+        # A notification also appears after the task was cancelled, whose result is then dropped.
+        warn = partial(self._screen.app.notify, severity="warning", markup=False, timeout=WARNING_SECONDS)
+        with reporting_writes(session.runner.sent_writes, lambda text: warn(visible(text))):
+            return run_tool(session, call, cancel=cancel, on_stdout=report, on_stderr=report)
 
     def _append(self, chunk: str) -> None:
         view = self._screen.view

@@ -10,7 +10,7 @@ import pytest
 import ko_tui
 from ko_tui.backend.access.cluster.runner import CommandRunner
 from ko_tui.backend.access.guard.modes import Mode
-from ko_tui.backend.access.source import PodRef
+from ko_tui.backend.access.source import PODS, PodRef
 from ko_tui.errors import PolicyRefusal
 from tests.support import exec_check
 from tests.unit.scripted_cluster import scripted
@@ -43,6 +43,19 @@ def test_only_the_runner_and_sources_call_exec() -> None:
         if re.search(rb"\.exec\(|exec_without_keys", file.read_bytes())
     }
     assert callers == {"runner.py", "remote_central.py", "recording.py", "ipsec_keys.py"}
+
+
+def test_only_the_cluster_writes_to_its_source() -> None:
+    root = Path(ko_tui.__file__).parent
+    write = re.compile(rb"(?:source|uncached|_tenant)\.(?:create|patch|delete)\(")
+    callers = {file.name for file in root.rglob("*.py") if write.search(file.read_bytes())}
+    assert callers == {"connection.py", "object_cache.py", "remote_central.py"}
+
+
+@pytest.mark.parametrize("mode", ["read-only", "strict"])
+def test_a_write_through_the_api_is_refused(mode: Mode) -> None:
+    with pytest.raises(PolicyRefusal):
+        scripted(mode=mode)[0].delete(PODS, POD.namespace, POD.name)
 
 
 def test_the_check_notices_a_command_that_passed_a_broken_guard() -> None:

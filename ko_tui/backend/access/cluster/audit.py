@@ -1,4 +1,4 @@
-"""The audit log: one line of JSON for every command that was run or refused.
+"""The audit log: one line of JSON for every command that was run or refused, and two for every write.
 
 The files are in the state directory of this machine, have mode 0600, and are rotated by size. The reads of background
 work have a file of their own: an open screen would push everything else out of the log within hours.
@@ -38,7 +38,7 @@ def audit_path() -> Path:
 class AuditLog(Struct, eq=False):
     """An AuditSink that appends to a file, which several processes can share.
 
-    A failure to write does not stop the work. ``problem`` then has the reason, for a screen to show, and
+    A failure to write raises no error. ``problem`` then has the reason, for a screen to show, and
     ``on_problem``, which the command line sets, gets it once.
     """
 
@@ -56,10 +56,11 @@ class AuditLog(Struct, eq=False):
     def __call__(self, run: CommandRun, allowed: bool, reason: str) -> None:
         """Append the line for a run. ``reason`` is why it was refused."""
         line = self._format(run, allowed, reason)
-        path = self.path.with_name(AUTOMATIC_FILE) if allowed and is_background_work() else self.path
+        is_automatic = allowed and is_background_work() and not run.write_id
+        path = self.path.with_name(AUTOMATIC_FILE) if is_automatic else self.path
         with self._lock:
             previous_problem = self.problem
-            self._problems[path] = self._append(path, line)
+            self._problems[path] = self._append(path, line, is_lasting=run.is_unsent)
             problem = self.problem = next(filter(None, self._problems.values()), "")
         if problem and not previous_problem:
             AuditLog.on_problem(problem)
@@ -76,8 +77,10 @@ class AuditLog(Struct, eq=False):
             "argv": list(map(hide_typed_key, run.argv)),
             "exit_code": run.exit_code,
             "duration_ms": round(run.duration_ms, 1),
-            "decision": "allowed" if allowed else "refused",
+            "decision": "sending" if run.is_unsent else "allowed" if allowed else "refused",
         }
+        if run.write_id:
+            entry["write"] = run.write_id
         if reason:
             entry["reason"] = hide_typed_key(reason)
         elif run.error:
@@ -85,14 +88,14 @@ class AuditLog(Struct, eq=False):
         # Only ASCII, so that a hostile name appears as escapes when the log is read in a terminal.
         return (json.dumps(entry, ensure_ascii=True) + "\n").encode()
 
-    def _append(self, path: Path, line: bytes) -> str:
-        """Append a line. Return why that failed, or ""."""
+    def _append(self, path: Path, line: bytes, *, is_lasting: bool) -> str:
+        """Append a line, which with ``is_lasting`` survives a power failure. Return why that failed, or ""."""
         try:
             with locked(path, wait=True) as has_lock:
                 # Without the lock, another process may be rotating the file.
                 if has_lock and path.exists() and path.stat().st_size + len(line) > self.max_bytes:
                     self._rotate(path)
-                self._write(path, line)
+                self._write(path, line, is_lasting=is_lasting)
         except OSError as error:
             return tr(
                 "The audit log {path} cannot be written: {reason}. Set XDG_STATE_HOME to store it elsewhere.",
@@ -108,7 +111,7 @@ class AuditLog(Struct, eq=False):
             if paths[index].exists():
                 paths[index].replace(paths[index + 1])
 
-    def _write(self, path: Path, line: bytes) -> None:
+    def _write(self, path: Path, line: bytes, *, is_lasting: bool) -> None:
         descriptor = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NOFOLLOW, 0o600)
         try:
             os.fchmod(descriptor, 0o600)
@@ -117,5 +120,7 @@ class AuditLog(Struct, eq=False):
                 # Remove the partial line, which would also corrupt the next one.
                 os.ftruncate(descriptor, os.fstat(descriptor).st_size - written)
                 raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+            if is_lasting:
+                os.fsync(descriptor)
         finally:
             os.close(descriptor)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager
@@ -55,6 +56,7 @@ from ko_tui.backend.access.replicas.write_watch import WriteWatch, stop_watches
 from ko_tui.backend.access.source import (
     Cancel,
     ForbiddenError,
+    JsonObject,
     ListOptions,
     NotInSnapshotError,
     OnBytes,
@@ -283,6 +285,25 @@ class Cluster:
     def run(self, pod: PodRef, argv: Sequence[str], **options: Unpack[RunOptions]) -> CommandRun:
         """Run a command in a pod; see :meth:`CommandRunner.run`."""
         return self.runner.run(pod, argv, **options)
+
+    def create(self, resource: Resource, namespace: str, body: JsonObject) -> KubeObject:
+        """Create an object; see :meth:`CommandRunner.write_object`."""
+        words = ("create", resource.plural, body["metadata"]["name"])
+        return self.runner.write_object(namespace, words, lambda: self.source.create(resource, namespace, body))
+
+    def patch(
+        self, resource: Resource, namespace: str, name: str, body: JsonObject, *, subresource: str = ""
+    ) -> None:
+        """Merge ``body`` into an object; see :meth:`CommandRunner.write_object`."""
+        words = ("patch", f"{resource.plural}/{subresource}".rstrip("/"), name, json.dumps(body))
+        self.runner.write_object(
+            namespace, words, lambda: self.source.patch(resource, namespace, name, body, subresource=subresource)
+        )
+
+    def delete(self, resource: Resource, namespace: str, name: str) -> None:
+        """Delete an object; see :meth:`CommandRunner.write_object`."""
+        words = ("delete", resource.plural, name)
+        self.runner.write_object(namespace, words, lambda: self.source.delete(resource, namespace, name))
 
     def leader(self, database: DatabaseName, *, max_age: float = LEADER_AGE) -> DatabaseLeader:
         """Return the pod that leads a database. Raises ComponentNotFoundError if no server responds."""

@@ -1,21 +1,24 @@
-"""Run commands in pods. Every command passes the guard and is written to the audit log here."""
+"""Run commands in pods, and send writes. Each passes the guard and is written to the audit log here."""
 
 from __future__ import annotations
 
 import shlex
 from collections.abc import Callable, Sequence
-from typing import Unpack
+from textwrap import shorten
+from typing import NoReturn, Unpack
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.batch_output import BatchOutput
 from ko_tui.backend.access.cluster.context_pool import ContextPool
 from ko_tui.backend.access.cluster.gathering import Gatherer, SmallRead
 from ko_tui.backend.access.cluster.responsiveness import Responsiveness
+from ko_tui.backend.access.cluster.sent_writes import SentWrite, result_of_error, result_of_exit
 from ko_tui.backend.access.guard.batch import MAX_COMMANDS, batch_argv, fits_in_url, is_small_read
 from ko_tui.backend.access.guard.check import Guard, guard_for
 from ko_tui.backend.access.guard.modes import ALLOW_WRITE, READ_ONLY, STRICT, Mode
-from ko_tui.backend.access.ipsec_keys import exec_without_keys
+from ko_tui.backend.access.ipsec_keys import exec_without_keys, hide_typed_key
 from ko_tui.backend.access.source import (
     ExecError,
     ExecOptions,
@@ -24,12 +27,15 @@ from ko_tui.backend.access.source import (
     Source,
     program_name,
 )
-from ko_tui.errors import KoError, PolicyRefusal
+from ko_tui.errors import KoError, PolicyRefusal, UsageError
+from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import now
 
 PARALLEL = 16  # execs of one round of small reads
 MAX_OUTPUT = 256 << 20  # bytes of output that is kept in memory
 MAX_FILE_OUTPUT = 16 << 30  # bytes of output that is streamed to a file
+MAX_DESCRIPTION = 200  # characters of a write in a message
+_INTERRUPTED = "Interrupted"  # the error of a command in the audit log
 
 
 class RunOptions(ExecOptions, total=False):
@@ -39,9 +45,12 @@ class RunOptions(ExecOptions, total=False):
 
 
 class CommandRun(Struct, frozen=True):
-    """A command and its output, as text. ``exit_code`` is None if it did not end, and ``error`` is then the reason."""
+    """A command and its output, as text. ``exit_code`` is None if it did not end, and ``error`` is then the reason.
 
-    not_in_json = ("pod", "stdout", "stderr", "error")
+    A write has a ``write_id``. One through the API has the words of its request, and a ``pod`` with only a namespace.
+    """
+
+    not_in_json = ("pod", "stdout", "stderr", "error", "write_id")
     also_in_json = {"tool": "tool", "pod.key": "pod", "pod.container": "container", "kubectl": "kubectl"}
 
     argv: tuple[str, ...]
@@ -51,6 +60,12 @@ class CommandRun(Struct, frozen=True):
     exit_code: int | None = None
     duration_ms: float = 0.0
     error: str = ""
+    write_id: str = ""
+
+    @property
+    def is_unsent(self) -> bool:
+        """Whether this is a write that is about to be sent."""
+        return bool(self.write_id) and self.exit_code is None and not self.error
 
     @property
     def tool(self) -> str:
@@ -65,7 +80,7 @@ class CommandRun(Struct, frozen=True):
 _Outcomes = dict[SmallRead, CommandRun | KoError]
 RunInPod = Callable[[PodRef, Sequence[str]], CommandRun]
 AuditSink = Callable[[CommandRun, bool, str], None]
-"""Gets a run, whether it was allowed, and the reason for a refusal."""
+"""Gets a run, whether it was allowed, and the reason for a refusal. It gets a write before and after it is sent."""
 
 
 def kubectl_line(pod: PodRef, argv: tuple[str, ...]) -> str:
@@ -78,6 +93,23 @@ def kubectl_line(pod: PodRef, argv: tuple[str, ...]) -> str:
 
 def _decode(output: bytes) -> str:
     return output.decode("utf-8", "replace")
+
+
+def _ended(pod: PodRef, argv: tuple[str, ...], result: ExecResult) -> CommandRun:
+    return CommandRun(
+        argv, pod, _decode(result.stdout), _decode(result.stderr), result.exit_code, result.duration_ms
+    )
+
+
+def _failed(pod: PodRef, argv: tuple[str, ...], error: BaseException, started: float) -> CommandRun:
+    stdout, stderr = (error.stdout, error.stderr) if isinstance(error, ExecError) else (b"", b"")
+    problem = f"{error.title}: {error.what}" if isinstance(error, KoError) else _INTERRUPTED
+    return CommandRun(argv, pod, _decode(stdout), _decode(stderr), None, (now() - started) * 1000, problem)
+
+
+def _describe_write(pod: PodRef, argv: Sequence[str]) -> str:
+    words = shorten(" ".join(map(hide_typed_key, argv)), MAX_DESCRIPTION, placeholder=" ...")
+    return tr("{words} (in {place})", words=words, place=pod.name or pod.namespace)
 
 
 def _batches(reads: Sequence[SmallRead], size: int) -> list[list[SmallRead]]:
@@ -107,6 +139,7 @@ class CommandRunner:
         self._audit = audit
         self._gatherer: Gatherer[CommandRun] = Gatherer()
         self.responsiveness = Responsiveness()
+        self.sent_writes: list[SentWrite] = []
         self.allows_batches = mode != STRICT and bool(getattr(source, "runs_batches", False))
         # False from the first batch that the cluster refuses, as the admission policy of an older ko-tui does.
         self.runs_batches = self.allows_batches
@@ -150,8 +183,11 @@ class CommandRunner:
         A non-zero exit code is a result. Raises PolicyRefusal before anything is sent, and the errors of the source.
         """
         argv = tuple(argv)
-        is_confirmed_write = writes and self._mode == ALLOW_WRITE
-        if self._source.info.kind == "live" and not is_confirmed_write:
+        if writes and self._mode == ALLOW_WRITE:
+            options.setdefault("max_output", MAX_OUTPUT)
+            result = self._write(pod, argv, lambda: exec_without_keys(self._source, pod, argv, **options))
+            return _ended(pod, argv, result)
+        if self._source.info.kind == "live":
             self._check(pod, argv)
             has_only_timeout = [name for name, value in options.items() if value is not None] == ["timeout"]
             if self._gatherer.is_active and has_only_timeout and is_small_read(argv):
@@ -160,6 +196,40 @@ class CommandRunner:
         if isinstance(outcome, KoError):
             raise outcome
         return outcome
+
+    def write_object[T](self, namespace: str, words: Sequence[str], send: Callable[[], T]) -> T:
+        """Return the result of ``send``, which changes an object through the API. ``words`` describe that request.
+
+        Raises PolicyRefusal without ``--allow-write``, and the errors of ``send``.
+        """
+        place = PodRef(namespace, "")
+        if self._mode != ALLOW_WRITE:
+            reason = tr("{problem}, but ko-tui is read-only.", problem=_describe_write(place, words))
+            self._refuse(place, tuple(words), PolicyRefusal(reason, tr("Start it with --allow-write.")))
+        return self._write(place, tuple(words), send)
+
+    def _write[T](self, pod: PodRef, argv: tuple[str, ...], send: Callable[[], T]) -> T:
+        """Log a write, send it, and log how it ended.
+
+        Raises UsageError if the first write cannot be logged. A later one is sent, since it may undo the first.
+        """
+        write = SentWrite(_describe_write(pod, argv))
+        self._record(CommandRun(argv, pod, write_id=write.id))
+        if self.audit_problem and not self.sent_writes:
+            raise UsageError(self.audit_problem, title=tr("No changes were made"))
+        self.sent_writes.append(write)
+        started = now()
+        try:
+            result = send()
+        except BaseException as error:
+            write.result = result_of_error(error)
+            self._record(replace(_failed(pod, argv, error, started), write_id=write.id))
+            raise
+        exit_code = result.exit_code if isinstance(result, ExecResult) else 0
+        write.result = result_of_exit(exit_code)
+        duration_ms = (now() - started) * 1000
+        self._record(CommandRun(argv, pod, exit_code=exit_code, duration_ms=duration_ms, write_id=write.id))
+        return result
 
     def gather[T](self, functions: Sequence[Callable[[], T]]) -> list[T | KoError]:
         """Return the result or error of each function. Their small reads in the same container share an exec.
@@ -207,25 +277,25 @@ class CommandRunner:
         self, pod: PodRef, argv: tuple[str, ...], **options: Unpack[ExecOptions]
     ) -> ExecResult | KoError:
         options.setdefault("max_output", MAX_OUTPUT)
+        started = now()
         try:
             return exec_without_keys(self._source, pod, argv, **options)
         except KoError as error:
             return error
+        except KeyboardInterrupt as interrupt:
+            self._record(_failed(pod, argv, interrupt, started))
+            raise
 
     def _finish(
         self, pod: PodRef, argv: tuple[str, ...], result: ExecResult | KoError, started: float
     ) -> CommandRun | KoError:
         """Record how a command ended, and return its run or its error."""
         if isinstance(result, KoError):
-            stdout, stderr = (result.stdout, result.stderr) if isinstance(result, ExecError) else (b"", b"")
-            duration_ms = (now() - started) * 1000
-            problem = f"{result.title}: {result.what}"
-            self._record(CommandRun(argv, pod, _decode(stdout), _decode(stderr), None, duration_ms, problem))
-            self.responsiveness.observe(pod, argv, result, duration_ms / 1000)
+            failed = _failed(pod, argv, result, started)
+            self._record(failed)
+            self.responsiveness.observe(pod, argv, result, failed.duration_ms / 1000)
             return result
-        run = CommandRun(
-            argv, pod, _decode(result.stdout), _decode(result.stderr), result.exit_code, result.duration_ms
-        )
+        run = _ended(pod, argv, result)
         self._record(run)
         self.responsiveness.observe(pod, argv, run.stderr if run.exit_code else "", run.duration_ms / 1000)
         return run
@@ -235,10 +305,13 @@ class CommandRunner:
         try:
             self._guard(argv)
         except KoError as refusal:
-            self._record(CommandRun(argv, pod, error=refusal.what), allowed=False, reason=refusal.what)
-            if isinstance(refusal, PolicyRefusal):
-                refusal.audited = True
-            raise
+            self._refuse(pod, argv, refusal)
+
+    def _refuse(self, pod: PodRef, argv: tuple[str, ...], refusal: KoError) -> NoReturn:
+        self._record(CommandRun(argv, pod, error=refusal.what), allowed=False, reason=refusal.what)
+        if isinstance(refusal, PolicyRefusal):
+            refusal.audited = True
+        raise refusal
 
     def _record(self, run: CommandRun, *, allowed: bool = True, reason: str = "") -> None:
         if self._audit is not None:

@@ -139,6 +139,8 @@ class CaptureRound:
 
     def _send_probe(self, delay: float) -> None:
         """Send the probe and wait for its replies, ``delay`` seconds longer than usual."""
+        if self._cancel.cancelled:
+            return
         source = self._paths[0].points[0]
         self._options.on_text(tr("sending packets as {source}", source=source.name))
         mtu = self._nodes.interfaces[source.node].mtu(source.interface)

@@ -97,7 +97,7 @@ class TemporaryObjects:
         save(self._journal)
         self._on_text(tr("creating {name}", name=key))
         try:
-            return self.cluster.source.create(resource, namespace, manifest)
-        except ApiUnavailableError:
+            return self.cluster.create(resource, namespace, manifest)
+        except ApiUnavailableError, KeyboardInterrupt:
             self._doubtful.add(key)  # The request may have arrived, or may still arrive.
             raise

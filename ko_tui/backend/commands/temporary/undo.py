@@ -50,6 +50,7 @@ class _Deletion:
     """Deletes the objects of one run, and outlasts a short outage of the API server."""
 
     def __init__(self, cluster: Cluster, run: str, on_text: OnText) -> None:
+        self._cluster = cluster
         self._source = cluster.source
         self._run = run
         self._on_text = on_text
@@ -99,7 +100,7 @@ class _Deletion:
             if item.labels.get(RUN_LABEL) != self._run:
                 return False
             if not item.metadata.deletion_timestamp:
-                self._source.delete(key.resource, key.namespace, key.name)
+                self._cluster.delete(key.resource, key.namespace, key.name)
         except NotFoundError:
             if key.resource != DAEMONSETS:
                 return False

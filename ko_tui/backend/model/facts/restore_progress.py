@@ -24,11 +24,14 @@ def next_steps(journal: RestoreJournal) -> str:
             resume=restore_command(journal, "--resume"),
             undo=restore_command(journal, "--abort"),
         )
-    is_stopped = "start" not in journal.done
+    down = ""
+    if "start" not in journal.done:
+        is_certain = "stop" in journal.done and not journal.begun("start")
+        down = tr("ovn-central is stopped. ") if is_certain else tr("ovn-central may be stopped. ")
     return tr(
         "{down}Resume with: {resume} - or undo with: {undo} - No files were deleted: see {kept} "
         "here and *.ko-{stamp} in /etc/ovn of the nodes.",
-        down=tr("ovn-central is stopped. ") if is_stopped else "",
+        down=down,
         resume=restore_command(journal, "--resume"),
         undo=restore_command(journal, "--abort"),
         kept=journal.kept,

@@ -7,8 +7,10 @@ from collections.abc import Mapping, Sequence
 from msgspec import Struct
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.sent_writes import result_of_error, result_of_exit
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
 from ko_tui.backend.model.facts.members import RaftMember, control_socket, probe_members
+from ko_tui.backend.model.finding import OnText
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.ovn.output.cluster_status import RaftServer, RaftStatus, quorum
 from ko_tui.texts.i18n import N_, plural, tr
@@ -108,18 +110,31 @@ def _check_quorum(leader: RaftStatus, target: RaftServer, schema: str) -> str:
     )
 
 
-def kick(cluster: Cluster, plan: KickPlan) -> list[RaftMember]:
+def kick(cluster: Cluster, plan: KickPlan, on_text: OnText) -> list[RaftMember]:
     """Remove a member through the leader, and return the state of all members afterwards. Needs --allow-write.
 
     The confirmation may have taken minutes, so the plan is checked again. Raises UnsafeKickError.
+    ``on_text`` gets a message if the result of the removal is unknown.
     """
     plan_kick(cluster, plan.database, plan.server_id)
     cluster.forget_leader(plan.database)
     leader = cluster.leader(plan.database)
     appctl = ("ovn-appctl", "-T", "20", "-t", control_socket(plan.database))
-    run = cluster.run(
-        leader.pod, (*appctl, "cluster/kick", SCHEMA[plan.database], plan.nick), timeout=30, writes=True
+    doubt = tr(
+        "Server {nick} may have been removed. Check with: ko-tui {database} status",
+        nick=plan.nick,
+        database=plan.database,
     )
+    try:
+        run = cluster.run(
+            leader.pod, (*appctl, "cluster/kick", SCHEMA[plan.database], plan.nick), timeout=30, writes=True
+        )
+    except BaseException as error:
+        if result_of_error(error) == "unknown":
+            on_text(doubt)
+        raise
+    if result_of_exit(run.exit_code) == "unknown":
+        raise ClusterError(tr("The leader did not confirm the removal in time."), doubt)
     if run.exit_code != 0:
         raise UnsafeKickError(
             (run.stderr or run.stdout).strip() or tr("The leader refused."),

@@ -188,7 +188,7 @@ class DatabaseQuery(Query[DatabaseResult], frozen=True):
         if self.dry_run:
             return RestoreResult(_dry_run_text(plan.effect), ok=True)
         frontend.confirm(plan.effect, target=plan.nick, aliases=(self.target, plan.server_id))
-        members = kick(cluster, plan)
+        members = kick(cluster, plan, frontend.note)
         return MembersResult({self.database: members}, describe_kick(plan, members), ok=True)
 
 

@@ -119,7 +119,7 @@ def _delete_pods(waiter: Waiter, namespace: str, selector: str) -> None:
     old_pods = source.list(PODS, namespace=namespace, label_selector=selector).items
     old_uids = {pod.metadata.uid for pod in old_pods}
     for pod in old_pods:
-        source.delete(PODS, namespace, pod.name)
+        waiter.delete_pod(namespace, pod.name)
 
     def pending() -> str:
         pods = source.list(PODS, namespace=namespace, label_selector=selector).items

@@ -174,7 +174,7 @@ class Central:
         namespace = self.cluster.namespace
         name = f"{HELPER_APP}-{self._stamp}-{zlib.crc32(node.encode()):08x}-{number}"
         body = helper_manifest(source.get(DEPLOYMENTS, namespace, CENTRAL), node, name)
-        source.create(
+        self.cluster.create(
             PODS, namespace, with_run_metadata(body, self._stamp, "restore", time_from_now(LIFE_SECONDS))
         )
 
@@ -183,11 +183,11 @@ class Central:
         self._pods.clear()
         for pod in self._helpers():
             with contextlib.suppress(NotFoundError):
-                self.cluster.source.delete(PODS, self.cluster.namespace, pod.name)
+                self.cluster.delete(PODS, self.cluster.namespace, pod.name)
 
     def scale(self, replicas: int) -> None:
         body = {"spec": {"replicas": replicas}}
-        self.cluster.source.patch(DEPLOYMENTS, self.cluster.namespace, CENTRAL, body, subresource="scale")
+        self.cluster.patch(DEPLOYMENTS, self.cluster.namespace, CENTRAL, body, subresource="scale")
 
     def central_pods(self) -> list[str]:
         """Return the names of the ovn-central pods that have not ended."""
