@@ -14,6 +14,7 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import PODS
 from ko_tui.backend.commands.temporary.manifests import pod_manifest, with_run_metadata
 from tests.lab.command_line import CommandLine
+from tests.support.cni_image import set_cni_image
 from tests.support.interrupted_writes import Interrupter, logged_writes
 from tests.support.lab.handle import ApiOnlyLab
 from tests.support.lab.topology import NAMESPACE, WORKER
@@ -47,8 +48,8 @@ def leave_pods(lab: ApiOnlyLab) -> None:
         (f"--yes {WORKER} vsctl {WORKER} add-br new", 1),
         ("--yes cleanup cleanup", 1),
         ("--yes cleanup cleanup", 2),
-        ("--yes remove-fastpath tuning remove-fastpath", 1),
-        ("--yes remove-fastpath tuning remove-fastpath", 3),
+        ("--yes remove-fastpath tuning remove-fastpath centos", 1),
+        ("--yes remove-fastpath tuning remove-fastpath centos", 3),
     ],
 )
 def test_an_interrupt_names_the_write_without_a_result(
@@ -57,6 +58,7 @@ def test_an_interrupt_names_the_write_without_a_result(
     install(own_api, "ovs-vsctl")
     install(own_api, "rm")
     leave_pods(own_api)
+    set_cni_image(own_api, "kubeovn/kube-ovn:v1.12.22")  # it has kernel modules
     writes = Interrupter(monkeypatch, lambda sent: len(sent) == count)
     done = line(own_api, "--allow-write", *command.split())
     assert (done.status, len(writes.sent), writes.unlogged) == (130, count, []), done
@@ -81,7 +83,7 @@ def test_diagnose_logs_its_objects_and_their_removal(
     own_api: ApiOnlyLab, line: CommandLine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     writes = Interrupter(monkeypatch, lambda sent: len(sent) == 1)
-    done = line(own_api, "--allow-write", "--yes", "all", "diagnose", "all")
+    done = line(own_api, "--allow-write", "--yes", "diagnose", "diagnose", "all")
     assert (writes.sent, writes.unlogged) == (["create services", "delete services"], []), done
     assert "removing the created objects" in done.err
 

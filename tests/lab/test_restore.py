@@ -7,7 +7,7 @@ import shutil
 import signal
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import closing, nullcontext
 from pathlib import Path
 
@@ -25,6 +25,7 @@ from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.commands.temporary.leftovers import find_leftovers
 from ko_tui.backend.model.facts.restore_journal import STEPS, RestoreJournal, load
 from ko_tui.cli.entry import main
+from tests.support.interrupted_writes import Interrupter
 from tests.support.lab.api.store import Entry
 from tests.support.lab.places import end, until
 from tests.support.lab.running import RunningLab
@@ -285,6 +286,34 @@ def test_file_that_ovsdb_rejects_leaves_central_running(lab: RunningLab, state: 
     assert journal(state).following == "prepare"
     assert main(words(lab, "--abort")) == 0
     assert [lab.cluster.member_pid(index, "nb") for index in range(3)] == servers
+
+
+def test_each_kind_of_write_is_interrupted_and_resumed(
+    lab: RunningLab,
+    state: Path,
+    tmp_path: Path,
+    capsys: pytest.CaptureFixture[str],
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    interrupted: list[str] = []
+
+    def is_new(sent: Sequence[str]) -> bool:
+        kind = f"{journal(state).following}: {sent[-1].split()[0]}"
+        is_cleanup = journal(state).events[-1].what == "failed"
+        if kind in interrupted or is_cleanup:
+            return False
+        interrupted.append(kind)
+        return True
+
+    arguments = [str(saved(lab, tmp_path / "nb.backup"))]
+    writes = Interrupter(monkeypatch, is_new)
+    while main(words(lab, *arguments)):
+        messages = capsys.readouterr().err
+        assert messages.count("may have been made") == 1 and "restore --resume" in messages, messages
+        arguments = ["--resume"]
+    assert {"stop: patch", "set aside: mv", "place: mv", "start: patch", "restart ovs: patch"} < set(interrupted)
+    assert writes.unlogged == []
+    works(lab, "after-interrupts")
 
 
 def discard_write(lab: RunningLab, command: str, folder: Path) -> tuple[Path, Path]:

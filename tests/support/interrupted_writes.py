@@ -14,6 +14,7 @@ import pytest
 from ko_tui.backend.access.cluster.audit import audit_path
 from ko_tui.backend.access.guard.check import check_argv
 from ko_tui.backend.access.kube.client import ACCESS_REVIEWS, LiveSource
+from ko_tui.backend.access.progress import current_cancel
 
 
 def logged_writes() -> list[dict[str, Any]]:
@@ -44,6 +45,8 @@ class Interrupter:
             result = send(source, *arguments, **options)
             if self.when(sent):
                 signal.pthread_kill(threading.main_thread().ident or 0, signal.SIGINT)
+                if cancel := current_cancel():
+                    cancel.wait(10)  # another thread sets it
             return result
 
         for name in ("exec", "create", "patch", "delete"):

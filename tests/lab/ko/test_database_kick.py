@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from tests.lab.command_line import CommandLine, Process
+from tests.support.interrupted_writes import Interrupter
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NODES
@@ -82,6 +83,18 @@ def test_a_dead_member_is_removed(dead: tuple[RunningLab, int], line: CommandLin
     assert sorted(known(lab)) == sorted({0, 1, 2} - {victim})
     again = line(lab, "nb", "kick", nick, "--allow-write", "--yes", nick)
     assert again.status == 2 and f"has no server '{nick}'" in again.err
+
+
+def test_an_interrupted_kick_may_have_removed_the_member(
+    dead: tuple[RunningLab, int], line: CommandLine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    lab, victim = dead
+    nick = known(lab)[victim]
+    writes = Interrupter(monkeypatch, bool)
+    done = line(lab, "nb", "kick", nick, "--allow-write", "--yes", nick)
+    until(lambda: victim not in known(lab), "the member to be removed")
+    assert (done.status, writes.sent, writes.unlogged) == (130, ["ovn-appctl -T"], [])
+    assert f"Server {nick} may have been removed" in done.err and "--context admin nb status" in done.err
 
 
 def test_what_would_do_harm_is_refused(dead: tuple[RunningLab, int], line: CommandLine) -> None:

@@ -13,6 +13,7 @@ import pytest
 
 from ko_tui.backend.access.cluster import all_nodes
 from tests.lab.command_line import CommandLine
+from tests.support.cni_image import set_cni_image
 from tests.support.lab.handle import ApiOnlyLab
 from tests.support.lab.places import until
 from tests.support.lab.recorded import chart_container
@@ -296,14 +297,6 @@ def test_settings_of_every_node(running_lab: RunningLab, line: CommandLine) -> N
         told = {group(c): c for c in found if c["object"] == name}
         assert set(told) == {"cpu", "nic", "offload", "mtu", "ovs"}
         assert told["mtu"]["evidence"] == "1400 over br-phys with 1500" and told["mtu"]["severity"] == "ok"
-
-
-def set_cni_image(lab: ApiOnlyLab, image: str) -> None:
-    for entry in lab.server.store.all(lab.server.controllers.pods, NAMESPACE)[0]:
-        if entry.labels.get("app") == "kube-ovn-cni":
-            lab.patch(
-                "Pod", entry.name, NAMESPACE, lambda pod: pod["spec"]["containers"][0].update(image=image)
-            )
 
 
 def test_modules_of_old_releases_only(own_api: ApiOnlyLab, line: CommandLine) -> None:
