@@ -38,7 +38,7 @@ from ko_tui.screens.registry import MODES
 from ko_tui.terminal import clipboard
 from ko_tui.terminal.driver import KeyboardDriver
 from ko_tui.terminal.key_order import KeyOrder
-from ko_tui.texts.i18n import pick_language, set_command_style, set_language, tr
+from ko_tui.texts.i18n import pick_language, set_cluster_flags, set_command_style, set_language, tr
 from ko_tui.util.clock import now
 from ko_tui.util.files import has_journal, home_path
 from ko_tui.util.login import LoginTerminal, may_have_plugin, using_terminal
@@ -143,7 +143,12 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
         session = self.session_holder.opened
         return screen_advice(text, session.options if session else None)
 
+    def _add_cluster_flags(self, text: str) -> str:
+        session = self.session_holder.opened
+        return session.options.add_cluster_flags(text) if session else text
+
     def on_mount(self) -> None:
+        set_cluster_flags(self._add_cluster_flags)
         set_command_style(None if self.dashboard else self._screen_advice)  # a dashboard has no prompt
         self.theme_changed_signal.subscribe(self, self._remember_theme)
         if self.settings.keys:
@@ -170,6 +175,7 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
             self.screen.run_line(self.start_command)
 
     async def on_unmount(self) -> None:
+        set_cluster_flags(None)
         set_command_style(None)
         if self.session_holder.running:
             await asyncio.to_thread(self.session_holder.stop_tasks)

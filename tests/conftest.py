@@ -21,7 +21,7 @@ from hypothesis import HealthCheck, settings
 
 import ko_tui
 from ko_tui import errors
-from ko_tui.texts.i18n import ENGLISH, set_command_style, set_language
+from ko_tui.texts.i18n import ENGLISH, set_cluster_flags, set_command_style, set_language
 from tests.support.crash_check import crashed_checks, no_crashed_checks
 from tests.support.exec_check import checked_execs, only_permitted_execs
 from tests.support.holes import marked_holes
@@ -69,6 +69,7 @@ def language(request: pytest.FixtureRequest) -> Iterator[None]:
     set_language(str(given.params.get("lang", ENGLISH)) if given is not None else ENGLISH)
     yield
     set_language(ENGLISH)
+    set_cluster_flags(None)
     set_command_style(None)
     errors._secrets.clear()
     gc.set_threshold(*GC_THRESHOLD)  # a command sets its own

@@ -21,7 +21,7 @@ from ko_tui.command_line.plugin_aliases import expand_alias, group_help
 from ko_tui.command_line.queries import QUERIES
 from ko_tui.command_line.removed import refuse_removed
 from ko_tui.errors import KoError, UsageError
-from ko_tui.texts.i18n import pick_language, set_language, tr
+from ko_tui.texts.i18n import pick_language, set_cluster_flags, set_language, tr
 from ko_tui.util.concealed import conceal
 
 _DISK_FULL = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
@@ -50,6 +50,8 @@ def main(argv: Sequence[str] | None = None) -> int:
         with contextlib.suppress(OSError):  # the terminal may be gone
             note(tr("interrupted."))
         return 128 + int(getattr(interrupt, "number", signal.SIGINT))
+    finally:
+        set_cluster_flags(None)
 
 
 def _dispatch(args: list[str]) -> int:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from ko_tui.backend.access.cluster.audit import AuditLog
-from ko_tui.backend.access.cluster.options import optional_seconds, session_options
+from ko_tui.backend.access.cluster.options import SessionOptions, optional_seconds, session_options
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.kube.stall import StallDetector
 from ko_tui.backend.access.source import PodRef, SourceInfo
@@ -18,7 +18,7 @@ from ko_tui.command_line.global_options import COMMON_OPTIONS, peek_option
 from ko_tui.command_line.queries import QUERIES
 from ko_tui.errors import KoError, PolicyRefusal
 from ko_tui.render.formats import structured_text
-from ko_tui.texts.i18n import ENGLISH, current_language, set_language, tr
+from ko_tui.texts.i18n import ENGLISH, current_language, set_cluster_flags, set_language, tr
 from ko_tui.util.files import has_journal
 
 
@@ -37,13 +37,15 @@ def run_command(name: str, before: list[str], after: list[str]) -> int:
 
 def _run_parsed(name: str, query: Query[Result], args: Any) -> int:
     _note_unused_options(name, query, args)
+    options = session_options(args)
+    set_cluster_flags(options.add_cluster_flags)
     _note_leftovers(name)
     language = current_language()
     if query.prints_json:
         set_language(ENGLISH)
     try:
         with handle_signals(), time_limit(optional_seconds(args.timeout, "--timeout")):
-            return _run_query(name, query, args)
+            return _run_query(name, query, args, options)
     except KoError as error:
         error.exit_code = query.error_status or error.exit_code
         if query.output_format == "prometheus":  # a failed check must raise an alert too
@@ -72,8 +74,7 @@ def _note_unused_options(name: str, query: Query[Result], args: Any) -> None:
         note(tr("not used to read a saved cluster: {options}", options=unused))
 
 
-def _run_query(name: str, query: Query[Result], args: Any) -> int:
-    options = session_options(args)
+def _run_query(name: str, query: Query[Result], args: Any, options: SessionOptions) -> int:
     check_query(query, options)
     frontend = TerminalFrontend(QUERIES[name], query, options, args.yes)
     with frontend.tracking():
@@ -83,7 +84,8 @@ def _run_query(name: str, query: Query[Result], args: Any) -> int:
             )
 
             with open_for_command(args, frontend) as cluster:
-                frontend.options = cluster.options
+                frontend.options = cluster.options  # the configuration may add --central-context
+                set_cluster_flags(cluster.options.add_cluster_flags)
                 result = query.run(cluster, frontend.cancel, frontend)
         else:
             result = query.execute_offline(options, frontend.cancel, frontend)

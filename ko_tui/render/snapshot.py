@@ -27,7 +27,7 @@ def render_snapshot(result: SnapshotResult, query: SnapshotQuery, page: Page) ->
             yield text_block(
                 [tr("Saved {path}: {size:.1f} MB, {count} parts.", path=path, size=size / 1e6, count=count)]
             )
-            command = SessionOptions(snapshot=str(path)).add_cluster_flags("ko-tui ").rstrip()
+            command = SessionOptions(snapshot=str(path)).invocation
             yield text_block([tr("To open it: {command}", command=command)])
             if replacements_file:
                 yield text_block(_redaction_texts(replacements_file))

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
+from ko_tui.backend.model.advice import own_command
 from ko_tui.ovn.packet import split_port
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, with_unknown
@@ -16,7 +17,6 @@ if TYPE_CHECKING:
     from ko_tui.backend.commands.why.sources import PortRow, SourceRow, SourcesResult
     from ko_tui.backend.model.finding import Finding
     from ko_tui.backend.paths.connection.summary import ConnectionSummary
-    from ko_tui.render.page import Page
 
 _MAX_NAMED_SOURCES = 3
 
@@ -93,7 +93,7 @@ def port_lines(ports: Sequence[PortRow]) -> list[Line]:
     return [BLANK, [(title, "strong")], *rows]
 
 
-def trace_advice(result: SourcesResult, words: Sequence[str], page: Page) -> list[Line]:
+def trace_advice(result: SourcesResult, words: Sequence[str]) -> list[Line]:
     """Return the command that traces the worst connection that fails or was not checked."""
     rows = [(row.summary, (row.source.display_key, *words)) for row in result.sources if not row.is_exempt]
     rows += (
@@ -103,7 +103,7 @@ def trace_advice(result: SourcesResult, words: Sequence[str], page: Page) -> lis
     if result.ok or not failed:
         return []
     _, connection = min(failed, key=lambda row: row[0].outcome.rank)
-    command = page.options.command_line("trace", *connection)
+    command = own_command("trace", *connection)
     return [BLANK, [(visible(tr("See the path and the next steps: {command}", command=command)), "dim")]]
 
 

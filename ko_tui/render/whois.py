@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from ko_tui.backend.commands.whois.interfaces import Interface, Interfaces
 from ko_tui.backend.commands.whois.query import kinds_to_list
+from ko_tui.backend.model.advice import own_command
 from ko_tui.render.lines import Line, table_lines, text_lines
 from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.escaping import one_line
@@ -34,7 +35,7 @@ def render_whois(result: WhoisResult, query: Whois, page: Page) -> list[Line]:
         if namespace := page.options.namespace:
             return text_lines(tr("No {kind} found in namespace {name}.", kind=kind, name=namespace))
         return text_lines(tr("No {kind} found.", kind=kind))
-    return [*whois_lines(result), *([] if kind else _next_steps(result, page))]
+    return [*whois_lines(result), *([] if kind else _next_steps(result))]
 
 
 def _interface_lines(found: Interfaces) -> list[Line]:
@@ -73,13 +74,13 @@ def _interface_row(label: str, device: Interface) -> list[str]:
     return [label, device.state, str(device.mtu), device.mac, *counts, " ".join(device.addresses)]
 
 
-def _next_steps(result: WhoisResult, page: Page) -> Iterator[Line]:
+def _next_steps(result: WhoisResult) -> Iterator[Line]:
     """Yield how to list the pods of each subnet that is an owner, or that an owner translates."""
     if any(owner.key for owner in result.owners):
         return
     subnets = (owner.name if owner.kind == "Subnet" else owner.inner_subnet for owner in result.owners)
     for name in filter(None, dict.fromkeys(subnets)):
-        command = page.options.command_line("pods", "--subnet", name)
+        command = own_command("pods", "--subnet", name)
         yield from text_lines(
             tr("List the pods of {name}: {command}", name=name, command=command), tone="dim"
         )

@@ -18,6 +18,7 @@ from ko_tui.backend.commands.why.purposes import PURPOSE
 from ko_tui.backend.commands.why.query import Why, WhyResult
 from ko_tui.backend.commands.why.sources import SourcesResult
 from ko_tui.backend.commands.why.workloads import WORKLOAD_PODS
+from ko_tui.backend.model.advice import own_command
 from ko_tui.backend.model.finding import PASSED, RANK, Finding, Severity
 from ko_tui.backend.model.findings import in_brief, is_of_problem
 from ko_tui.backend.model.outcome import Outcome
@@ -114,7 +115,7 @@ def _sources(result: SourcesResult, query: Why, page: Page, others: Sequence[Lin
     parts = (
         _endpoint_lines(result, endpoints, page.text_width) if endpoints else [],
         [*report_lines(causes, page.text_width, show_passed=True)[1:], *others],  # the first line is empty
-        [*sources, *trace_advice(result, (query.pod, *query.words), page)],
+        [*sources, *trace_advice(result, (query.pod, *query.words))],
     )
     return [line for part in parts if part for line in (BLANK, *part)][1:]
 
@@ -237,5 +238,5 @@ def _next_step(result: ReportResult, page: Page) -> list[Line]:
         return spaced(text_lines(unchecked[0].next_step, tone="dim"))
     if page.is_screen or not (result.ok and result.source):
         return []
-    command = page.options.command_line("trace", result.source, "DESTINATION")
+    command = own_command("trace", result.source, "DESTINATION")
     return spaced(text_lines(tr("To trace a connection: {command}", command=command), tone="dim"))

@@ -26,6 +26,7 @@ LOCALE_DIRECTORY = Path(__file__).parent.with_name("locale")
 
 _WIDE_SEPARATORS = {" and ": " 和 ", "; ": "；", ": ": "：", ", ": "，", ". ": "。"}
 _language: str = ENGLISH
+_add_cluster_flags: Callable[[str], str] | None = None
 _restyle_commands: Callable[[str], str] | None = None
 
 
@@ -35,6 +36,8 @@ class Phrase(str):
     It keeps its English ``template`` and its ``values``, so that it can be written in another language later: JSON
     and logs get ``english``. ``context`` is the key of a text from the catalog, or that of :func:`tr_in`. ``edit``
     is a change that is applied to the text in every language.
+
+    The string itself is the text as the front end shows it, with the options of its cluster in each command.
     """
 
     __slots__ = ("context", "edit", "language", "template", "values")
@@ -52,19 +55,19 @@ class Phrase(str):
         edit: Callable[[str], str] | None = None,
         language: str = "",
     ) -> Self:
-        restyle = None if language else _restyle_commands
+        is_shown = not language
         language = language or _language
         text = translate(template, language, context)
         if values:
             text = fill(text, {name: _in_language(value, language) for name, value in values.items()})
         text = edit(text) if edit else text
-        shown = restyle(text) if restyle and ("ko-tui " in text or "(--all)" in template) else text
-        phrase = super().__new__(cls, shown)
+        is_styled = is_shown and ("ko-tui " in text or "kubectl " in text or "(--all)" in template)
+        phrase = super().__new__(cls, _styled(text) if is_styled else text)
         phrase.template = template
         phrase.values = values
         phrase.context = context
         phrase.edit = edit
-        phrase.language = language if shown == text else ""  # so that in_language restores the commands
+        phrase.language = "" if is_styled else language  # so that in_language restores the commands
         return phrase
 
     @property
@@ -86,10 +89,6 @@ class Phrase(str):
     def with_values(self, values: Mapping[str, Any]) -> Phrase:
         """Return the same template with ``values`` added or replaced."""
         return Phrase(self.template, {**self.values, **values}, self.context, self.edit)
-
-    def edited(self, edit: Callable[[str], str]) -> Phrase:
-        """Return the phrase with ``edit`` applied to its text in every language."""
-        return Phrase(self.template, self.values, self.context, edit)
 
     def __add__(self, other: str) -> str:
         return join("", (self, other))
@@ -187,15 +186,27 @@ def set_language(language: str) -> None:
     _language = language
 
 
+def set_cluster_flags(add_flags: Callable[[str], str] | None) -> None:
+    """Set the function that adds the options of the front end's cluster to each command in a text."""
+    global _add_cluster_flags
+    _add_cluster_flags = add_flags
+
+
 def set_command_style(restyle: Callable[[str], str] | None) -> None:
     """Set how new texts show the commands of ko-tui that they advise; None for a shell. JSON is not affected."""
     global _restyle_commands
     _restyle_commands = restyle
 
 
-def for_shell(text: str) -> str:
-    """Return a text with its commands as a shell takes them."""
-    return text.in_language(_language) if isinstance(text, Phrase) else text
+def for_shell(text: str, language: str = "") -> str:
+    """Return a text with its commands as a shell takes them. A phrase is in ``language``, or in the current one."""
+    text = str(text.in_language(language or _language)) if isinstance(text, Phrase) else text
+    return _add_cluster_flags(text) if _add_cluster_flags else text
+
+
+def _styled(text: str) -> str:
+    aimed = for_shell(text)
+    return _restyle_commands(aimed) if _restyle_commands else aimed
 
 
 def current_language() -> str:

@@ -311,7 +311,9 @@ def test_each_kind_of_write_is_interrupted_and_resumed(
         messages = capsys.readouterr().err
         assert messages.count("may have been made") == 1 and "restore --resume" in messages, messages
         arguments = ["--resume"]
-    assert {"stop: patch", "set aside: mv", "place: mv", "start: patch", "restart ovs: patch"} < set(interrupted)
+    assert {"stop: patch", "set aside: mv", "place: mv", "start: patch", "restart ovs: patch"} < set(
+        interrupted
+    )
     assert writes.unlogged == []
     works(lab, "after-interrupts")
 

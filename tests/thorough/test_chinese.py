@@ -12,7 +12,7 @@ from ko_tui.cli.messages import confirm
 from ko_tui.ovn.explain.openflow.datapath_actions import describe_datapath_actions
 from ko_tui.render.lines import plain
 from ko_tui.screens.frame.prompt.inline_query import help_lines
-from ko_tui.texts.i18n import set_language, tr
+from ko_tui.texts.i18n import set_cluster_flags, set_language, tr
 
 
 def test_help_is_in_the_language_of_the_interface(capsys: pytest.CaptureFixture[str]) -> None:
@@ -27,7 +27,8 @@ def test_help_is_in_the_language_of_the_interface(capsys: pytest.CaptureFixture[
 def test_a_phrase_stays_translatable() -> None:
     """Status shows its next steps in Chinese too."""
     said = tr("See kubectl describe and the events in {namespace}.", namespace="kube-system")
-    aimed = SessionOptions(context="prod").add_cluster_flags_to_advice(said)
+    set_cluster_flags(SessionOptions(context="prod").add_cluster_flags)
+    aimed = tr(said)
     assert aimed == "See kubectl --context prod describe and the events in kube-system."
     set_language("zh")
     assert tr(aimed) == "见 kubectl --context prod describe 和 kube-system 中的事件。"

@@ -8,7 +8,7 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.commands.ko.diagnose.query import Diagnose
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.model.advice import without_commands
-from ko_tui.texts.i18n import Phrase, tr
+from ko_tui.texts.i18n import Phrase, set_cluster_flags, tr
 
 
 @pytest.mark.parametrize(
@@ -32,7 +32,8 @@ def test_it_holds_in_each_language_and_with_the_flags_of_the_cluster() -> None:
     advice = tr(
         "kube-ovn-controller has not handled the pod yet. Read its log. Check that it is running: ko-tui status"
     )
-    shown = SessionOptions(demo=True).add_cluster_flags_to_advice(without_commands(advice, ["status"]))
+    set_cluster_flags(SessionOptions(demo=True).add_cluster_flags)
+    shown = without_commands(tr(advice), ["status"])
     assert isinstance(shown, Phrase)
     assert shown.endswith("log.") and shown.in_language("zh").endswith("日志。")
 

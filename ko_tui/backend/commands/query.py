@@ -87,7 +87,7 @@ from ko_tui.backend.model.crashes import (
 from ko_tui.backend.model.finding import PASSED, Finding, Severity
 from ko_tui.command_line.queries import QUERIES
 from ko_tui.errors import ConflictingOptionsError, KoError, NotConfirmed, PolicyRefusal, UsageError
-from ko_tui.texts.i18n import N_, english, tr
+from ko_tui.texts.i18n import ENGLISH, N_, Phrase, for_shell, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
@@ -274,7 +274,7 @@ def to_json(value: object) -> Any:
     ``msgspec.UNSET`` is left out too.
     """
     if isinstance(value, str):
-        return str(english(value))
+        return for_shell(value, ENGLISH) if isinstance(value, Phrase) else str(value)
     if isinstance(value, Result):
         return {"schema": JSON_SCHEMA, "ok": value.ok} | _struct_to_json(value)
     if isinstance(value, Struct):
@@ -418,7 +418,9 @@ class Query[R: Result](Struct, frozen=True, kw_only=True):
         if cluster is None:
             raise TypeError(f"{type(self).__name__}.run() needs a cluster")
         note = (frontend or Frontend()).note
-        may_write = options.mode == "allow-write" and not options.is_long_lived  # on screens, only the console does
+        may_write = (
+            options.mode == "allow-write" and not options.is_long_lived
+        )  # on screens, only the console does
         with (
             reporting_writes(cluster.runner.sent_writes, note) if may_write else nullcontext(),
             fresh_facts() if self.observes_changes else question(),
@@ -436,8 +438,7 @@ class Query[R: Result](Struct, frozen=True, kw_only=True):
         try:
             result = query.execute(cluster, cancel, frontend)
         except KoError as error:
-            advice = without_commands(error.next_step, query.own_commands(None))
-            error.next_step = cluster.options.add_cluster_flags_to_advice(advice)
+            error.next_step = without_commands(error.next_step, query.own_commands(None))
             raise
         commands = query.own_commands(result)
         lists = {

@@ -1,20 +1,26 @@
-"""Remove from advice what the user has just run."""
+"""Name the commands of ko-tui in advice, and remove from it what the user has just run."""
 
 from __future__ import annotations
 
 import re
+import shlex
 from collections.abc import Collection
 
 from msgspec.structs import replace
 
 from ko_tui.backend.model.finding import Finding
-from ko_tui.texts.i18n import Phrase, english, join
+from ko_tui.texts.i18n import Phrase, english
 from ko_tui.util.regex import regex
 
 _SENTENCE = regex(r"(?s).+?(?:\. |。|$)")
 _PROGRAM = r"ko-tui(?: --demo| --no-cache| --[\w-]+ (?:'[^']*'|[^\s'-]\S*))*? "
 # After the last argument comes the end of a clause, or a word of the sentence.
 _END = r"(?=$|[.,;)](?: |$)| ?[^\x00-\x7f]| (?:and|for|lists|shows|to) )"
+
+
+def own_command(*words: str) -> str:
+    """Return a command of ko-tui for a phrase. The front end adds the options of its cluster."""
+    return shlex.join(["ko-tui", *words])
 
 
 def without_commands(advice: str, commands: Collection[str]) -> str:
@@ -38,10 +44,7 @@ def without_commands(advice: str, commands: Collection[str]) -> str:
             sentence for sentence in _SENTENCE.findall(whole) if not named.search(sentence)
         ).strip()
 
-    # The outer phrase keeps this edit from being replaced by a later one.
-    return (
-        advice if edit(text) == text.strip() else join("", [Phrase("{part0}", {"part0": advice}, edit=edit)])
-    )
+    return advice if edit(text) == text.strip() else Phrase("{part0}", {"part0": advice}, edit=edit)
 
 
 def not_advising(finding: Finding, commands: Collection[str]) -> Finding:

@@ -10,6 +10,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.pods import OVS_LABELS
 from ko_tui.backend.access.cluster.question import question
 from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.model.advice import own_command
 from ko_tui.backend.model.budget import MAX_POD_EXECS, Budget, choose_pods
 from ko_tui.backend.model.current import using_model
 from ko_tui.backend.model.facts.chassis import read_chassis
@@ -86,7 +87,7 @@ class NodeLimit:
         effect = tr("A stopped daemon or an interface that is down there does not show in the result.")
         advice = tr(
             "To query every node: {command}",
-            command=self._cluster.options.command_line("status", "--all-nodes"),
+            command=own_command("status", "--all-nodes"),
         )
         return [Finding(Severity.SKIPPED, "nodes.left_out", title, "", effect, advice, facts=facts)]
 

@@ -6,7 +6,6 @@ from collections.abc import Collection, Iterable, Sequence
 from itertools import chain
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.pods import CENTRAL
 from ko_tui.backend.model.checks import CheckResult, check_subjects, prefetch, with_dependencies
@@ -34,10 +33,8 @@ class RelatedProblems(Struct, frozen=True):
 
 
 def first_findings(model: Model, roots: Iterable[Problem]) -> list[Finding]:
-    """Return the findings of some first causes, the most serious first. Their advice has the cluster's options."""
-    add_flags = model.cluster.options.add_cluster_flags_to_advice
-    findings = causes_first(cluster_findings(roots, {}, model.namespace))
-    return [replace(finding, next_step=add_flags(finding.next_step)) for finding in findings]
+    """Return the findings of some first causes, the most serious first."""
+    return causes_first(cluster_findings(roots, {}, model.namespace))
 
 
 def related_problems(

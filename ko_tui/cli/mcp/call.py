@@ -22,6 +22,7 @@ from ko_tui.errors import KoError
 from ko_tui.render.blocks import block_lines
 from ko_tui.render.lines import plain
 from ko_tui.render.page import Page
+from ko_tui.texts.i18n import set_cluster_flags
 
 ENVELOPE = 30  # characters around the data
 MAX_MESSAGES = 5
@@ -82,6 +83,7 @@ def _run(query: Query[Result], session: SharedSession, cancel: Cancel, recorder:
         check_query(query, options)
         if query.uses_cluster(options):
             with session.for_call(cancel) as cluster, noting_gaps(cluster, recorder), tracking(cancel, quiet):
+                set_cluster_flags(cluster.options.add_cluster_flags)
                 result = query.run(cluster, cancel, recorder)
         else:
             result = query.execute_offline(options, cancel, recorder)

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from rich.cells import cell_len
 
 from ko_tui.backend.commands.status.model import TUNNELS
+from ko_tui.backend.model.advice import own_command
 from ko_tui.backend.model.finding import NEW_SINCE, Finding, Severity, is_consequence
 from ko_tui.backend.model.findings import MAX_NAMES
 from ko_tui.render.finding import detail_lines, finding_lines, not_checked_lines, note_lines
@@ -43,14 +44,14 @@ def render_status(result: StatusResult, query: Status, page: Page) -> list[Line]
     cluster = f"{time.strftime('%H:%M:%S')}  {result.cluster_label}" if query.watch else result.cluster_label
     render = health_lines if query.output_format == "wide" else _brief_lines
     lines = render(result.health, page.text_width, cluster=cluster)
-    return [*lines, *_recorded_failures(result.recorded_failures, page)]
+    return [*lines, *_recorded_failures(result.recorded_failures)]
 
 
-def _recorded_failures(failures: Sequence[str], page: Page) -> list[Line]:
-    commands = [page.options.command_line("trace", *line.split()) for line in failures[:MAX_RECORDED]]
+def _recorded_failures(failures: Sequence[str]) -> list[Line]:
+    commands = [own_command("trace", *line.split()) for line in failures[:MAX_RECORDED]]
     if rest := failures[MAX_RECORDED:]:
         more = tr("+{count} more", count=len(rest))
-        commands.append(join(": ", (more, page.options.command_line("snapshot", "show"))))
+        commands.append(join(": ", (more, own_command("snapshot", "show"))))
     return section(f" {tr('Recorded connections that failed')}", text_lines(*commands, indent="   "))
 
 

@@ -6,8 +6,10 @@ import shlex
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
+from ko_tui.backend.model.advice import own_command
 from ko_tui.render.lines import Line, section
 from ko_tui.texts.catalog import text_for
+from ko_tui.texts.i18n import for_shell
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
@@ -51,4 +53,4 @@ def trace_command(plan: TracePlan) -> str:
     request = plan.request
     needs_namespace = request.namespace not in ("", "default")
     words = (word for word in shlex.split(request.line()) if word != "->")
-    return shlex.join(["ko-tui", "trace", *words, *(("-n", request.namespace) if needs_namespace else ())])
+    return for_shell(own_command("trace", *words, *(("-n", request.namespace) if needs_namespace else ())))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Sequence
+from datetime import datetime
 from typing import TYPE_CHECKING
 
 from ko_tui.render.lines import BLANK, Line, plain
@@ -24,7 +25,7 @@ FORMATS = {".txt": "text", ".json": "json"}
 def export(result: Connection, file_format: str, info: SourceInfo | None, taken_at: float) -> str:
     """Return the content of a file. ``file_format`` is a value of ``FORMATS``.
 
-    It includes the cluster and the time ``taken_at``, in seconds since the epoch.
+    It includes the cluster and the time ``taken_at``, in seconds since the epoch. Text has a snapshot's own time.
     """
     if file_format == "json":
         # Only JSON needs the report, whose import would delay the trace screen.
@@ -32,6 +33,8 @@ def export(result: Connection, file_format: str, info: SourceInfo | None, taken_
         from ko_tui.backend.commands.trace.reporting import trace_report
 
         return json_text(to_json(trace_report(result, info, taken_at)), indent=2) + "\n"
+    if info is not None and info.taken_at:
+        taken_at = datetime.fromisoformat(info.taken_at).timestamp()
     origin = describe_origin(result, info.label if info is not None else "", taken_at)
     return as_text(result, origin)
 

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from ko_tui.render.lines import Line, Piece
 from ko_tui.screens.frame.worker import WorkerScreen
 from ko_tui.texts.i18n import tr
+from ko_tui.util.escaping import one_line
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.side_pane import SidePane
@@ -200,8 +201,12 @@ class ContentScreen(WorkerScreen):
         return view.as_text() if view is not None else ""
 
     def file_text(self, path: Path) -> str:
-        """Return the content of a saved file, in the format of its suffix."""
-        return self.save_text()
+        """Return the content of a saved file, in the format of its suffix. A snapshot's text starts with its date."""
+        info = self.session.info if self.session else None
+        if info is None or not info.taken_at:
+            return self.save_text()
+        origin = tr("Snapshot {name}, taken {time}", name=info.label, time=info.taken_at)
+        return f"# {one_line(origin)}\n{self.save_text()}"
 
     def exact_commands(self) -> list[str]:
         """Return the shell commands that produce the content."""

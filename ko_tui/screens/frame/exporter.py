@@ -10,7 +10,7 @@ from ko_tui.screens.frame.content import ContentScreen
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.screens.frame.prompt.file_names import expand_home
 from ko_tui.screens.registry import make_screen
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import for_shell, tr
 from ko_tui.util.files import short_path, write_file
 
 
@@ -70,9 +70,7 @@ class Exporter:
         if not commands:
             self._notices.warn(tr("No command was run for this view."))
             return
-        if screen.session is not None:
-            commands = [screen.session.options.add_cluster_flags(line) for line in commands]
-        screen.app.push_screen(make_screen("commands", screen.mode, commands))
+        screen.app.push_screen(make_screen("commands", screen.mode, list(map(for_shell, commands))))
 
     def action_raw(self) -> None:
         text, language = self._screen.raw_text()

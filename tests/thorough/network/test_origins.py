@@ -81,4 +81,4 @@ def test_why_names_an_ignored_annotation(cluster: ChangedCluster) -> None:
 def test_suggested_kubectl_commands_keep_the_context() -> None:
     commands = (words for text in english_templates() for words in commands_in(text) if words[0] == "kubectl")
     for verb in {words[1] for words in commands} - {"ko", "config"}:
-        assert "--context" in SessionOptions(context="other").add_cluster_flags_to_advice(f"kubectl {verb} x")
+        assert "--context" in SessionOptions(context="other").add_cluster_flags(f"kubectl {verb} x")

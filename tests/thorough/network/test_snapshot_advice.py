@@ -20,6 +20,7 @@ from ko_tui.errors import KoError
 from ko_tui.render.blocks import block_lines
 from ko_tui.render.lines import plain
 from ko_tui.render.page import Page
+from ko_tui.texts.i18n import set_cluster_flags
 from tests.support.changed_rows import ChangedCluster
 from tests.support.folders import ROOT
 from tests.support.problem_examples import Example, all_examples
@@ -33,6 +34,7 @@ def printed(cluster: Cluster, line: str) -> list[str]:
     """Return the lines and notes that a command prints, or its error."""
     name, _, query = parse(["ko-tui", *shlex.split(line)])
     notes: list[str] = []
+    set_cluster_flags(cluster.options.add_cluster_flags)
     try:
         blocks = load_renderer(QUERIES[name])(query.run(cluster), query, Page(options=cluster.options))
         return [*map(plain, block_lines(blocks, notes.append)), *notes]

@@ -22,18 +22,34 @@ from ko_tui.screens.frame.prompt.advice import screen_advice
         ),
         (SessionOptions(demo=True), "ko-tui status --json", "ko-tui --demo status --json"),
         (SessionOptions(snapshot="a.kosnap"), "ko-tui status", "ko-tui --snapshot a.kosnap status"),
+        (SessionOptions(demo=True), "kubectl delete pod a", "kubectl --context LIVE_CLUSTER delete pod a"),
+        (
+            SessionOptions(kubeconfig="k", context="prod", central_context="hub"),
+            "ko-tui --context other --allow-write cleanup",
+            "ko-tui --kubeconfig k --context other --allow-write cleanup",
+        ),
+        (
+            SessionOptions(context="prod", as_user="me"),
+            "ko-tui --context prod --allow-write nb restore --resume",
+            "ko-tui --context prod --as me --allow-write nb restore --resume",
+        ),
+        (
+            SessionOptions(context="prod", central_context="hub"),
+            "kubectl logs ovn-central-0; kubectl get nodes",
+            "kubectl --context hub logs ovn-central-0; kubectl --context prod get nodes",
+        ),
         (SessionOptions(context="prod"), "# a remark", "# a remark"),
         (SessionOptions(context="prod"), "ovn-trace x", "ovn-trace x"),
     ],
 )
 def test_lines(options: SessionOptions, line: str, aimed: str) -> None:
-    assert options.add_cluster_flags(line) == aimed
+    assert options.add_cluster_flags(line) == aimed == options.add_cluster_flags(aimed)
 
 
 def test_commands_that_a_sentence_names() -> None:
     said = "kubectl logs -n a b may say why; kubectl ko fails, ko-tui is read-only. ko-tui --allow-write nb restore"
-    assert SessionOptions().add_cluster_flags_to_advice(said) == said
-    assert SessionOptions(context="prod").add_cluster_flags_to_advice(said) == (
+    assert SessionOptions().add_cluster_flags(said) == said
+    assert SessionOptions(context="prod").add_cluster_flags(said) == (
         "kubectl --context prod logs -n a b may say why; kubectl ko fails, ko-tui is read-only. "
         "ko-tui --context prod --allow-write nb restore"
     )
@@ -41,7 +57,7 @@ def test_commands_that_a_sentence_names() -> None:
 
 def test_every_command_is_recognized_in_a_sentence() -> None:
     for name in QUERIES:
-        sentence = SessionOptions(context="prod").add_cluster_flags_to_advice(f"Run ko-tui {name}.")
+        sentence = SessionOptions(context="prod").add_cluster_flags(f"Run ko-tui {name}.")
         assert sentence == f"Run ko-tui --context prod {name}."
 
 
@@ -61,8 +77,8 @@ def test_every_command_is_recognized_in_a_sentence() -> None:
 def test_advice_on_a_snapshot_that_needs_a_live_cluster(command: str) -> None:
     options = SessionOptions(snapshot="a.kosnap", history=("b.kosnap",))
     live = f"Run ko-tui --context LIVE_CLUSTER {command}."
-    assert options.add_cluster_flags_to_advice(f"Run ko-tui {command}.") == live
-    assert screen_advice(f"Run ko-tui {command}.", options) == screen_advice(live, options) == live
+    assert options.add_cluster_flags(f"Run ko-tui {command}.") == live
+    assert screen_advice(live, options) == live
 
 
 @pytest.mark.parametrize(
@@ -71,5 +87,5 @@ def test_advice_on_a_snapshot_that_needs_a_live_cluster(command: str) -> None:
 )
 def test_advice_that_runs_on_a_snapshot(command: str) -> None:
     options = SessionOptions(demo=True)
-    assert options.add_cluster_flags_to_advice(f"Run ko-tui {command}.") == f"Run ko-tui --demo {command}."
-    assert screen_advice(f"Run ko-tui {command}.", options) == f"Run :{command}."
+    assert options.add_cluster_flags(f"Run ko-tui {command}.") == f"Run ko-tui --demo {command}."
+    assert screen_advice(f"Run ko-tui --demo {command}.", options) == f"Run :{command}."

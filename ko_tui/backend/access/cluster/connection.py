@@ -289,7 +289,9 @@ class Cluster:
     def create(self, resource: Resource, namespace: str, body: JsonObject) -> KubeObject:
         """Create an object; see :meth:`CommandRunner.write_object`."""
         words = ("create", resource.plural, body["metadata"]["name"])
-        return self.runner.write_object(namespace, words, lambda: self.source.create(resource, namespace, body))
+        return self.runner.write_object(
+            namespace, words, lambda: self.source.create(resource, namespace, body)
+        )
 
     def patch(
         self, resource: Resource, namespace: str, name: str, body: JsonObject, *, subresource: str = ""
@@ -297,7 +299,9 @@ class Cluster:
         """Merge ``body`` into an object; see :meth:`CommandRunner.write_object`."""
         words = ("patch", f"{resource.plural}/{subresource}".rstrip("/"), name, json.dumps(body))
         self.runner.write_object(
-            namespace, words, lambda: self.source.patch(resource, namespace, name, body, subresource=subresource)
+            namespace,
+            words,
+            lambda: self.source.patch(resource, namespace, name, body, subresource=subresource),
         )
 
     def delete(self, resource: Resource, namespace: str, name: str) -> None:

@@ -6,7 +6,6 @@ import os
 import re
 import shlex
 from collections.abc import Iterable
-from functools import partial
 from typing import TYPE_CHECKING
 
 from msgspec import Struct, field
@@ -16,7 +15,7 @@ from ko_tui.backend.access.guard.modes import Mode
 from ko_tui.backend.access.kube.overrides import Overrides
 from ko_tui.command_line.queries import QUERIES
 from ko_tui.errors import ConflictingOptionsError, UsageError
-from ko_tui.texts.i18n import Phrase, tr
+from ko_tui.texts.i18n import tr
 from ko_tui.util.durations import parse_duration
 from ko_tui.util.regex import regex
 
@@ -28,11 +27,13 @@ if TYPE_CHECKING:
 # of --central-context, because ovn-central then runs in another cluster.
 _TARGETS_OVN_CENTRAL = regex(r"(?:(?!kubectl ).)*?\bovn-central\b")
 _TOOL = regex(r"(?: --allow-write)? \w+ctl ")
-_PROGRAM_AT_START = regex(r"^(?:kubectl|ko-tui)(?= )")
-# Commands within a sentence; "kubectl ko" and "ko-tui" alone are only names there.
-_PROGRAM_IN_SENTENCE = regex(
-    r"\bkubectl(?= (?:annotate|auth|delete|describe|edit|exec|get|label|logs|patch|rollout|scale) )"
-    rf"|\bko-tui(?= (?:--allow-write|{'|'.join(QUERIES)})\b)"
+_KUBECTL_VERBS = (
+    "annotate|apply|auth|cp|create|delete|describe|edit|exec|get|label|logs|patch|rollout|scale|set"
+)
+# The start of a command without a cluster, or with only a context. "kubectl ko" and "ko-tui" alone are only names.
+_PROGRAM = regex(
+    rf"(?<![\w/-])(?:kubectl(?= (?:{_KUBECTL_VERBS}) )"
+    rf"|ko-tui(?: --context (?P<context>[\w@%+=:,./-]+|'[^']+'))?(?= (?:--allow-write|{'|'.join(QUERIES)})(?![\w-])))"
 )
 # Matches after "ko-tui" if a snapshot cannot answer the command. It has the rows of both databases, but of the tools
 # on nodes only the output that ko-tui itself has read.
@@ -91,49 +92,52 @@ class SessionOptions(Struct, frozen=True):
     log_seconds: int = field(default_factory=_default_log_seconds)  # for which a logged message counts
     timing: SessionTiming = field(default_factory=SessionTiming)
 
-    def add_cluster_flags(self, line: str) -> str:
-        """Return ``kubectl ...`` or ``ko-tui ...`` with the options that select this session's cluster and user."""
-        return _PROGRAM_AT_START.sub(self._with_cluster, line)
+    @property
+    def invocation(self) -> str:
+        """``ko-tui`` with the options that select this session's cluster and user."""
+        return self._with_flags("ko-tui", "")
 
-    def command_line(self, *words: str) -> str:
-        """Return a command of ko-tui for this session's cluster and namespace."""
-        return self.add_cluster_flags(shlex.join(["ko-tui", *words]))
+    def add_cluster_flags(self, text: str) -> str:
+        """Return a text with the options that select this cluster and user in each command that has none.
 
-    def add_cluster_flags_to_advice(self, sentence: str) -> str:
-        """Return a sentence with the options that select this cluster and user in every command that it names.
-
-        If this is a snapshot, a command that cannot run on it gets ``--context LIVE_CLUSTER`` instead.
+        If this is a snapshot, a command that cannot run on it gets ``--context LIVE_CLUSTER`` instead. A command that
+        names only a context keeps it. Front ends pass this to ``i18n.set_cluster_flags``.
         """
-        add_flags = partial(_PROGRAM_IN_SENTENCE.sub, self._where_it_runs)
-        return sentence.edited(add_flags) if isinstance(sentence, Phrase) else add_flags(sentence)
+        return _PROGRAM.sub(self._aim, text)
 
-    def _where_it_runs(self, program: re.Match[str]) -> str:
-        is_saved = program[0] == "ko-tui" and (self.snapshot or self.demo)
-        if not (is_saved and _NEEDS_LIVE_CLUSTER.match(program.string, program.end())):
-            return self._with_cluster(program)
-        live = replace(self, snapshot="", more_files=(), history=(), demo=False, context=_ANY_LIVE_CONTEXT)
-        live = replace(live, overrides=Overrides())
-        return live._with_cluster(program)
+    def _aim(self, match: re.Match[str]) -> str:
+        program = match[0].partition(" ")[0]
+        rest = match.string[match.end() :]
+        context = shlex.split(match["context"])[0] if match["context"] else ""
+        is_saved = self.snapshot or self.demo
+        if is_saved and not context and (program == "kubectl" or _NEEDS_LIVE_CLUSTER.match(rest)):
+            context = _ANY_LIVE_CONTEXT
+        is_other = context and (is_saved or context != self.context)
+        return (self._for_context(context) if is_other else self)._with_flags(program, rest)
 
-    def _with_cluster(self, program: re.Match[str]) -> str:
-        context = self.context
-        overrides = self.overrides
-        central = self.central_context
-        if central and program[0] == "kubectl" and _TARGETS_OVN_CENTRAL.match(program.string, program.end()):
-            context = central
-            overrides = Overrides()
+    def _for_context(self, context: str) -> SessionOptions:
+        """Return the options for another live cluster of the same kubeconfig."""
+        live = replace(self, snapshot="", more_files=(), history=(), demo=False)
+        return replace(live, context=context, central_context="", overrides=Overrides())
+
+    def _with_flags(self, program: str, rest: str) -> str:
+        """Return a program with this session's options. ``rest`` is the text that follows it."""
+        if self.central_context and program == "kubectl" and _TARGETS_OVN_CENTRAL.match(rest):
+            return self._for_context(self.central_context)._with_flags(program, rest)
         values = {
             "--kubeconfig": self.kubeconfig,
-            "--context": context,
+            "--context": self.context,
             "--as": self.as_user,
             "--as-uid": self.as_uid,
             "--kuberc": self.kuberc,
         }
         words = _as_words([*values.items(), *(("--as-group", group) for group in self.as_groups)])
-        words += _as_words(("--as-user-extra", extra) for extra in self.as_user_extra) + overrides.words()
-        if program[0] == "ko-tui":
-            words += self._ko_tui_options(is_tool=bool(_TOOL.match(program.string, program.end())))
-        return shlex.join([program[0], *words])
+        words += (
+            _as_words(("--as-user-extra", extra) for extra in self.as_user_extra) + self.overrides.words()
+        )
+        if program == "ko-tui":
+            words += self._ko_tui_options(is_tool=bool(_TOOL.match(rest)))
+        return shlex.join([program, *words])
 
     def _ko_tui_options(self, *, is_tool: bool) -> list[str]:
         """Return the options that select this session's cluster and that kubectl does not get."""

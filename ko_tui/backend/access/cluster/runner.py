@@ -28,7 +28,7 @@ from ko_tui.backend.access.source import (
     program_name,
 )
 from ko_tui.errors import KoError, PolicyRefusal, UsageError
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import for_shell, tr
 from ko_tui.util.clock import now
 
 PARALLEL = 16  # execs of one round of small reads
@@ -88,7 +88,7 @@ def kubectl_line(pod: PodRef, argv: tuple[str, ...]) -> str:
     if not pod.namespace:
         return shlex.join(argv)
     container = ["-c", pod.container] if pod.container else []
-    return shlex.join(["kubectl", "exec", "-n", pod.namespace, pod.name, *container, "--", *argv])
+    return for_shell(shlex.join(["kubectl", "exec", "-n", pod.namespace, pod.name, *container, "--", *argv]))
 
 
 def _decode(output: bytes) -> str:

@@ -49,7 +49,7 @@ def result_of_error(error: BaseException) -> WriteResult:
 
 @contextmanager
 def reporting_writes(sent: Sequence[SentWrite], note: Callable[[str], None]) -> Iterator[None]:
-    """Name the writes that a block adds to ``sent`` and whose result is unknown. If it raises, also count the others."""
+    """Name each write of a block whose result is unknown. If the block raises, also count those that were made."""
     start = len(sent)
     try:
         yield

@@ -13,7 +13,7 @@ from ko_tui.backend.access.guard.rbac import Profile, grant_command, rbac_object
 from ko_tui.backend.access.guard.tables import FIXED, PINGER
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.query import Frontend, Query, TextResult, option
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import for_shell, tr
 
 _INDENT = "    "
 
@@ -63,7 +63,7 @@ class Rbac(Query[TextResult], frozen=True):
         if command := grant_command(objects):
             frontend.note(tr("Step 1: apply this output. Step 2: if that succeeds, grant exec to the group:"))
             for line in command.splitlines():
-                frontend.detail(f"  {line}")
+                frontend.detail(f"  {for_shell(line)}")
         return TextResult(rbac_yaml(objects), ok=True)
 
 

@@ -14,4 +14,4 @@ def explain_with_names(cluster: Cluster, text: str, *, version: OvnVersion | Non
     """Explain the outputs in a text. ``version`` overrides the cluster's OVN release."""
     cluster_version, names, objects = resolve_names(cluster, text)
     result = explain_text(text, ExplainContext(version or cluster_version, names, objects))
-    return with_destinations(result, text, cluster.options)
+    return with_destinations(result, text)

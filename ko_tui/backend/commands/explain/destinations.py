@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.commands.explain.result import ExplainResult
+from ko_tui.backend.model.advice import own_command
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.names.application_errors import ErrorTarget, error_targets
 from ko_tui.ovn.addresses import in_networks
@@ -17,13 +17,13 @@ _MAX_TARGETS = 3
 _LOCAL = "127.0.0.0/8,0.0.0.0/32,::/127"
 
 
-def with_destinations(result: ExplainResult, text: str, options: SessionOptions) -> ExplainResult:
+def with_destinations(result: ExplainResult, text: str) -> ExplainResult:
     """Return a result with a finding for each destination in an error."""
     is_message = len(result.sections) < 2 and all(section.kind == "state" for section in result.sections)
     targets = list(filter(_is_remote, error_targets(text))) if is_message else []
     if not targets or len(targets) > _MAX_TARGETS:
         return result
-    findings = [_finding(options, target) for target in targets]
+    findings = [_finding(target) for target in targets]
     return replace(result, ok=True, findings=[*findings, *result.findings])
 
 
@@ -34,12 +34,12 @@ def _is_remote(target: ErrorTarget) -> bool:
     return target.host != "localhost"
 
 
-def _finding(options: SessionOptions, target: ErrorTarget) -> Finding:
+def _finding(target: ErrorTarget) -> Finding:
     title = tr("The destination is {host}.", host=target.host)
     if target.port:
-        command = options.command_line("why", target.host, target.protocol, target.port)
+        command = own_command("why", target.host, target.protocol, target.port)
         advice = tr("See which pods can connect, and why others cannot: {command}", command=command)
     else:
-        command = options.command_line("trace", "POD", target.host)
+        command = own_command("trace", "POD", target.host)
         advice = tr("To trace a connection: {command}", command=command)
     return Finding(Severity.INFO, DESTINATION, title, next_step=advice, facts=target._asdict())

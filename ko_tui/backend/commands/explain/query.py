@@ -194,7 +194,7 @@ class Explain(Query[ExplainResult], frozen=True):
                 tr("--stage needs a match or an action."), tr("Omit {option}.", option="--stage")
             )
         result = inputs.explain_parts(chain([first], parts), self.version)
-        return destinations.with_destinations(result, first, options)
+        return destinations.with_destinations(result, first)
 
     @property
     def _term(self) -> str:

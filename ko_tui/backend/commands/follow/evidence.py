@@ -73,8 +73,7 @@ def known_cause(cluster: Cluster, path: PathCapture, *nodes: str) -> Finding | N
         if is_on_nodes or problem.subject in of_ends:
             finding = finding_of(problem, cluster.namespace)
             title = join(". ", filter(None, (finding.title, finding.evidence)))
-            advice = cluster.options.add_cluster_flags_to_advice(finding.next_step)
-            return replace(finding, title=title, evidence="", next_step=advice)
+            return replace(finding, title=title, evidence="")
     return None
 
 

@@ -202,7 +202,7 @@ def _with_findings(cluster: Cluster, health: Health) -> Health:
         findings += doubts(cluster)
     return replace(
         health,
-        findings=with_own_advice(cluster, with_onsets(cluster, findings)),
+        findings=with_own_advice(with_onsets(cluster, findings)),
         crashes=[finding for finding in findings if isinstance(finding, Crash)],
         databases_unknown=CHASSIS in health.unread or are_unknown(health.plane.members),
     )

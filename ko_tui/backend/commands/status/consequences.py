@@ -175,11 +175,9 @@ def _can_lose_packets(problem: Problem) -> bool:
 def with_connections(cluster: Cluster, health: Health, connections: PodConnections) -> Health:
     """Return a state with its traced connections, and with their findings below the causes."""
     unread = health.unread | ({CONNECTIONS: why} if (why := why_unfinished(connections)) else {})
-    add_flags = cluster.options.add_cluster_flags_to_advice
-    added = with_own_advice(cluster, findings_of(connection_findings, connections, health.findings))
+    added = with_own_advice(findings_of(connection_findings, connections, health.findings))
     findings = causes_first(without_repeated_crashes([*health.findings, *added, *connections.crashes]))
     crashes = [finding for finding in findings if isinstance(finding, Crash)]
-    connections = replace(connections, not_checked=add_flags(connections.not_checked))
     return replace(health, connections=connections, findings=findings, unread=unread, crashes=crashes)
 
 

@@ -81,6 +81,6 @@ def _preview(model: Model) -> StatusPreview:
         components=read_or((), all_components, model),
     )
     health = Health(system_time(), model.namespace, plane, checked=checked)
-    findings = with_own_advice(model.cluster, evaluate_health(health))
+    findings = with_own_advice(evaluate_health(health))
     not_ready = sum(isinstance(problem, NotReady) for problem in (*checked.problems, *checked.expected))
     return StatusPreview(replace(health, findings=findings), len(nodes), len(nodes) - not_ready)

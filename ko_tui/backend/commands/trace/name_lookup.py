@@ -8,6 +8,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.pods import CLUSTER_DNS
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.workloads import DNS_NOT_CHECKED
+from ko_tui.backend.model.advice import own_command
 from ko_tui.backend.model.names.lookup import named_sender
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import read_or
@@ -86,9 +87,7 @@ def _failed_lookup(client: str, lookup: Connection, *, is_reachable: bool) -> Ho
     )
     if is_reachable:
         title = tr("The address is reachable, but {text}", text=title)
-    command = lookup.leg.model.cluster.options.command_line(
-        "trace", client, lookup.plan.request.destination, "udp", "53"
-    )
+    command = own_command("trace", client, lookup.plan.request.destination, "udp", "53")
     finding = verdict_finding(
         DNS_LOOKUP,
         Effect.STOPS_SOME if is_partial else Effect.STOPS,

@@ -76,10 +76,11 @@ def change_notes(
         (key, change) for key, change in changes.items() if key in stated or english(change[1]) != "created"
     ]
     recent.sort(key=lambda entry: (entry[0] not in stated, entry[1][0]))
+    time_format = "%H:%M UTC" if model.cluster.live else "%Y-%m-%d %H:%M UTC"
     texts = [
         tr(
             "Changed at {time}: {kind} {name}: {text}",
-            time=time.strftime("%H:%M UTC", time.gmtime(cluster_now(model.cluster) - age)),
+            time=time.strftime(time_format, time.gmtime(cluster_now(model.cluster) - age)),
             kind=kind,
             name=name,
             text=text,

@@ -18,6 +18,7 @@ from ko_tui.backend.access.kinds.pods import Pod, PodSpec
 from ko_tui.backend.access.source import PODS, Cancel, PodRef, UnknownNameError
 from ko_tui.backend.commands.trace.attempts import Prober, Response, describe_error
 from ko_tui.backend.commands.trace.name_lookup import DNS_LOOKUP
+from ko_tui.backend.model.advice import own_command
 from ko_tui.backend.model.facts.nodes import TIMEOUT
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.names.lookup import (
@@ -163,7 +164,7 @@ def _resolve(
         return _Answer(verdict_finding(DNS_LOOKUP, Effect.MAY_STOP, title))
     server, verdict, result, addresses = _search(Prober(cluster, sender, cancel), resolver, hostname, family)
     title = tr("DNS lookup of {name} at {server}: {result}.", name=hostname, server=server, result=result)
-    command = cluster.options.command_line("trace", client.display_key, server, "udp", "53")
+    command = own_command("trace", client.display_key, server, "udp", "53")
     return _Answer(
         verdict_finding(DNS_LOOKUP, verdict, title, tr("Trace the lookup: {command}", command=command)),
         addresses,

@@ -264,8 +264,7 @@ def _service_findings(
             findings.insert(
                 0, replace(empty, severity=min(empty.severity, Severity.WARNING, key=RANK.__getitem__))
             )
-    add_flags = model.cluster.options.add_cluster_flags_to_advice
-    return [replace(finding, next_step=add_flags(finding.next_step)) for finding in findings]
+    return findings
 
 
 def with_view(

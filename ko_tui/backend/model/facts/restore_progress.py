@@ -11,7 +11,7 @@ from ko_tui.texts.i18n import tr
 def restore_command(journal: RestoreJournal, option: str) -> str:
     """Return the command line for this restore with ``--resume`` or ``--abort``."""
     context = ["--context", journal.context] if journal.context else []
-    return shlex.join(["ko-tui", "--allow-write", *context, "nb", "restore", option])
+    return shlex.join(["ko-tui", *context, "--allow-write", "nb", "restore", option])
 
 
 def next_steps(journal: RestoreJournal) -> str:

@@ -19,6 +19,7 @@ from ko_tui.backend.access.source import (
     NotFoundError,
     UnknownNameError,
 )
+from ko_tui.backend.model.advice import own_command
 from ko_tui.backend.model.names.syntax import KINDS_BY_ALIAS, describing_command, kind_of
 from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import KoError
@@ -35,7 +36,7 @@ def suggest_pod(cluster: Cluster, namespace: str, name: str) -> str:
     """Return advice for a name that no pod or workload has."""
     # In subnet/NAME, the kind was taken for a namespace.
     if kind_of(namespace) not in ("", *KINDS_BY_ALIAS.values()):
-        return did_you_mean(cluster.options.command_line(*describing_command(namespace, name)))
+        return did_you_mean(own_command(*describing_command(namespace, name)))
     if suggestion := next(filter(None, _alternatives(cluster, namespace, name)), ""):
         return did_you_mean(suggestion)
     if "." in name:

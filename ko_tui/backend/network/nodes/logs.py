@@ -48,7 +48,7 @@ from ko_tui.ovn.explain.logs.messages import (
     seconds_of,
 )
 from ko_tui.ovn.explain.wording import MAX_NAMED
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import english, tr
 from ko_tui.util.escaping import utc_time
 from ko_tui.util.regex import regex
 
@@ -229,6 +229,6 @@ def _known_error(model: Model, node: str, message: LogMessage) -> Problem:
 
 def _advice(node: str, message: LogMessage) -> str:
     """Return the advice of the catalogue, unless that leads back to the command that shows this problem."""
-    if message.next_step.endswith("ko-tui status"):
+    if english(message.next_step).endswith("ko-tui status"):
         return tr("Test the node with real packets: ko-tui diagnose node {node}", node=node)
     return message.next_step

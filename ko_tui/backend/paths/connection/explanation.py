@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Mapping
-from contextlib import suppress
 
 from msgspec.structs import replace
 
@@ -13,7 +12,6 @@ from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.packet_findings import info_note, verdict_finding
-from ko_tui.backend.model.unread import SkippedError
 from ko_tui.backend.paths.connection import judge
 from ko_tui.backend.paths.connection.data import ConnectionData, Path
 from ko_tui.backend.paths.connection.judge import deciding_hop, worst_path
@@ -118,11 +116,8 @@ def _next_steps(connection: ConnectionData, hop: Hop) -> list[NextStep]:
     )
     if connection.offers_probe and not (hop.passes or hop.is_loss):
         steps = (NextStep(OFFER_PROBE, tr("Use --probe to test it with real packets.")), *steps)
-    with suppress(SkippedError):  # a preview has no cluster
-        add_options = connection.leg.model.cluster.options.add_cluster_flags_to_advice
-        texts = ((step.key, without_commands(step.text, _own_commands(connection))) for step in steps)
-        return [NextStep(key, add_options(text)) for key, text in texts if text]
-    return []
+    texts = ((step.key, without_commands(step.text, _own_commands(connection))) for step in steps)
+    return [NextStep(key, text) for key, text in texts if text]
 
 
 def _own_commands(connection: ConnectionData) -> list[str]:

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.model.advice import own_command
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.finding import Finding
@@ -66,7 +67,7 @@ class Resolution(NamedTuple):
             return None
         cause = read_or(None, find_cause, trace, self.trace.model)
         request = (trace.source.display_key, trace.packet.ip_dst, *str(trace.packet.protocol).split())
-        command = self.trace.model.cluster.options.command_line("trace", *request)
+        command = own_command("trace", *request)
         title = tr(
             "{name} cannot resolve the MAC address of {address}: ARP or ND is blocked. {why}",
             name=trace.source.display_key,

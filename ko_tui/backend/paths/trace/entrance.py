@@ -30,6 +30,7 @@ from ko_tui.backend.access.source import (
     NotFoundError,
     NotInSnapshotError,
 )
+from ko_tui.backend.model.advice import own_command
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.controller import controller_flags
 from ko_tui.backend.model.facts.port_bindings import port_bindings
@@ -143,7 +144,7 @@ class _EntranceSearch:
                 tr("No router with an external port has a load balancer for {address}.", address=address),
                 tr(
                     "Check its endpoints: {command}. If it has some, see ko-tui status.",
-                    command=self.cluster.options.command_line("why", address),
+                    command=own_command("why", address),
                 ),
             )
         return self._needs_route() or NotTraceableError(
@@ -155,7 +156,7 @@ class _EntranceSearch:
             tr(
                 "Use an EIP with a NAT rule, or a port of a LoadBalancer or NodePort Service. "
                 "To see the destination: {command}",
-                command=self.cluster.options.command_line("whois", self.destination.key),
+                command=own_command("whois", self.destination.key),
             ),
         )
 
@@ -173,9 +174,7 @@ class _EntranceSearch:
                 router=router,
                 destination=self._title(),
             ),
-            tr(
-                "Find the cause: {command}", command=self.cluster.options.command_line("why", f"vpc/{router}")
-            ),
+            tr("Find the cause: {command}", command=own_command("why", f"vpc/{router}")),
         )
 
     def _needs_route(self) -> NotTraceableError | None:
@@ -196,7 +195,7 @@ class _EntranceSearch:
             ),
             tr(
                 "Use an EIP, a LoadBalancer or a NodePort. If that route exists, trace from the node: {command}",
-                command=self.cluster.options.command_line("trace", request.line()),
+                command=own_command("trace", request.line()),
             ),
         )
 

@@ -18,6 +18,7 @@ from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.source import NotInSnapshotError
+from ko_tui.backend.model.advice import own_command
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.pods import pod_netns, virtual_holder
 from ko_tui.backend.model.facts.port_bindings import (
@@ -233,8 +234,8 @@ def _unowned_address(
         ),
         tr(
             "Look up the address: {whois}. See whether a port had it before: {changes}",
-            whois=cluster.options.command_line("whois", address),
-            changes=cluster.options.command_line("changes", address),
+            whois=own_command("whois", address),
+            changes=own_command("changes", address),
         ),
         title=tr("Not found"),
     )

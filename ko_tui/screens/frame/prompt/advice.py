@@ -36,9 +36,7 @@ def screen_advice(text: str, options: SessionOptions | None) -> str:
 
     The hint ``(--all)`` names the key that has the same effect on every screen.
     """
-    own = options.add_cluster_flags("ko-tui ").removeprefix("ko-tui").rstrip() if options else ""
-    if options and (options.snapshot or options.demo):  # this marks the commands for a live cluster
-        text = options.add_cluster_flags_to_advice(text)
+    own = options.invocation.removeprefix("ko-tui") if options else ""
 
     def restyle(command: re.Match[str]) -> str:
         line = text[command.start("name") :]

@@ -252,10 +252,10 @@ def _show_shell_line(screen: CommandHost, typed: TypedCommand) -> None:
     """Show a line for a shell with the options of the open cluster, which may not be the current context."""
     cluster = screen.session
     if cluster is not None and cluster.live:
-        line = " ".join(filter(None, ["ko-tui", shlex.join(typed.before), typed.name, typed.args]))
-        text = tr(
-            "This command runs only in a shell: {command}", command=cluster.options.add_cluster_flags(line)
+        line = " ".join(
+            filter(None, [cluster.options.invocation, shlex.join(typed.before), typed.name, typed.args])
         )
+        text = tr("This command runs only in a shell: {command}", command=line)
         screen.notices.show_line([(for_shell(text), "warn")])
     elif typed.name in ("snapshot", "mcp") or typed.name not in QUERIES:
         screen.notices.warn(tr("This command runs only in a shell."))

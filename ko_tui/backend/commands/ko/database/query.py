@@ -7,7 +7,6 @@ from pathlib import Path
 from typing import Annotated, Any, ClassVar, Literal
 
 from msgspec import UNSET, UnsetType
-from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
@@ -163,10 +162,7 @@ class DatabaseQuery(Query[DatabaseResult], frozen=True):
         with question():
             members = {name: members_in(query_daemons(model, name), name) for name in databases}
             result = check_subjects(model, (RaftCluster(SCHEMA[name], "") for name in databases))
-        findings = [
-            replace(finding, next_step=cluster.options.add_cluster_flags_to_advice(finding.next_step))
-            for finding in causes_first(cluster_findings(result.problems, result.causes, model.namespace))
-        ]
+        findings = causes_first(cluster_findings(result.problems, result.causes, model.namespace))
         if self.raw or self.json:
             for finding in findings:
                 frontend.note(finding.title)

@@ -10,8 +10,6 @@ from functools import partial
 from itertools import starmap
 from typing import Literal
 
-from msgspec.structs import replace
-
 from ko_tui.backend.access.cluster.all_nodes import UnresponsiveNodes, node_runner
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
@@ -160,11 +158,7 @@ def _cluster_groups(
         connections = follow_nodes(cluster, health, connections, cancel, in_turns=False)
         health = with_connections(cluster, health, connections)
         checks = [*health.findings, *starmap(unread, health.not_read), *passed_checks(health)]
-        add_flags = cluster.options.add_cluster_flags_to_advice
-        checks += (
-            replace(note, next_step=add_flags(note.next_step))
-            for note in blocked_by(connections, "Subnet", subnet)
-        )
+        checks += blocked_by(connections, "Subnet", subnet)
         if connections.not_checked and not connections.is_error:
             title = tr("Connections from pods")
             checks.append(Finding(Severity.SKIPPED, "connection.skipped", title, connections.not_checked))

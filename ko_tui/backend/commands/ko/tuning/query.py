@@ -26,7 +26,7 @@ from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.nodes.tunnels import SmallMtu
 from ko_tui.errors import UsageError
-from ko_tui.texts.i18n import N_, join, tr
+from ko_tui.texts.i18n import N_, for_shell, join, tr
 from ko_tui.util.regex import regex
 
 GOVERNOR_FILE = "/sys/devices/system/cpu/cpu0/cpufreq/scaling_governor"
@@ -79,7 +79,7 @@ class Tuning(Query[ReportResult], frozen=True):
             return self._remove(cluster, commands, frontend)
         frontend.emit(tr("Run these on a machine with Docker and the nodes' kernel headers:"))
         for command in commands:
-            frontend.emit(f"  {command}")
+            frontend.emit(f"  {for_shell(command)}")
         raise UsageError(
             tr("ko-tui does not start privileged containers. No changes were made."),
             tr("These commands do the same as kubectl ko."),
