@@ -104,6 +104,9 @@ class TerminalFrontend(MessageFrontend):
     def ask(self, prompt: str) -> str | None:
         return messages.ask(prompt)
 
+    def agree(self, question: str, *, default: bool = False) -> bool | None:
+        return None if self._yes or not sys.stderr.isatty() else messages.agree(question, default=default)
+
     def interruptible(self, message: str) -> AbstractContextManager[object]:
         return cancel_on_signal(self.cancel, message)
 

@@ -138,7 +138,14 @@ def confirm(effect: str, *, target: str, given: str = "") -> None:
         raise NotConfirmed(tr("The typed name does not match."))
 
 
+def agree(question: str, *, default: bool = False) -> bool | None:
+    """Return the answer to a yes-or-no question; None without a terminal."""
+    answer = ask(f"{question} {'[Y/n]' if default else '[y/N]'} ")
+    if answer is None:
+        return None
+    return {"y": True, "yes": True, "n": False, "no": False}.get(answer.lower(), default)
+
+
 def confirm_large_read(size: int, pod: str) -> bool:
     """Return whether the user agrees to read a log of ``size`` bytes; False without a terminal."""
-    answer = ask(tr("The log on {pod} is {size:.0f} MB. Read it? [y/N]", pod=pod, size=size / 1e6) + " ")
-    return (answer or "").lower() in ("y", "yes")
+    return bool(agree(tr("The log on {pod} is {size:.0f} MB. Read it?", pod=pod, size=size / 1e6)))

@@ -31,6 +31,9 @@ def render_snapshot(result: SnapshotResult, query: SnapshotQuery, page: Page) ->
             yield text_block([tr("To open it: {command}", command=command)])
             if replacements_file:
                 yield text_block(_redaction_texts(replacements_file))
+            if not manifest.redacted:
+                redact = f"{command} snapshot save public.kosnap --redact"
+                yield text_block([tr("It is not redacted. For a copy to share: {command}", command=redact)])
             yield from (Note(text, bare=True) for text in _failure_texts(manifest))
         case SnapshotContents(label, manifest):
             yield text_block(

@@ -84,6 +84,8 @@ async def test_the_trace_screen_saves_its_probe_and_counts(
         app.save_folder = tmp_path
         await driven.command("record")
         await driven.press("enter")
+        await driven.sees("Redact it")
+        await driven.press("n")
         await driven.sees("Saved to")
     [file] = tmp_path.glob("*.kosnap")
     assert replay(file).ok is None

@@ -109,11 +109,17 @@ def test_the_verdict_follows_the_attempts_through_a_fault_and_its_repair(
                 7070,
                 True,
             )
-            line(lab, "snapshot", "save", saved, "--connection", f"{CLIENT} {ADDRESS} tcp 7070")
+            with running(lab, CLIENT, "retry", ADDRESS, 7071, 0.3, 1.5) as other:
+                other.wait_for(1, "failed")
+                line(lab, "snapshot", "save", saved, "--connection", f"{CLIENT} {ADDRESS} tcp 7070")
         client.wait_for(10, "ok")
         assert verdict(trace(lab, *words)) == ("delivered", "")
-    replayed = TraceQuery((CLIENT, *map(str, words))).run(open_session(SessionOptions(snapshot=saved)))
+    snapshot = open_session(SessionOptions(snapshot=saved))
+    replayed = TraceQuery((CLIENT, *map(str, words))).run(snapshot)
     assert (replayed.outcome, replayed.reason) == ("fails", "traffic.unanswered")
+    assert [
+        each.request.dst_port for each in tried_destinations(snapshot, find_source(snapshot, CLIENT, ""))
+    ] == [7070]
 
 
 @pytest.mark.taped

@@ -37,8 +37,11 @@ def standalone(count: int) -> bytes:
     return record("JSON", SCHEMA) + record("JSON", rows_of(count))
 
 
-def member(count: int, term: int = 1) -> bytes:
-    """A member's file: the schema as its snapshot, and ``count`` entries of a switch each."""
+def member(count: int, term: int = 1, pending: int = 0) -> bytes:
+    """A member's file: the schema as its snapshot, and ``count`` entries of a switch each.
+
+    It records no commit for the last ``pending`` entries.
+    """
     head = {
         "server_id": uuid(900), "local_address": "tcp:127.0.0.1:1", "name": "OVN_Northbound", "cluster_id": uuid(901),
         "prev_term": 1, "prev_index": 1, "prev_eid": uuid(902), "prev_data": [SCHEMA, {}],
@@ -48,6 +51,8 @@ def member(count: int, term: int = 1) -> bytes:
     for n in range(count):
         data = [None, {"Logical_Switch": {uuid(n): {"name": f"switch{n}"}}}]
         found += record("CLUSTER", {"term": term, "index": n + 2, "eid": uuid(1000 + n), "data": data})
+        if n < count - pending:
+            found += record("CLUSTER", {"commit_index": n + 2})
     return found
 
 

@@ -185,6 +185,10 @@ class Frontend:
         """Return the line that the user types after a prompt; None without a terminal."""
         return None
 
+    def agree(self, question: str, *, default: bool = False) -> bool | None:
+        """Return the answer to a yes-or-no question; None without a terminal, and with ``--yes``."""
+        return None
+
     def interruptible(self, message: str) -> AbstractContextManager[object]:
         """Return a context in which Ctrl-C shows ``message`` and sets the query's ``cancel``.
 

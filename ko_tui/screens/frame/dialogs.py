@@ -78,6 +78,15 @@ class Choice(Window):
         super().__init__([[(question, "strong")], BLANK, [(hint, "dim")]])
 
 
+class YesOrNo(Choice):
+    """A question whose result is True for Enter and y, False for n, and None for Esc."""
+
+    BINDINGS = [Binding("y", "close(True)"), Binding("n", "close(False)"), Binding("escape", "stop")]
+
+    def action_stop(self) -> None:
+        self.dismiss(None)
+
+
 class QuitChoice(Choice):
     """The question before quitting. The key that opened it works like Enter."""
 

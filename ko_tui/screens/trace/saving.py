@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from ko_tui.backend.commands.query import Live, Probe, check_need
 from ko_tui.errors import KoError
+from ko_tui.screens.frame.dialogs import YesOrNo
 from ko_tui.screens.frame.exporter import Exporter
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.screens.trace.real_packets import TOPIC
@@ -40,7 +41,17 @@ class ConnectionExporter(Exporter):
         if path.suffix != SUFFIX:
             super().write(path)
         elif self._can_record():
-            self._save_snapshot(path)
+            self._ask_to_redact(path)
+
+    def _ask_to_redact(self, path: Path) -> None:
+        from ko_tui.backend.commands.snapshot.query import REDACT_QUESTION  # loads all checks
+
+        def save(redact: bool | None) -> None:
+            if redact is not None:
+                self._save_snapshot(path, redact=redact)
+
+        hint = tr("Enter: redact. n: keep the names. Esc: cancel.")
+        self._trace.app.push_screen(YesOrNo(tr(REDACT_QUESTION), hint), save)
 
     def _can_record(self) -> bool:
         session = self._trace.session
@@ -55,7 +66,7 @@ class ConnectionExporter(Exporter):
             self._notices.warn(tr("A probe or capture is running. Press Ctrl+C to stop it."))
         return TOPIC not in self._trace.tasks
 
-    def _save_snapshot(self, path: Path) -> None:
+    def _save_snapshot(self, path: Path, *, redact: bool) -> None:
         plan = self._trace.result.plan
         packets = self._trace.packets
 
@@ -63,12 +74,19 @@ class ConnectionExporter(Exporter):
             from ko_tui.backend.commands.snapshot.connections import NamedConnection  # loads all checks
             from ko_tui.backend.commands.snapshot.query import SnapshotQuery  # as above
 
-            return SnapshotQuery("save", str(path), traced=(NamedConnection(plan, packets),)).run(
-                session, cancel
-            )
+            return SnapshotQuery(
+                "save", str(path), redact=redact, traced=(NamedConnection(plan, packets),)
+            ).run(session, cancel)
 
         def report(saved: Result) -> None:
             self.report_saved(path)
+            if listing := getattr(saved, "replacements_file", None):
+                text = tr(
+                    "Saved to {path}. The private list of replacements: {listing}",
+                    path=short_path(path),
+                    listing=listing,
+                )
+                self._notices.show(text, "good")
             if not saved.ok:
                 self._notices.warn(
                     tr("Partially saved. See: ko-tui snapshot show {path}", path=short_path(path))

@@ -41,7 +41,7 @@ async def test_the_texts_of_a_screen(running: Running, line: str) -> None:
             saved,
             screen.file_text(Path("saved.json")),
         ]
-        await driven.command("commands")
+        await driven.command("shell")
         texts.append(driven.app.screen.save_text())
         assert [command for text in texts for command in unaimed_commands(text)] == []
         assert max(re.findall(r"\d{4}-\d\d-\d\d", saved)) == screen.session.info.taken_at[:10]

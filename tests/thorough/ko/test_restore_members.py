@@ -50,7 +50,7 @@ def test_an_entry_is_left_out_only_if_a_quorum_lacks_it(
             "clustered",
             term=1,
             index=index,
-            maybe_uncommitted=max(0, index - commit_index),
+            maybe_uncommitted=tuple(range(commit_index + 1, index + 1)),
             commit_index=min(index, commit_index),
         )
         for index in indexes

@@ -142,6 +142,29 @@ def test_an_address_in_decimal_gets_the_same_replacement_also_in_a_flow() -> Non
     assert text("168820746", has_counters=True) == text("168820746")
 
 
+@pytest.mark.parametrize(
+    "name", ["admin1234", "Admin123", "root48213", "admin-1234", "admin_2024", "my-db-4821-0"]
+)
+def test_a_common_word_with_a_number_is_replaced(name: str) -> None:
+    item = {"metadata": {"name": name, "labels": {"app": name}}}
+    metadata = redact_object(redactor_for(name), item)["metadata"]
+    assert metadata["name"] == metadata["labels"]["app"] and len(metadata["name"]) == len(name)
+    assert re.findall(r"\d{3,}", metadata["name"]) != re.findall(r"\d{3,}", name)
+
+
+@pytest.mark.parametrize(
+    "name", ["worker12", "eth0.1000", "genev_sys_6081", "I0102", "tcp 8080", "server.1234.ctl"]
+)
+def test_a_number_with_a_technical_meaning_stays(name: str) -> None:
+    assert redacted(name) == name
+
+
+def test_a_number_in_a_name_has_one_replacement_in_each_row() -> None:
+    text = redactor_for('"name":"web-4821" "name":"7777" node-7777').text
+    assert text("web.4821.default") == text("web-4821").replace("-", ".") + ".default"
+    assert text("node-7777") == f"node-{text('7777')}"
+
+
 def test_a_match_on_bits_of_an_address_loses_its_value_and_is_reported() -> None:
     redactor = redactor_for()
     assert redact_object(redactor, {"match": "ip4.src[16..23] == 16"}) == {"match": "ip4.src[16..23] == 0"}

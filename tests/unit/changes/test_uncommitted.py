@@ -24,11 +24,14 @@ by_file = pytest.mark.parametrize(("file", "is_pending"), [(PENDING, True), (REP
 
 
 @by_file
-def test_restore_has_failed_write_only_with_warning(file: Path, is_pending: bool) -> None:
+def test_restore_has_failed_write_only_by_choice(file: Path, is_pending: bool) -> None:
     examined = examine("member", file.read_bytes(), NB_SCHEMA)
     (port,) = restorable_data(examined, file.read_bytes()).find("Logical_Switch_Port")
-    assert port["enabled"] is not is_pending
-    assert bool(examined.warnings) is is_pending
+    (chosen,) = restorable_data(examined, file.read_bytes(), with_uncommitted=True).find(
+        "Logical_Switch_Port"
+    )
+    assert (port["enabled"], chosen["enabled"]) == (True, not is_pending)
+    assert bool(examined.doubt) is is_pending
 
 
 @by_file

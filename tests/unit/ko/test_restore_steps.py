@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.commands.ko.database.restore.steps import Restore, RestoreStoppedError
-from ko_tui.backend.model.facts.restore_journal import STEPS
+from ko_tui.backend.model.facts.restore_journal import STEPS, Uncommitted
 from ko_tui.errors import UsageError
 from tests.support.restore_cases import (
     CASES,
@@ -18,6 +18,7 @@ from tests.support.restore_cases import (
     by_case,
     die_in,
     fail_at,
+    files,
     length,
     no_fsync,
     restored,
@@ -171,3 +172,42 @@ def test_what_has_ended_is_not_begun_again(tmp_path: Path) -> None:
     for undo in (False, True):
         with pytest.raises(UsageError, match="has ended"):
             run(central, again(journal), undo=undo)
+
+
+@pytest.mark.parametrize(
+    ("option", "answer", "questions", "rows"),
+    [("", None, 1, 3), ("", False, 1, 3), ("", True, 1, 5), ("keep", False, 0, 5), ("discard", True, 0, 3)],
+)
+def test_the_user_chooses_whether_uncommitted_entries_come_back(
+    tmp_path: Path, option: Uncommitted, answer: bool | None, questions: int, rows: int
+) -> None:
+    case = Case("one file is left", files(member(5, pending=2), None, None), given=0, rows=rows)
+    central, journal = begin(case, tmp_path)
+    journal.uncommitted = option
+    replicas_when_asked = []
+
+    def agree(_: str) -> bool | None:
+        replicas_when_asked.append(central.replicas)
+        return answer
+
+    Restore(central, journal, on_text=lambda _: None, agree=agree).run()
+    restored(case, central, journal)
+    assert replicas_when_asked == [3] * questions
+    assert again(journal).uncommitted == journal.uncommitted
+
+
+@pytest.mark.parametrize(
+    ("other", "rows"),
+    [
+        (member(5, 2, pending=3), 5),
+        (member(4, 2, pending=3), 4),
+        (member(2, 2), 3),
+        (member(4, 1, pending=3), 3),
+    ],
+    ids=["a quorum has both", "a quorum has one", "no quorum", "an earlier term"],
+)
+def test_an_entry_that_a_quorum_has_is_committed(tmp_path: Path, other: bytes, rows: int) -> None:
+    case = Case("two files are left", files(member(5, term=2, pending=2), other, None), given=0, rows=rows)
+    central, journal = begin(case, tmp_path)
+    run(central, journal)
+    restored(case, central, journal)

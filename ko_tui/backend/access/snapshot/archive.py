@@ -109,6 +109,9 @@ class SnapshotManifest(msgspec.Struct, frozen=True):
     failed: tuple[SaveFailure, ...] = ()
     has_altered_match: bool = False  # by redaction
     connections: tuple[RecordedConnection, ...] = ()
+    has_only_recorded_traffic: bool = (
+        False  # sockets and conntrack entries show no peers but those of ``connections``
+    )
 
     def referenced_members(self) -> set[str]:
         """Return the members that ``objects`` and ``runs`` refer to."""

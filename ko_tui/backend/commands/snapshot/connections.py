@@ -12,6 +12,7 @@ from ko_tui.backend.access.cluster.question import fresh_facts
 from ko_tui.backend.access.recorded import RecordedConnection, RecordedPackets
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.query import Frontend
+from ko_tui.backend.commands.snapshot.own_traffic import Ends, ends_of
 from ko_tui.backend.commands.trace.command import with_round_trip
 from ko_tui.backend.commands.trace.name_lookup import lookup_request
 from ko_tui.backend.commands.trace.probe import with_counted_probe
@@ -23,7 +24,7 @@ from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.round_trip import read_whole_path
 from ko_tui.backend.paths.connection.service import show_endpoint
 from ko_tui.backend.paths.connection.tracing import trace_request, trace_whole_path
-from ko_tui.backend.paths.connection.traffic import reads_for_traffic
+from ko_tui.backend.paths.connection.traffic import own_connections, reads_for_traffic
 from ko_tui.backend.paths.hops import PATH_UNREAD
 from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.backend.paths.trace.ofproto import trace_datapath
@@ -62,30 +63,33 @@ def tried(cluster: Cluster, plan: TracePlan, cancel: Cancel, frontend: Frontend)
 
 
 def record_connection(
-    cluster: Cluster, named: NamedConnection, cancel: Cancel
+    cluster: Cluster, named: NamedConnection, traffic: set[Ends], cancel: Cancel
 ) -> Iterator[RecordedConnection]:
-    """Yield the recording of a connection, and that of its DNS lookup.
+    """Yield the recording of a connection, and that of its DNS lookup. Add their sockets to ``traffic``.
 
     Raises KoError, also after them if a part of a path could not be read.
     """
     request = named.plan.request
-    recorded, unread = _record(cluster, request, cancel)
+    recorded, unread = _record(cluster, request, traffic, cancel)
     is_same = recorded.key == connection_key(named.plan)  # a pod may have been replaced since
     yield replace(recorded, packets=named.packets) if is_same else recorded
     if lookup := lookup_request(cluster, named.plan):
-        recorded, unread_for_lookup = _record(cluster, lookup, cancel)
+        recorded, unread_for_lookup = _record(cluster, lookup, traffic, cancel)
         yield recorded
         unread = unread or unread_for_lookup
     if unread:
         raise UnreadError(unread)
 
 
-def _record(cluster: Cluster, request: TraceRequest, cancel: Cancel) -> tuple[RecordedConnection, str]:
+def _record(
+    cluster: Cluster, request: TraceRequest, traffic: set[Ends], cancel: Cancel
+) -> tuple[RecordedConnection, str]:
     """Return a recording, and the failed read that leaves it without a verdict or ""."""
     at = utc_time(cluster_now(cluster))
     traced = trace_request(cluster, replace(request, engine="local"), cancel=cancel)
     result = _read_path(cluster, traced, cancel)
     current_model(cluster).read_ahead(reads_for_traffic(cluster, traced.plan))
+    traffic.update(map(ends_of, own_connections(cluster, result)))
     if traced.works is False:  # otherwise each endpoint has been read
         for endpoint in list(traced.endpoints)[:MAX_ENDPOINTS]:
             _read_path(cluster, show_endpoint(cluster, traced, endpoint, cancel=cancel), cancel)

@@ -28,9 +28,13 @@ from ko_tui.backend.paths.connection.round_trip import VERDICT_ERRORS
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.request import check_request, parse_line
 from ko_tui.errors import UsageError
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.files import check_free, replace_file, short_path, state_path
 from ko_tui.util.suggestions import did_you_mean, most_similar
+
+REDACT_QUESTION = N_(
+    "A snapshot has the cluster's names, addresses and logs. Redact it, so that it can be shared?"
+)
 
 
 class SavedSnapshot(Result, frozen=True):
@@ -78,6 +82,9 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
             "replace names and addresses, but keep names that are common words; also works on a --snapshot"
         ),
     ] = False
+    no_redact: Annotated[bool, option("keep names and addresses; without either option, a terminal asks")] = (
+        False
+    )
     nodes: Annotated[
         str,
         option("always save these nodes; others are added until there are 20", metavar="NODE,..."),
@@ -94,8 +101,9 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
     traced: tuple[NamedConnection, ...] = ()  # by a screen
 
     output_formats: ClassVar = ()
+    conflicts: ClassVar = {"--redact": ("--no-redact",)}
     requires: ClassVar = {
-        **dict.fromkeys(("--connection", "--nodes", "--force"), ("save",)),
+        **dict.fromkeys(("--connection", "--nodes", "--force", "--no-redact"), ("save",)),
         "--probe": ("--connection",),
     }
 
@@ -182,8 +190,9 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> SavedSnapshot:
         path = Path(self.file)
         nodes = [whole_name(cluster, NODES, node) for node in self.nodes.split(",") if node]
+        redacts = self.redact or (cluster.live and not self.no_redact and _chooses_redaction(frontend))
         connections = [*self.traced, *self._connections(cluster, cancel, frontend)]
-        if not self.redact:
+        if not redacts:
             return _saved(path, save_snapshot(cluster, path, nodes=nodes, connections=connections))
         with temporary_snapshot(cluster, path, nodes=nodes, connections=connections) as archive:
             return _redact(archive, path, frontend)
@@ -224,6 +233,11 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
                 return DatabaseContents(source.info.label, database.name, database.version, rows, ok=True)
             source.verify()
             return SnapshotContents(source.info.label, archive.manifest, ok=True)
+
+
+def _chooses_redaction(frontend: Frontend) -> bool:
+    """Ask on a terminal whether to redact. A program that reads the output gets the real names."""
+    return frontend.is_terminal and bool(frontend.agree(tr(REDACT_QUESTION), default=True))
 
 
 def _saved(path: Path, manifest: SnapshotManifest) -> SavedSnapshot:

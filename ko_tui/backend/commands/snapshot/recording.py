@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import io
 import threading
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
 from typing import IO, Any
 
 from msgspec.structs import replace
@@ -14,6 +14,7 @@ from ko_tui.backend.access.ipsec_keys import exec_without_keys
 from ko_tui.backend.access.snapshot.archive import LOGS, PREVIOUS_LOGS, ArchiveWriter, SavedRun
 from ko_tui.backend.access.snapshot.source import normalize_argv
 from ko_tui.backend.access.source import ExecResult, OnBytes, PodRef, Source
+from ko_tui.backend.commands.snapshot.own_traffic import Ends, lists_traffic, only_own_traffic
 from ko_tui.ovn.output.ofproto_trace import parse
 
 MAX_SAVED_OUTPUT = 256 << 20  # bytes; a command with more output fails
@@ -21,7 +22,10 @@ _SUCCESS = ExecResult(b"", b"", 0, 0.0)
 
 
 class RecordingSource:
-    """Passes all calls to ``source``, and writes logs and the first result of each command to ``writer``."""
+    """Passes all calls to ``source``, and writes logs and the first result of each command to ``writer``.
+
+    Sockets and conntrack entries wait for :meth:`save_traffic`.
+    """
 
     runs_batches = False  # a replay looks up single commands
 
@@ -29,6 +33,7 @@ class RecordingSource:
         self._source = source
         self._writer = writer
         self._seen: set[tuple[PodRef, tuple[str, ...]]] = set()
+        self._traffic: list[tuple[PodRef, tuple[str, ...], ExecResult]] = []
         self._lock = threading.Lock()
 
     def __getattr__(self, name: str) -> Any:
@@ -79,7 +84,16 @@ class RecordingSource:
                 return
             if is_final:
                 self._seen.add((pod, argv))
-        save_run(self._writer, pod, argv, stdout, result)
+        if lists_traffic(argv):
+            stdout.seek(0)
+            self._traffic.append((pod, argv, replace(result, stdout=stdout.read())))
+        else:
+            save_run(self._writer, pod, argv, stdout, result)
+
+    def save_traffic(self, own: Container[Ends]) -> None:
+        """Save the sockets and conntrack entries that were read, without other connections than the ``own``."""
+        for pod, argv, result in self._traffic:
+            save_run(self._writer, pod, argv, io.BytesIO(only_own_traffic(argv, result.stdout, own)), result)
 
     def logs(self, pod: PodRef, **options: Any) -> bytes:
         log = self._source.logs(pod, **options)

@@ -76,6 +76,7 @@ from ko_tui.backend.commands.snapshot.connections import (
     record_connection,
     require_recordable,
 )
+from ko_tui.backend.commands.snapshot.own_traffic import Ends
 from ko_tui.backend.commands.snapshot.recording import RecordingSource, save_run
 from ko_tui.backend.commands.snapshot.stacks import read_node_stack
 from ko_tui.backend.commands.status.collect import collect_health
@@ -199,6 +200,7 @@ def _write_snapshot(
         user=cluster.info.user,
         namespace=cluster.namespace,
         connections=tuple(saver.connections.values()),
+        has_only_recorded_traffic=True,
     )
     return writer.finish(manifest)
 
@@ -227,6 +229,7 @@ class _Saver(Struct):
     cancel: Cancel = field(default_factory=Cancel)
     unresponsive: UnresponsiveNodes = field(default_factory=UnresponsiveNodes)
     connections: dict[ConnectionKey, RecordedConnection] = {}
+    traffic: set[Ends] = set()  # of the connections
     drops: dict[str, NodeCounters | None] = {}  # the first reading of each node
 
     def run(self, named_nodes: Collection[str], connections: Sequence[NamedConnection]) -> None:
@@ -244,6 +247,7 @@ class _Saver(Struct):
             self._save_connections(connections, progress)
             self._run_jobs(counters, PARALLEL, progress)
             self._run_jobs(others, PARALLEL, progress)
+        cast(RecordingSource, self.recorded.source).save_traffic(self.traffic)
 
     def _run_jobs(self, jobs: Sequence[_Job], threads: int, progress: ProgressStep) -> None:
         with ThreadPoolExecutor(threads, thread_name_prefix="ko-save") as pool:
@@ -361,7 +365,7 @@ class _Saver(Struct):
                 progress.advance()
 
     def _save_connection(self, named: NamedConnection) -> None:
-        for connection in record_connection(self.recorded, named, self.cancel):
+        for connection in record_connection(self.recorded, named, self.traffic, self.cancel):
             if connection.key not in self.connections or connection.packets.probe:
                 self.connections[connection.key] = connection
 

@@ -23,6 +23,9 @@ HELPER_APP = "ko-tui-restore"  # the label of the pods that a restore creates
 STEPS = ("reach", "keep", "prepare", "stop", "set aside", "place", "start", "verify", "restart ovs")
 PUT_BACK = "put back"
 StepState = Literal["begun", "done", "failed"]
+Uncommitted = Literal[
+    "", "keep", "discard"
+]  # the choice for transactions after the last commit; "" before it
 
 
 class StepEvent(msgspec.Struct, frozen=True):
@@ -59,6 +62,7 @@ class RestoreJournal(msgspec.Struct):
     source: str = ""
     given: str = ""
     required_source: str = ""  # of --source-node
+    uncommitted: Uncommitted = ""
     file: str = ""
     sha256: str = ""
     events: list[StepEvent] = []

@@ -78,6 +78,17 @@ def reads_for_traffic(cluster: Cluster, plan: TracePlan) -> Iterator[SlowRead]:
         yield from traffic_reads(model, plan.client, _servers(model, plan))
 
 
+def own_connections(cluster: Cluster, result: Connection) -> Iterator[SeenConnection]:
+    """Yield all that :func:`with_traffic` uses of the sockets and conntrack entries of the two ends."""
+    plan = result.plan
+    if _has_traffic(plan):
+        model = current_model(cluster)
+        own = outgoing_traffic(model, plan.client, plan.dialled)
+        yield from _to_target(result, own.connections)
+        yield from in_other_family(result, own)
+        yield from _seen(model, result, own).connections
+
+
 @trace_check
 def with_traffic(
     cluster: Cluster, result: Connection, cancel: Cancel | None, own: Traffic | None = None

@@ -112,6 +112,7 @@ class DatabaseQuery(Query[DatabaseResult], frozen=True):
         "--resume": ("target", "--abort"),
         "--abort": ("target",),
         "--source-node": ("target", "--resume", "--abort", "--status"),
+        "--uncommitted": ("--resume", "--abort", "--status"),
         "--dry-run": ("--status",),
         "--status": ("target", "--resume", "--abort", "--seconds"),
     }
@@ -119,7 +120,9 @@ class DatabaseQuery(Query[DatabaseResult], frozen=True):
         "--raw": ("status", "dbstatus"),
         "--force": ("backup",),
         "--dry-run": ("kick", "restore"),
-        **dict.fromkeys(("--resume", "--abort", "--status", "--seconds", "--source-node"), ("restore",)),
+        **dict.fromkeys(
+            ("--resume", "--abort", "--status", "--seconds", "--source-node", "--uncommitted"), ("restore",)
+        ),
     }
     judges_network: ClassVar = False
 
@@ -201,6 +204,14 @@ class NorthboundQuery(DatabaseQuery, frozen=True):
         str, option("restore this node's file (default: the latest)", metavar="NODE", group=_RESTORE)
     ] = ""
 
+    uncommitted: Annotated[
+        Literal["", "keep", "discard"],
+        option(
+            "changes after the last commit in a member's file (default: ask on a terminal, else discard)",
+            group=_RESTORE,
+        ),
+    ] = ""
+
     database: ClassVar[DatabaseName] = "nb"
 
     def needs(self) -> Iterator[Need]:
@@ -217,11 +228,14 @@ class NorthboundQuery(DatabaseQuery, frozen=True):
         if self.resume or self.abort:
             plan = resume_plan(cluster, undo=self.abort)
         else:
-            plan = plan_restore(cluster, Path(self.target) if self.target else None, self.source_node)
+            file = Path(self.target) if self.target else None
+            plan = plan_restore(cluster, file, self.source_node, self.uncommitted)
         if self.dry_run:
             return RestoreResult(_dry_run_text(plan.effect), ok=True)
         frontend.confirm(plan.effect, target=plan.target)
-        outcome = run_restore(cluster, plan, on_text=frontend.note, cancel=cancel, seconds=self.seconds)
+        outcome = run_restore(
+            cluster, plan, on_text=frontend.note, agree=frontend.agree, cancel=cancel, seconds=self.seconds
+        )
         return RestoreResult(outcome, ok=True)
 
 

@@ -41,6 +41,7 @@ def redact_connection(redactor: TextRedactor, connection: RecordedConnection) ->
         connection.at,
         connection.works,
         RecordedPackets(_redact_probe(redactor, packets.probe), _redact_capture(redactor, packets.capture)),
+        connection.has_gap,
     )
 
 

@@ -206,6 +206,7 @@ class _Copier:
             redacted=True,
             has_altered_match=self._redactor.has_altered_match,
             connections=tuple(redact_connection(self._redactor, item) for item in original.connections),
+            has_only_recorded_traffic=original.has_only_recorded_traffic,
         )
         return self._writer.finish(manifest)
 

@@ -16,7 +16,8 @@ from ko_tui.util.regex import regex
 MAX_PUBLIC_DIGITS = 5  # enough for ports and priorities; a longer number can identify an account
 _SHORT_NUMBER = rf"[0-9]{{1,{MAX_PUBLIC_DIGITS}}}"
 _ALWAYS_PUBLIC = regex(rf"[A-Za-z]|{_SHORT_NUMBER}(?:[A-Za-z]|[KMGT][Bi])?|[0-9]{{1,9}}(?:ms|sec)")
-_NUMBERED = regex(rf"([A-Za-z]+)({_SHORT_NUMBER})")
+# With a longer number, a common word can be a password. One letter is the severity before the date in a log line.
+_NUMBERED = regex(rf"([A-Za-z]+(?=[0-9]{{1,2}}\Z)|[A-Za-z])({_SHORT_NUMBER})")
 _PREFIXED_POLICY = regex(r"([ac]?np)([0-9].*)")  # see PolicyNames
 _CAMEL_CASE_PART = regex(r"[A-Z]{2,}(?![a-z])|[A-Z]?[a-z]+|.")
 _HEX = regex(r"(?=.*[0-9])[0-9a-f]{4,}")
@@ -54,12 +55,16 @@ class Pseudonyms:
         return all(len(part) > 1 and part.lower() in self._public for part in _CAMEL_CASE_PART.findall(word))
 
     def word(self, word: str) -> str:
-        """Return a word if it is public, and otherwise its replacement. A short number at its end stays."""
+        """Return a word if it is public, and otherwise its replacement. One or two digits at its end stay."""
         if self.is_public(word):
             return word
         if parts := _PREFIXED_POLICY.fullmatch(word) or _NUMBERED.fullmatch(word):
             return self.word(parts[1]) + self.word(parts[2])
         return self._replacement(word, shape=word)
+
+    def number(self, digits: str) -> str:
+        """Return the replacement of a short number in a name. The same number stays public elsewhere."""
+        return self._replacement(f"-{digits}", shape=digits)
 
     def opaque(self, text: str) -> str:
         """Return a replacement for a whole text that shows neither its words nor its length."""
@@ -78,7 +83,11 @@ class Pseudonyms:
         while True:
             for _ in range(_ATTEMPTS_PER_LENGTH):
                 word = self._random_word(shape)
-                if word != shape and word not in self._used and not self.is_public(word):
+                if (
+                    word != shape
+                    and word not in self._used
+                    and (word.isdecimal() or not self.is_public(word))
+                ):
                     return word
             shape += shape[-1]
 

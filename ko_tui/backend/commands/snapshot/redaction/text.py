@@ -31,6 +31,8 @@ _COUNTER = regex(r"(?:[A-Za-z_-]+:)?([0-9]+)(?:\.[0-9]{3}s)?")
 # The random UUIDs of rows, objects and Raft. Others can identify an account or a machine.
 _RANDOM_UUID = regex(rf'"({_UUID})":(?:\{{|null)|"(?:uid|eid|server_id|cluster_id)":"({_UUID})"')
 _NAME = regex(r'"name(?:space)?":"([a-z0-9.-]+)"')
+# A PIN or a year after a word. "sys" is in the names of tunnel devices. A port group has dots for hyphens.
+_NUMBER_IN_NAME = regex(r"(?<![0-9A-Za-z])(?!sys_)([A-Za-z]+)([-_.])([0-9]{4,5})(?![0-9A-Za-z])")
 _SMALLEST_ADDRESS = 1 << 24
 _MAX_FLAGS = 3
 _CACHED_TOKENS = 200_000
@@ -45,7 +47,9 @@ class TextRedactor:
         self.has_altered_match = False  # whether a rule now matches other packets
         self.names: set[str] = set()  # of objects and their parts, which comments and messages can mention
         self.name_words: set[str] = set()
-        self._survey_token = lru_cache(_CACHED_TOKENS)(self._add_addresses)
+        self._numbered_names: set[tuple[str, str]] = set()
+        self._first_words: set[str] = set()  # of names
+        self._survey_token = lru_cache(_CACHED_TOKENS)(self._add_token)
         self._token = lru_cache(_CACHED_TOKENS)(self._redact_token)
 
     def survey(self, text: str, *, has_networks: bool = True) -> None:
@@ -53,11 +57,14 @@ class TextRedactor:
         self.words.keep((row or other)[:8] for row, other in _RANDOM_UUID.findall(text))
         names = set(_NAME.findall(text))
         self.names |= names
+        self._first_words.update(name.partition("-")[0] for name in names)
         self.name_words.update(_WORD.findall(" ".join(names)))
         for token in set(_TOKEN.findall(text)):
             self._survey_token(token, has_networks)
 
-    def _add_addresses(self, token: str, has_networks: bool) -> None:
+    def _add_token(self, token: str, has_networks: bool) -> None:
+        numbered = _NUMBER_IN_NAME.findall(token)
+        self._numbered_names.update((word, number) for word, sign, number in numbered if sign != ".")
         if has_networks:
             self.addresses.add_ranges(token)
         self.addresses.add_ipv4(_VALUE.sub(" ", token))
@@ -93,7 +100,14 @@ class TextRedactor:
         return redacted + self._names(token[position:])
 
     def _names(self, text: str) -> str:
-        return _WORD.sub(lambda word: self.words.word(word[0]), self.addresses.with_ipv4_replaced(text))
+        text = _NUMBER_IN_NAME.sub(self._numbered_name, self.addresses.with_ipv4_replaced(text))
+        return _WORD.sub(lambda word: self.words.word(word[0]), text)
+
+    def _numbered_name(self, name: re.Match[str]) -> str:
+        """Replace the number in a name, unless it may be the start of another name that was appended."""
+        word, sign, number = name.groups()
+        is_private = (word, number) in self._numbered_names and number not in self._first_words
+        return word + sign + self.words.number(number) if is_private else name[0]
 
     def _value(self, value: re.Match[str]) -> str:
         text = value[0]

@@ -27,8 +27,8 @@ class MemberFile(Struct, frozen=True):
     """A database file of ``size`` bytes. The first ``good`` bytes are valid, and hold ``rows`` rows by table.
 
     ``term`` and ``index`` are those of its last Raft entry: a higher pair means more recent data. ``problem`` is why
-    the rest of the file, or all of it, cannot be read. ``maybe_uncommitted`` counts the transactions after its last
-    commit. They are restored, as an election of this member would commit them: a client may have seen them succeed.
+    the rest of the file, or all of it, cannot be read. ``maybe_uncommitted`` has the index of each transaction
+    after its last commit. The file does not show whether the client of such a transaction saw it succeed or fail.
     """
 
     node: str
@@ -39,7 +39,7 @@ class MemberFile(Struct, frozen=True):
     index: int = 0
     rows: dict[str, int] = field(default_factory=dict)
     problem: str = ""
-    maybe_uncommitted: int = 0
+    maybe_uncommitted: tuple[int, ...] = ()
     commit_index: int = 0
     cluster_id: str = ""
     version: str = ""  # of its schema
@@ -67,17 +67,15 @@ class MemberFile(Struct, frozen=True):
         )
 
     @property
-    def warnings(self) -> list[str]:
-        """What the user must know before this file is restored."""
+    def doubt(self) -> str:
+        """A sentence on the transactions after the last commit; "" if there are none."""
         if not self.maybe_uncommitted:
-            return []
-        return [
-            plural(
-                self.maybe_uncommitted,
-                "The file's last transaction is restored too, but may never have been committed.",
-                "The file's last {count:,} transactions are restored too, but may never have been committed.",
-            )
-        ]
+            return ""
+        return plural(
+            len(self.maybe_uncommitted),
+            "The file's last transaction may never have been committed.",
+            "The file's last {count:,} transactions may never have been committed.",
+        )
 
 
 class _RaftRecord(Struct):
@@ -103,17 +101,19 @@ def examine(node: str, content: bytes, database: str) -> MemberFile:
         file,
         rows=rows,
         version=empty.version,
-        maybe_uncommitted=sum(entry.maybe_uncommitted for entry in entries),
+        maybe_uncommitted=tuple(entry.number for entry in entries if entry.maybe_uncommitted),
     )
 
 
-def restorable_data(file: MemberFile, content: bytes) -> Database:
+def restorable_data(file: MemberFile, content: bytes, *, with_uncommitted: bool = False) -> Database:
     """Return the database in the valid part of an examined file. Raises DatabaseFileError.
 
     ``ovsdb-tool cluster-to-standalone`` cannot do this: it also applies the entries that a later leader replaced
     (Open vSwitch 3.1 to 4.0).
     """
-    return loads(content[: file.good], file.node)
+    omitted = () if with_uncommitted else file.maybe_uncommitted
+    empty, entries = read_log(io.BytesIO(content[: file.good]), file.node)
+    return empty.after(entry.data for entry in entries if entry.number not in omitted)
 
 
 def _scan_records(node: str, content: bytes) -> MemberFile:
@@ -194,5 +194,23 @@ def most_recent(files: Sequence[MemberFile], members: int) -> MemberFile | None:
     return latest
 
 
+def with_known_commits(file: MemberFile, files: Sequence[MemberFile], members: int) -> MemberFile:
+    """Return one of the ``files`` without the doubts that the others resolve.
+
+    Logs that end in the same term agree up to the end of the shorter. An entry is committed if one of these logs
+    records that, or if a quorum of the ``members`` has it (Raft, sections 5.3 and 5.4).
+    """
+    peers = [
+        peer
+        for peer in files
+        if (peer.kind, peer.cluster_id, peer.term) == (file.kind, file.cluster_id, file.term)
+    ]
+    of_quorum = sorted((peer.index for peer in peers), reverse=True)[members // 2 :]
+    committed = max([*of_quorum, *(peer.commit_index for peer in peers)])
+    return replace(
+        file, maybe_uncommitted=tuple(index for index in file.maybe_uncommitted if index > committed)
+    )
+
+
 def _recency(file: MemberFile) -> tuple[int, ...]:
-    return file.term, file.index, file.whole, -file.maybe_uncommitted
+    return file.term, file.index, file.whole, -len(file.maybe_uncommitted)

@@ -28,13 +28,15 @@ from ko_tui.backend.commands.ko.database.restore.member_files import (
     MemberFile,
     examine,
     most_recent,
+    with_known_commits,
 )
 from ko_tui.backend.commands.ko.database.restore.placement import central_nodes
-from ko_tui.backend.commands.ko.database.restore.steps import Restore
+from ko_tui.backend.commands.ko.database.restore.steps import Agree, Restore
 from ko_tui.backend.model.facts.members import describe_unreached, probe_members
 from ko_tui.backend.model.facts.restore_journal import (
     HELPER_APP,
     RestoreJournal,
+    Uncommitted,
     journal_path,
     load,
     lock_restore,
@@ -66,7 +68,9 @@ class RestorePlan(Struct, frozen=True):
         return self.journal
 
 
-def plan_restore(cluster: Cluster, file: Path | None, node: str = "") -> RestorePlan:
+def plan_restore(
+    cluster: Cluster, file: Path | None, node: str = "", uncommitted: Uncommitted = ""
+) -> RestorePlan:
     """Return the plan to restore from ``file``, from ``node``, or from the latest member. Nothing is changed.
 
     Raises UsageError if a restore is not possible, or if one is in progress.
@@ -103,13 +107,14 @@ def plan_restore(cluster: Cluster, file: Path | None, node: str = "") -> Restore
         replicas=len(members),  # also if it is scaled to 0 already, as after a failed kubectl-ko
         members=members,
         required_source=node,
+        uncommitted=uncommitted,
     )
     notes = _warnings(cluster, journal, Workload(deployment).spec.replicas or 0)
     content = b""
     if given is not None and file is not None:
         content, examined = given
         what: str = tr("{file} ({total} rows)", file=file, total=sum(examined.rows.values()))
-        warnings = [*examined.warnings, *_schema_warnings(cluster, examined)]
+        warnings = [*_doubts(journal, examined.doubt), *_schema_warnings(cluster, examined)]
     else:
         what, warnings = _describe_source(cluster, journal)
     return RestorePlan(
@@ -154,6 +159,7 @@ def run_restore(
     plan: RestorePlan,
     *,
     on_text: OnText,
+    agree: Agree,
     cancel: Cancel,
     seconds: float = SECONDS,
 ) -> str:
@@ -175,6 +181,7 @@ def run_restore(
             Central(cluster, journal.stamp, on_text=on_text, cancel=cancel, seconds=seconds),
             journal,
             on_text=on_text,
+            agree=agree,
         )
         if plan.undo:
             restore.put_back()
@@ -297,18 +304,31 @@ def _describe_source(cluster: Cluster, journal: RestoreJournal) -> tuple[str, li
     files, unseen = _examine_running_members(cluster, journal)
     details = "; ".join([*map(str, files), *(tr("{node}: not seen yet", node=node) for node in unseen)])
     latest = most_recent([file for file in files if journal.may_restore(file.node)], len(journal.members))
+    unknown = tr("Its last transactions may never have been committed.")
     if journal.required_source in unseen:
-        return tr("the member on {node} ({details})", node=journal.required_source, details=details), []
+        return tr("the member on {node} ({details})", node=journal.required_source, details=details), _doubts(
+            journal, unknown
+        )
     if unseen and not journal.required_source:
         what = tr("the member with the latest data once all are stopped ({details})", details=details)
-        return what, [tr("Its last transactions are restored even if they were never committed.")]
+        return what, _doubts(journal, unknown)
     if latest is None:
         raise UsageError(
             tr("No member's file can be used: {details}.", details=details),
             tr("Specify a backup: ko-tui --allow-write nb restore FILE."),
         )
     what = tr("the member on {node} ({details})", node=latest.node, details=details)
-    return what, latest.warnings
+    return what, _doubts(journal, with_known_commits(latest, files, len(journal.members)).doubt)
+
+
+def _doubts(journal: RestoreJournal, doubt: str) -> list[str]:
+    """Return a ``doubt`` about uncommitted transactions, with what the restore will do about them."""
+    choices = {
+        "keep": tr("Such changes are restored too."),
+        "discard": tr("Such changes are left out."),
+        "": tr("Such changes are left out, unless you choose to restore them: see --uncommitted."),
+    }
+    return [join(" ", [doubt, choices[journal.uncommitted]])] if doubt else []
 
 
 def _schema_warnings(cluster: Cluster, given: MemberFile) -> list[str]:

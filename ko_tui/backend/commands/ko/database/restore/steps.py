@@ -27,6 +27,7 @@ from ko_tui.backend.commands.ko.database.restore.member_files import (
     examine,
     most_recent,
     restorable_data,
+    with_known_commits,
 )
 from ko_tui.backend.model.facts.restore_journal import PUT_BACK, STEPS, RestoreJournal, save
 from ko_tui.backend.model.facts.restore_progress import next_steps, restore_command
@@ -39,6 +40,8 @@ from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.files import replace_file
 
 PREPARED_COPY = "restored.db"  # in the local folder of the restore
+Agree = Callable[[str], bool | None]
+"""Returns the user's answer to a yes-or-no question; None if it cannot be asked."""
 
 
 class RestoreStoppedError(ClusterError):
@@ -50,10 +53,13 @@ class RestoreStoppedError(ClusterError):
 class Restore:
     """One restore, new or resumed. ``on_text`` receives each step and its outcome."""
 
-    def __init__(self, central: Central, journal: RestoreJournal, *, on_text: OnText) -> None:
+    def __init__(
+        self, central: Central, journal: RestoreJournal, *, on_text: OnText, agree: Agree = lambda _: None
+    ) -> None:
         self.central = central
         self.journal = journal
         self._on_text = on_text
+        self._agree = agree
         self._first_node = journal.members[0].node
         self._nodes = [member.node for member in journal.members]
         self._file_prefix = f"ko-restore-{journal.stamp}-"
@@ -173,16 +179,39 @@ class Restore:
         # Each attempt uses a new name, since a command of a killed ko-tui may still write to the old one.
         attempt = sum(event.what == "begun" for event in journal.events)
         name = f"{self._file_prefix}{attempt}.db"
-        prepared = self._write_verified(name, restorable_data(source, content))
+        if (
+            source.doubt and not journal.uncommitted and not journal.begun("stop")
+        ):  # no question during the outage
+            self._choose_uncommitted(source)
+        database = restorable_data(source, content, with_uncommitted=journal.uncommitted == "keep")
+        if not any(map(len, database.tables.values())):
+            raise RestoreStoppedError(
+                tr("The file has no committed rows."), tr("Undo it, and start again with --uncommitted keep.")
+            )
+        prepared = self._write_verified(name, database)
         self._keep_locally(PREPARED_COPY, prepared)
         journal.sha256 = hashlib.sha256(prepared).hexdigest()
         journal.file = name
         outcome = tr(
             "{total} rows from {source}, loaded by ovsdb-tool and compared by content",
-            total=sum(source.rows.values()),
+            total=sum(map(len, database.tables.values())),
             source=source.node,
         )
-        return join(". ", [outcome, *source.warnings])
+        if not source.doubt:
+            return outcome
+        choice = tr("Restored anyway.") if journal.uncommitted == "keep" else tr("Left out.")
+        return join(". ", [outcome, join(" ", [source.doubt, choice])])
+
+    def _choose_uncommitted(self, source: MemberFile) -> None:
+        """Ask whether the transactions after the last commit are restored, and record the answer."""
+        journal = self.journal
+        file = journal.given or str(journal.kept / _latest_copy(source.node))
+        advice = tr("To see the changes: ko-tui --snapshot {file} changes --all", file=file)
+        self._on_text(join(" ", [source.doubt, advice]))
+        answer = self._agree(tr("Also restore the changes that may never have been committed?"))
+        if answer is not None:
+            journal.uncommitted = "keep" if answer else "discard"
+            save(journal)
 
     def _write_verified(self, name: str, database: Database) -> bytes:
         """Write a database on the first node, check that OVSDB reads the same contents, and return the file."""
@@ -243,7 +272,7 @@ class Restore:
         contents = self._fetch_all(NB_FILE)
         files = [examine(node, content, NB_SCHEMA) for node, content in contents.items()]
         for file in files:
-            self._keep_locally(f"{file.node}-latest-{NB_FILE}", contents[file.node])
+            self._keep_locally(_latest_copy(file.node), contents[file.node])
             self._on_text(f"  {file}")
         chosen = most_recent(
             [file for file in files if self.journal.may_restore(file.node)], len(self._nodes)
@@ -253,7 +282,7 @@ class Restore:
                 tr("No member's file can be used."), tr("Undo it, and restore from a backup FILE.")
             )
         self.journal.source = chosen.node
-        return contents[chosen.node], chosen
+        return contents[chosen.node], with_known_commits(chosen, files, len(self._nodes))
 
     def _set_aside(self) -> str:
         """Rename the database files on every node."""
@@ -384,6 +413,10 @@ class Restore:
 
     def _keep_locally(self, name: str, content: bytes) -> None:
         replace_file(self.journal.kept / name.replace("/", "_"), content, lasting=True)
+
+
+def _latest_copy(node: str) -> str:
+    return f"{node}-latest-{NB_FILE}"
 
 
 def _list_counts(counts: dict[str, int]) -> str:
