@@ -26,12 +26,22 @@ def run_command(name: str, before: list[str], after: list[str]) -> int:
     """Run a command with the words before and after its name, and return the exit status. Raises KoError."""
     AuditLog.on_problem = StallDetector.on_stall = note
     try:
-        query, args = parse_command(name, before, after)
+        query, args = _parse(name, before, after)
         return _run_parsed(name, query, args)
     except PolicyRefusal as refusal:
         if not refusal.audited:  # it came before any cluster was opened
             audit = AuditLog(SourceInfo("live", peek_option([*before, *after], "--context")))
             audit(CommandRun((name, *after), PodRef("", ""), error=refusal.what), False, refusal.what)
+        raise
+
+
+def _parse(name: str, before: list[str], after: list[str]) -> tuple[Query[Result], Any]:
+    """Return the query and the global options. The advice of an error is for the context that was typed."""
+    try:
+        return parse_command(name, before, after)
+    except KoError:
+        kubeconfig, context = (peek_option([*before, *after], flag) for flag in ("--kubeconfig", "--context"))
+        set_cluster_flags(SessionOptions(kubeconfig, context).add_cluster_flags)
         raise
 
 

@@ -2,14 +2,20 @@
 
 from __future__ import annotations
 
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from ko_tui.backend.access.snapshot.archive import Archive
 from ko_tui.backend.network.difference import Difference
-from tests.lab.command_line import CommandLine
+from tests.integration.e2e.terminal import PROGRAM, Terminal
+from tests.lab.command_line import CommandLine, cluster
+from tests.support.folders import ROOT
+from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
+from tests.support.prerequisites import needs_tmux
 from tests.support.redaction import PLANTED, all_text, leaks, verdicts
 
 pytestmark = pytest.mark.lab
@@ -55,3 +61,20 @@ def test_no_private_word_stays_and_the_verdicts_do(
         assert PLANTED + cache + place in all_text(plain)
     assert leaks(plain, redacted) == []
     assert verdicts(redacted, ["status", "--json"]) == verdicts(plain, ["status", "--json"])
+
+
+@needs_tmux
+@pytest.mark.sample(cases=1)
+@pytest.mark.parametrize(("keys", "is_redacted"), [(("Enter",), True), (("n", "Enter"), False)])
+def test_a_terminal_asks_whether_to_redact(
+    running_lab: RunningLab, tmp_path: Path, keys: tuple[str, ...], is_redacted: bool
+) -> None:
+    file = tmp_path / "asked.kosnap"
+    command = [*PROGRAM, *cluster(running_lab), "snapshot", "save", str(file)]
+    environment = running_lab.environment(XDG_STATE_HOME=str(tmp_path), PYTHONPATH=str(ROOT))
+    with Terminal(command, tmp_path, width=140, height=30, environment=environment) as terminal:
+        terminal.wait("[Y/n]")
+        terminal.keys(*keys)
+        until(file.exists, "the snapshot", 120)
+    with closing(Archive(file)) as archive:
+        assert archive.manifest.redacted is is_redacted

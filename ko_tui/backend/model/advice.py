@@ -1,15 +1,15 @@
-"""Name the commands of ko-tui in advice, and remove from it what the user has just run."""
+"""Name commands in advice, and remove from it what the user has just run."""
 
 from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 
 from msgspec.structs import replace
 
 from ko_tui.backend.model.finding import Finding
-from ko_tui.texts.i18n import Phrase, english
+from ko_tui.texts.i18n import Phrase, english, join
 from ko_tui.util.regex import regex
 
 _SENTENCE = regex(r"(?s).+?(?:\. |。|$)")
@@ -18,9 +18,14 @@ _PROGRAM = r"ko-tui(?: --demo| --no-cache| --[\w-]+ (?:'[^']*'|[^\s'-]\S*))*? "
 _END = r"(?=$|[.,;)](?: |$)| ?[^\x00-\x7f]| (?:and|for|lists|shows|to) )"
 
 
+def shell_command(words: Iterable[str]) -> str:
+    """Return a command of kubectl or ko-tui as a phrase, to which the front end adds the options of its cluster."""
+    return join("", [shlex.join(words)])
+
+
 def own_command(*words: str) -> str:
-    """Return a command of ko-tui for a phrase. The front end adds the options of its cluster."""
-    return shlex.join(["ko-tui", *words])
+    """Return a :func:`shell_command` of ko-tui."""
+    return shell_command(["ko-tui", *words])
 
 
 def without_commands(advice: str, commands: Collection[str]) -> str:

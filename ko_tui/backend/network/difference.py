@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import ClassVar, Literal, Self
@@ -13,6 +12,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.guard.check import check
 from ko_tui.backend.access.objects import HasMetadata
 from ko_tui.backend.access.replicas.database_size import SMALL_MB
+from ko_tui.backend.model.advice import shell_command
 from ko_tui.backend.model.database_log.log import read_database_log
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.clock import cluster_now, unix_time
@@ -183,7 +183,7 @@ def describe_values(row: str, column: str, expected: str, actual: str) -> str:
 def nbctl_command(*arguments: str) -> str:
     """Return the shell command that runs ovn-nbctl."""
     access = [] if check("ovn-nbctl", arguments).allowed else ["--allow-write"]
-    return shlex.join(["ko-tui", *access, "nbctl", *arguments])
+    return shell_command(["ko-tui", *access, "nbctl", *arguments])
 
 
 def last_change(*items: HasMetadata | None) -> str:

@@ -9,6 +9,9 @@ import pytest
 
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.query import to_json
+from ko_tui.backend.model.findings import finding_of
+from ko_tui.backend.model.model import Model
 from ko_tui.cli.entry import main
 from ko_tui.cli.mcp.call import call_tool
 from ko_tui.cli.mcp.shared_session import SharedSession
@@ -18,6 +21,7 @@ from tests.support.folders import ROOT
 from tests.support.problem_examples import Example, all_examples
 from tests.support.texts import english_templates
 from tests.support.unaimed_commands import unaimed_commands
+from tests.unit.network.questions import check_its_subject
 from tests.unit.outputs.commands import TEXT_ONLY, WIDE, WITH_JSON
 
 _WITHOUT_CLUSTER = ("config --defaults",)  # the template of a file
@@ -50,6 +54,16 @@ def test_the_fix_in_the_status_is_for_the_live_cluster(
         output = printed(f"--lang {language} {line}", capsys)
         assert "ko-tui --context LIVE_CLUSTER --allow-write" in output
         assert unaimed_commands(output) == []
+
+
+@pytest.mark.sample(cases=10)
+@pytest.mark.parametrize("example", all_examples(), ids=str)
+def test_the_finding_of_a_problem(cluster: ChangedCluster, example: Example) -> None:
+    set_cluster_flags(SessionOptions(context="prod").add_cluster_flags)
+    example.change(cluster)
+    problems = check_its_subject(Model(cluster.session), example).problems
+    findings = [finding_of(problem, "kube-system") for problem in problems]
+    assert unaimed_commands(json.dumps(to_json(findings))) == []
 
 
 @pytest.mark.sample(cases=2)
@@ -96,3 +110,8 @@ def test_an_mcp_tool(tool: str, arguments: dict[str, object]) -> None:
 def test_every_template() -> None:
     set_cluster_flags(SessionOptions(context="prod").add_cluster_flags)
     assert [command for text in english_templates() for command in unaimed_commands(tr(text))] == []
+
+
+def test_a_correction(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["--context", "prod", "snapshot", "new.kosnap"]) == 2
+    assert "ko-tui --context prod snapshot save new.kosnap" in capsys.readouterr().err

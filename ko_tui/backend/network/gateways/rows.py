@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator, Mapping
 from typing import ClassVar
 
@@ -13,6 +12,7 @@ from ko_tui.backend.access.kinds.nat_gateways import VpcNatGateway
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Namespace, Pod
 from ko_tui.backend.access.kinds.vpcs import VpcEgressGateway
+from ko_tui.backend.model.advice import shell_command
 from ko_tui.backend.model.facts.static_routes import LEARNED_ROUTE_ID
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Index, Model
@@ -107,7 +107,7 @@ def check_nat_gateway(model: Model, _: Subject, gateway: VpcNatGateway) -> Itera
 
 
 def _recreate_advice(pod: Pod) -> str:
-    command = shlex.join(["kubectl", "delete", "pod", "-n", pod.namespace, pod.name])
+    command = shell_command(["kubectl", "delete", "pod", "-n", pod.namespace, pod.name])
     return tr("Recreate its pod ({interrupts_gateway}): {command}", command=command)
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
 from typing import ClassVar, Self
@@ -11,6 +10,7 @@ from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.ips import IP
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KINDS, KUBE_OVN_KINDS
+from ko_tui.backend.model.advice import shell_command
 from ko_tui.backend.model.links import links_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
@@ -79,7 +79,7 @@ def kubectl_command(verb: str, kind: str, key: str) -> str:
     """Return a command such as ``kubectl edit subnets.kubeovn.io join`` for the object ``namespace/name``."""
     namespace, _, name = key.rpartition("/")
     resource = f"{KINDS[kind].resource.plural}.{KINDS[kind].resource.group}".rstrip(".")
-    return shlex.join(["kubectl", verb, *(["-n", namespace] if namespace else []), resource, name])
+    return shell_command(["kubectl", verb, *(["-n", namespace] if namespace else []), resource, name])
 
 
 def needs_network(pod: Pod) -> bool:

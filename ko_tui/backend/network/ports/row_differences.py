@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterable
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.model.advice import shell_command
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import ADDRESS, ObjectKey, Problem
@@ -33,8 +33,8 @@ class PortDifference(Difference, frozen=True, kw_only=True):
         }
         if nic.kind != "node":
             annotate = ["kubectl", "annotate", "pod", "-n", nic.namespace, self.subject.owner.name]
-            facts["rewrite"] = shlex.join([*annotate, f"{nic.provider}.kubernetes.io/allocated-"])
-            facts["reroute"] = shlex.join([*annotate, f"{nic.provider}.kubernetes.io/routed-"])
+            facts["rewrite"] = shell_command([*annotate, f"{nic.provider}.kubernetes.io/allocated-"])
+            facts["reroute"] = shell_command([*annotate, f"{nic.provider}.kubernetes.io/routed-"])
         return super().facts() | facts
 
     def explains(self, other: Problem) -> bool:

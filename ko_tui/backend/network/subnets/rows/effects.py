@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -13,6 +12,7 @@ from ko_tui.backend.access.kinds.registry import OVN_NAT_KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import Vpc, VpcEgressGateway
 from ko_tui.backend.access.objects import KubeObject, Metadata
+from ko_tui.backend.model.advice import shell_command
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.difference import nbctl_command
 from ko_tui.backend.network.subnets.rows.differences import (
@@ -182,7 +182,7 @@ def _nat_rule_advice(model: Model, rule: OvnNatRule) -> str:
         "Mark the rule as not ready, and restart kube-ovn-controller, which then writes it "
         "({interrupts_controller}): {command} && kubectl rollout restart -n {namespace} deployment "
         "kube-ovn-controller",
-        command=shlex.join(["kubectl", "patch", f"{rule.resource.plural}.kubeovn.io", rule.name, *patch]),
+        command=shell_command(["kubectl", "patch", f"{rule.resource.plural}.kubeovn.io", rule.name, *patch]),
         namespace=model.cluster.namespace,
     )
 
@@ -225,7 +225,7 @@ def _router_port_advice(model: Model, subnet: TypedObject) -> str:
 def resync_advice(resource: str, namespace: str, *selection: str) -> str:
     """Return the advice to annotate some objects, for which the controller then writes the rows again."""
     options = ["-n", namespace] if namespace else []
-    command = shlex.join(["kubectl", "annotate", "--overwrite", *options, resource, *selection])
+    command = shell_command(["kubectl", "annotate", "--overwrite", *options, resource, *selection])
     return tr(
         "Make kube-ovn-controller write it again: {command}",
         command=f"{command} {RESYNC_ANNOTATION}=$(date +%s)",
