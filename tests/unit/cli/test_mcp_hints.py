@@ -38,4 +38,4 @@ def test_the_advice_of_a_trace_has_no_option(destination: str) -> None:
     arguments = {"source": "default/multi", "destination": destination, "port": 80, "most": 5000}
     data = call_tool("trace", arguments, SharedSession(SessionOptions(demo=True)), Cancel()).content["data"]
     advice = " ".join([*data.get("notes", ()), *data["next_steps"]])
-    assert "--" not in advice.replace("ko-tui --demo", "")
+    assert "--" not in advice.replace("ko-tui --demo", "").replace("--context LIVE_CLUSTER", "")

@@ -60,7 +60,7 @@ def test_a_command_that_needs_objects_is_unknown(folder: Path, command: str) -> 
 
 def test_offered_commands_name_both_files() -> None:
     options = SessionOptions(snapshot="nb.db", more_files=("sb.db",))
-    assert options.command_line("changes") == "ko-tui --snapshot nb.db --snapshot sb.db changes"
+    assert options.add_cluster_flags("ko-tui changes") == "ko-tui --snapshot nb.db --snapshot sb.db changes"
 
 
 def test_the_gateway_of_an_underlay_pod_is_unknown(folder: Path) -> None:

@@ -77,8 +77,10 @@ class AuditLog(Struct, eq=False):
             "argv": list(map(hide_typed_key, run.argv)),
             "exit_code": run.exit_code,
             "duration_ms": round(run.duration_ms, 1),
-            "decision": "sending" if run.is_unsent else "allowed" if allowed else "refused",
+            "decision": "allowed" if allowed else "refused",
         }
+        if run.is_unsent:
+            entry["decision"] = "sending"
         if run.write_id:
             entry["write"] = run.write_id
         if reason:

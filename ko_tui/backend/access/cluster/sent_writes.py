@@ -1,4 +1,4 @@
-"""The writes that a session has sent, and what to tell a user whose command has stopped."""
+"""The writes that a session has sent, and the report on them when a command stops."""
 
 from __future__ import annotations
 
