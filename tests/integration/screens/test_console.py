@@ -7,12 +7,14 @@ import threading
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager
 from pathlib import Path
+from typing import Any
 
 import pytest
 from textual.events import Hide
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.source import ExecCancelledError
 from ko_tui.render.lines import plain
 from ko_tui.screens.console.completion import complete_tool_call
 from ko_tui.screens.frame.tasks import Progress, TaskError, TaskResult
@@ -269,3 +271,28 @@ async def test_what_writes_is_run_once_after_its_target_was_typed(running: Runni
         await give(driven, "watch nbctl ls-add fresh", look=False)
         await driven.sees("Only read-only commands can be repeated")
         assert len(wrote()) == 1
+
+
+async def test_a_write_that_is_stopped_may_have_been_made(running: Running) -> None:
+    class Unanswered(Telling):
+        def exec(self, pod: Any, argv: Any, **options: Any) -> Any:
+            if "ls-add" not in argv:
+                return super().exec(pod, argv, **options)
+            is_sent.set()
+            options["cancel"].wait(60)
+            raise ExecCancelledError("stopped")
+
+    is_sent = threading.Event()
+    options = SessionOptions(kube_ovn_namespace="kube-system", mode="allow-write")
+    session = Cluster(Unanswered(""), options)  # type: ignore[arg-type]
+    async with running(open_session=lambda: session, settings=STARTS, settle=False) as driven:
+        await driven.until(lambda: driven.app.screen.query_one(PromptLine).sign)
+        await give(driven, "nbctl ls-add fresh", look=False)
+        await driven.sees("Type nbctl")
+        await driven.paste("nbctl")
+        await driven.pilot.press("enter")
+        await driven.until(is_sent.is_set)
+        await driven.press("ctrl+c")
+        await driven.until(
+            lambda: any("may have been made" in each.message for each in driven.app._notifications)
+        )

@@ -76,7 +76,7 @@ async def test_the_logs_of_the_right_node_are_followed(
         ovn.append("2026-01-01T07:08:10Z claiming lport web-0")
         await driven.sees("07:08:10 ovn-controller claiming lport web-0", "5 lines")
         await driven.command("shell")
-        await driven.sees("kubectl logs -f -n kube-system ovs-ovn-")
+        await driven.sees("kubectl --context LIVE_CLUSTER logs -f -n kube-system ovs-ovn-")
         await driven.press("escape", "escape")
         await driven.go(BY_MODE["openflow"])
         await driven.command("logs")

@@ -135,8 +135,8 @@ LIVE_MODES = {
     "sb kick a1b2": "--dry-run",
     "nb backup": "--force",
     "sb backup": "--force",
-    "nb restore": "--resume --abort --status --seconds --dry-run --source-node",
-    "nb restore nb.db": "--seconds --dry-run",
+    "nb restore": "--resume --abort --status --seconds --dry-run --source-node --uncommitted",
+    "nb restore nb.db": "--seconds --dry-run --uncommitted",
     "nb restore --resume": "--seconds --dry-run",
     "nb restore --abort": "--seconds --dry-run",
     "nb restore --status": "",
@@ -150,8 +150,8 @@ LIVE_MODES = {
     },
     "reload": "--seconds",
     "acl-sample listen --node n1": "",
-    "snapshot save a.kosnap": "--redact --nodes --connection --force",
-    "snapshot save a.kosnap --connection 'client server'": "--redact --nodes --probe --force",
+    "snapshot save a.kosnap": "--redact --no-redact --nodes --connection --force",
+    "snapshot save a.kosnap --connection 'client server'": "--redact --no-redact --nodes --probe --force",
     "cleanup": "--busy",
 }
 """These need a cluster, so they are not run here. Each has the options that it uses, and must refuse the others.

@@ -13,6 +13,8 @@ from hypothesis import strategies as st
 
 import ko_tui.backend
 from ko_tui.backend.access.kinds.base import Part
+from ko_tui.backend.access.recorded import ConnectionKey, RecordedConnection
+from ko_tui.backend.commands.snapshot.redaction.connections import redact_connection
 from ko_tui.backend.commands.snapshot.redaction.objects import redact_object
 from ko_tui.backend.commands.snapshot.redaction.outputs import line_redactor
 from ko_tui.backend.commands.snapshot.redaction.text import TextRedactor
@@ -217,3 +219,9 @@ def test_the_fields_and_annotations_that_the_code_reads_are_public() -> None:
     # A command is never saved.
     assert set(fields) - public_list("fields") == {"command"}
     assert redacted(annotations).split() == annotations.split()
+
+
+def test_a_recorded_connection_keeps_its_gap() -> None:
+    key = ConnectionKey("default/client", "10.16.0.3:80", "tcp")
+    connection = RecordedConnection(key, "2027-01-01T00:00:00Z", None, has_gap=True)
+    assert redact_connection(redactor_for(key.target), connection).has_gap
