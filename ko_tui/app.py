@@ -23,13 +23,14 @@ from textual.screen import Screen
 from textual.scrollbar import ScrollBar
 from textual.theme import Theme
 
-from ko_tui.config import Settings, load, resolve_theme
-from ko_tui.errors import ConflictingOptionsError, UsageError
+from ko_tui.config import Warn, Settings, load, resolve_theme
+from ko_tui.errors import KoError, ConflictingOptionsError, UsageError
 from ko_tui.render.glyphs import use_glyphs
 from ko_tui.screens.frame.app.login import run_suspended
 from ko_tui.screens.frame.app.session_holder import SessionHolder
 from ko_tui.screens.frame.app.shutdown import ShutdownWatcher
 from ko_tui.screens.frame.app.stray_keys import handle_stray_key
+from ko_tui.screens.frame.app.setting_problems import setting_problems
 from ko_tui.screens.frame.app.themes import THEMES, theme_variables
 from ko_tui.screens.frame.app.timing import Timing
 from ko_tui.screens.frame.base import BaseScreen
@@ -43,7 +44,7 @@ from ko_tui.util.clock import now
 from ko_tui.util.files import has_journal, home_path
 from ko_tui.util.login import LoginTerminal, may_have_plugin, using_terminal
 from ko_tui.widgets.input_history import InputHistory
-from ko_tui.widgets.keymap import ShortcutKeys, keymap_problems, textual_keymap
+from ko_tui.widgets.keymap import ShortcutKeys, textual_keymap
 from ko_tui.widgets.scroll_bar import ThinBar
 from ko_tui.widgets.textual_compat import MISSING_WIDGET_ERRORS, CompatApp, ignore_missing_widgets
 
@@ -55,7 +56,7 @@ os.environ.setdefault("TEXTUAL_ANIMATIONS", "none")
 os.environ.setdefault("TEXTUAL_SMOOTH_SCROLL", "0")
 ScrollBar.renderer = ThinBar
 
-MAX_KEYMAP_WARNINGS = 5
+MAX_SETTING_WARNINGS = 5
 
 
 class KoTuiApp(CompatApp, inherit_bindings=False):
@@ -84,6 +85,7 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
         timing: Timing | None = None,
     ) -> None:
         self.settings = settings or Settings()
+        self.ignored_settings: Sequence[str] = ()  # a sentence for each
         self.timing = timing or Timing()
         set_language(pick_language(self.settings.lang, "", {}))
         self.dashboard = dashboard
@@ -153,12 +155,12 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
         self.theme_changed_signal.subscribe(self, self._remember_theme)
         if self.settings.keys:
             self.set_keymap(textual_keymap(self.settings.keys))
-            self.call_after_refresh(self._check_keymap)
             self.call_after_refresh(self.screen.bindings_updated_signal.publish, self.screen)
+        self.call_after_refresh(self._check_settings)
 
-    def _check_keymap(self) -> None:
-        """Warn of mistakes in ``[keys]``."""
-        for problem in keymap_problems(self.settings.keys)[:MAX_KEYMAP_WARNINGS]:
+    def _check_settings(self) -> None:
+        """Warn of settings that are ignored. ``ko-tui config`` prints all of them."""
+        for problem in [*self.ignored_settings, *setting_problems(self.settings)][:MAX_SETTING_WARNINGS]:
             self.notify(tr(problem), severity="warning", markup=False, timeout=15)
 
     def on_ready(self) -> None:
@@ -288,7 +290,8 @@ def run(options: argparse.Namespace) -> int:
     # If a shell exports these, they hide the real size of the terminal and every change of it.
     for name in ("COLUMNS", "LINES"):
         os.environ.pop(name, None)
-    settings = _load_settings(options)
+    ignored: list[str] = []
+    settings = _load_settings(options, ignored.append)
     options.lang = settings.lang
     app = KoTuiApp(
         _log_in(options),
@@ -296,6 +299,7 @@ def run(options: argparse.Namespace) -> int:
         dashboard=options.dashboard,
         reopen=lambda context: partial(_open_session, options, context),
     )
+    app.ignored_settings = ignored
     app.start_command = options.command.removeprefix(":")
     terminal = LoginTerminal(partial(run_suspended, app), has_screen=True)
     with using_terminal(None if options.dashboard else terminal):
@@ -307,27 +311,26 @@ def run(options: argparse.Namespace) -> int:
 
 
 def first_mode(start: str, files: Sequence[str]) -> str:
-    """Return the mode to start in: ``start``, unless it needs pods and ``files`` are OVSDB files or their folder.
+    """Return the mode to start in: ``start``, unless it needs pods and ``files`` have only databases.
 
     They open in Flows, but a northbound file alone opens in the console.
     """
-    if not files or start not in ("pods", "status"):
+    if not files or start not in ("pods", "status") or files[0].endswith(".kosnap"):
         return start
-    if len(files) > 1 or Path(files[0]).is_dir():
-        return "flows"
+    from ko_tui.backend.access.snapshot.database_files import find_saved  # loads a part of the backend
+
     try:
-        with Path(files[0]).open("rb") as stream:
-            head = stream.read(1 << 16)
-    except OSError:
+        found = find_saved([Path(file) for file in files])
+    except KoError:  # the screen reports it
         return start
-    if not head.startswith(b"OVSDB "):
+    if not isinstance(found, dict):
         return start
-    return "flows" if b"OVN_Southbound" in head else "console"
+    return "flows" if "sb" in found else "console"
 
 
-def _load_settings(options: argparse.Namespace) -> Settings:
+def _load_settings(options: argparse.Namespace, warn: Warn) -> Settings:
     """Return the settings of the configuration file, overridden by the command line."""
-    settings = load(Path(options.config) if options.config else None)
+    settings = load(Path(options.config) if options.config else None, warn)
     settings.theme = options.theme or settings.theme
     configured_language = "" if settings.lang == "auto" else settings.lang
     settings.lang = pick_language(options.lang, configured_language, os.environ)

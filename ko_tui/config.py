@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Annotated, Any, get_args, get_type_hints
@@ -12,25 +12,17 @@ from ko_tui.errors import UsageError, reason_of
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import check_nesting_depth
 from ko_tui.util.files import xdg_path
+from ko_tui.util.input_limits import InputError
+from ko_tui.util.input_text import read_settings
 
 ANSI = "ansi-dark"
 FEW_COLOURS = frozenset(
     {"linux", "vt100", "vt102", "vt220", "ansi", "dumb", "xterm", "screen", "rxvt", "cygwin"}
 )
 _TYPE_NAMES = {bool: "true or false", int: "a number", str: "a quoted string", dict: "a table"}
-_REMOVED_KEYS = ("fix", "reach")
-_REMOVED = frozenset(
-    {
-        "status_seconds",
-        "drops_seconds",
-        "openflow_seconds",
-        "ask_before_quit",
-        "show_quiet_stages",
-        "network_tests",
-    }
-)
-"""Settings of 0.2.0 that are ignored. Every file that was made from its template has them."""
-_OLD_SCREENS = {"capture": "tcpdump", "pipeline": "flows", "reach": "pods", "map": "pods"}  # of 0.2.0
+
+Warn = Callable[[str], None]
+"""Gets a sentence about settings that are ignored."""
 
 
 class ConfigError(UsageError):
@@ -64,7 +56,7 @@ class Settings(SimpleNamespace):
     ] = "auto"
     pod_columns: Annotated[
         str,
-        "Columns of the pod list, such as KIND,NAME,IP,NODE. Empty: as many as fit.",
+        'Columns of the pod list: pod_columns = "KIND,NAME,IP,NODE". Empty: as many as fit.',
     ] = ""
     history_lines: Annotated[int, "Number of traces and commands to keep in the history. 0 disables it."] = (
         500
@@ -80,8 +72,13 @@ class Settings(SimpleNamespace):
     ] = {}
     keys: Annotated[
         Mapping[str, str],
-        'Key bindings, by the names of ko-tui config --keys: reply = "v". Separate several keys with commas.',
+        'Key bindings, by the names of ko-tui config --keys: probe = "v". Separate several keys with commas.',
     ] = {}
+
+    @property
+    def column_titles(self) -> list[str]:
+        """The titles in ``pod_columns``."""
+        return self.pod_columns.upper().replace(",", " ").split()
 
 
 def config_path() -> Path:
@@ -90,11 +87,11 @@ def config_path() -> Path:
     return Path(configured) if configured else xdg_path("XDG_CONFIG_HOME", ".config") / "config.toml"
 
 
-def load(path: Path | None = None) -> Settings:
+def load(path: Path | None = None, warn: Warn = lambda _text: None) -> Settings:
     """Return the settings in a file, or the defaults if there is no default file. Raises ConfigError."""
     chosen = path or config_path()
     try:
-        text = chosen.read_text(encoding="utf-8")
+        text = read_settings(chosen)
     except FileNotFoundError:
         if path is not None:
             raise ConfigError(
@@ -102,7 +99,9 @@ def load(path: Path | None = None) -> Settings:
                 tr("To generate a template, run ko-tui config --defaults."),
             ) from None
         return Settings()
-    except (OSError, UnicodeDecodeError) as error:
+    except InputError as error:
+        raise ConfigError(error.what, error.next_step) from None
+    except (OSError, UnicodeError) as error:
         raise ConfigError(
             tr("{chosen} cannot be read: {error}.", chosen=chosen, error=reason_of(error))
         ) from error
@@ -115,7 +114,7 @@ def load(path: Path | None = None) -> Settings:
             tr("{chosen}: {error}.", chosen=chosen, error=reason_of(error)),
             tr("It must be TOML; ko-tui config --defaults shows the format."),
         ) from error
-    return parse_settings(values, str(chosen))
+    return parse_settings(values, str(chosen), warn)
 
 
 def setting_docs() -> dict[str, tuple[str, list[str]]]:
@@ -125,25 +124,35 @@ def setting_docs() -> dict[str, tuple[str, list[str]]]:
     return {name: (text, " ".join(choices).split()) for name, (text, *choices) in metadata.items()}
 
 
-def parse_settings(values: Mapping[str, Any], origin: str) -> Settings:
-    """Return settings from plain values, each checked. Raises ConfigError that names ``origin`` and the setting."""
+def parse_settings(values: Mapping[str, Any], origin: str, warn: Warn) -> Settings:
+    """Return settings from plain values. Raises ConfigError, which names ``origin``, for a value of the wrong type.
+
+    An unknown setting or choice is ignored, since an older or newer version may have it.
+    """
     docs = setting_docs()
-    values = {name: value for name, value in values.items() if name not in _REMOVED}
-    if start := _OLD_SCREENS.get(str(values.get("start"))):
-        values["start"] = start
-    if isinstance(keys := values.get("keys"), dict):
-        values["keys"] = {name: key for name, key in keys.items() if name not in _REMOVED_KEYS}
-    for name, value in values.items():
-        if name not in docs:
-            raise ConfigError(
-                tr("{origin}: unknown setting {name!r}.", origin=origin, name=name),
-                tr("The settings are {known}.", known=", ".join(docs)),
+    if unknown := ", ".join(name for name in values if name not in docs):
+        warn(tr("{origin}: unknown settings are ignored: {names}.", origin=origin, names=unknown))
+    settings = Settings()
+    for name in filter(docs.__contains__, values):
+        value = values[name]
+        _check_value(name, value, origin)
+        _, choices = docs[name]
+        if choices and value not in choices:
+            warn(
+                tr(
+                    "{origin}: {name} = {value!r} is ignored. Choose from {choices}.",
+                    origin=origin,
+                    name=name,
+                    value=value,
+                    choices=", ".join(choices),
+                )
             )
-        _check_value(name, value, docs[name][1], origin)
-    return Settings(**values)
+        else:
+            setattr(settings, name, value)
+    return settings
 
 
-def _check_value(name: str, value: Any, choices: list[str], origin: str) -> None:
+def _check_value(name: str, value: Any, origin: str) -> None:
     """Raise ConfigError if a value is not valid for a setting."""
     kind = type(getattr(Settings, name))
     if type(value) is not kind:
@@ -155,11 +164,6 @@ def _check_value(name: str, value: Any, choices: list[str], origin: str) -> None
                 kind_words=_TYPE_NAMES[kind],
                 value=value,
             )
-        )
-    if choices and value not in choices:
-        raise ConfigError(
-            tr("{origin}: {name} = {value!r} is not valid.", origin=origin, name=name, value=value),
-            tr("Choose from {choices}.", choices=", ".join(choices)),
         )
     if kind is int and value < 0:
         raise ConfigError(tr("{origin}: {name} must not be negative.", origin=origin, name=name))

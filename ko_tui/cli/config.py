@@ -24,10 +24,14 @@ class ShowConfig(Query[TextResult], frozen=True):
 
     def execute_offline(self, options: SessionOptions, cancel: Cancel, frontend: Frontend) -> TextResult:
         file = Path(options.config) if options.config else None
+        settings = Settings() if self.defaults else load(file, frontend.note)
+        if settings.keys or settings.pod_columns or settings.theme != Settings.theme:
+            from ko_tui.screens.frame.app.setting_problems import setting_problems  # loads Textual
+
+            for problem in setting_problems(settings):
+                frontend.note(problem)
         if self.keys:
             from ko_tui.cli.key_list import list_keys  # loads Textual
 
-            return TextResult(list_keys(load(file).keys, frontend), ok=True)
-        return TextResult(
-            format_settings(Settings() if self.defaults else load(file), file or config_path()), ok=True
-        )
+            return TextResult(list_keys(settings.keys), ok=True)
+        return TextResult(format_settings(settings, file or config_path()), ok=True)

@@ -9,6 +9,8 @@ from pathlib import Path
 from typing import ClassVar
 
 from ko_tui.util.files import home_path
+from ko_tui.util.input_limits import InputError
+from ko_tui.util.input_text import read_settings
 
 
 class LoginTerminal:
@@ -57,7 +59,7 @@ def kubeconfig_paths(kubeconfig: str | None, environment: Mapping[str, str]) -> 
 def may_have_plugin(kubeconfig: str | None) -> bool:
     """Return whether a kubeconfig file mentions the API of credential plugins. A pipe is left unread."""
     for path in kubeconfig_paths(kubeconfig, os.environ):
-        with suppress(OSError):
-            if path.is_file() and b"client.authentication.k8s.io" in path.read_bytes():
+        with suppress(OSError, UnicodeError, InputError):
+            if path.is_file() and "client.authentication.k8s.io" in read_settings(path):
                 return True
     return False

@@ -9,6 +9,8 @@ from pathlib import Path
 from typing import Any
 
 from ko_tui.util.files import locked, replace_file, state_path
+from ko_tui.util.input_limits import InputError
+from ko_tui.util.input_text import read_settings
 
 
 class InputHistory:
@@ -60,8 +62,8 @@ class InputHistory:
 
     def _read(self) -> list[dict[str, Any]]:
         try:
-            text = self._path.read_text(encoding="utf-8", errors="replace")
-        except OSError:
+            text = read_settings(self._path, errors="replace")
+        except OSError, InputError:
             return []
 
         entries = []

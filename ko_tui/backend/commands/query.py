@@ -88,6 +88,7 @@ from ko_tui.backend.model.finding import PASSED, Finding, Severity
 from ko_tui.command_line.queries import QUERIES
 from ko_tui.errors import ConflictingOptionsError, KoError, NotConfirmed, PolicyRefusal, UsageError
 from ko_tui.texts.i18n import ENGLISH, N_, Phrase, for_shell, tr
+from ko_tui.util.input_text import text_lines
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
@@ -215,6 +216,10 @@ class Frontend:
     def stdin(self) -> TextIO:
         """Standard input, with its ``buffer``. A query never reads ``sys.stdin``, which may be the screen's."""
         return io.TextIOWrapper(io.BytesIO())
+
+    def input_lines(self) -> Iterator[str]:
+        """Yield each line of standard input as soon as it has arrived. Raises TooLargeError for a long line."""
+        return text_lines(self.stdin.buffer, tr("standard input"))
 
     @property
     def is_terminal(self) -> bool:

@@ -12,10 +12,10 @@ from textwrap import dedent
 
 from ko_tui.ovn.output.sections import FORMS, LINE_END
 from ko_tui.ovn.output.wrapped_lines import unwrap
+from ko_tui.util.input_text import without_colours
 from ko_tui.util.regex import regex
 
 # ECMA-48: SGR, and the EL that grep adds. Other sequences stay visible.
-_COLOURS = regex(r"\x1b\[[0-9;:]*[mK]")
 _TYPOGRAPHY = str.maketrans({"\u00a0": " ", "\u201c": '"', "\u201d": '"', "\u2014": "--", "\ufeff": ""})
 _ENTITIES = regex(r"&(?:quot|amp|lt|gt|nbsp|apos|#\d{2,4}|#x[0-9a-fA-F]{2,4});")
 _STRING = regex(r'"(?:[^"\\\n]|\\.)*"')  # of JSON, as Ansible shows the output of a command
@@ -34,8 +34,7 @@ _AT_MARGIN = regex(r"[0-9a-f]{4}$|Name: |Datapath: |[A-Z][A-Za-z]+ |switch |rout
 
 def as_printed(text: str) -> str:
     """Return a text as the tool printed it. An unchanged output is returned as it is."""
-    if "\x1b" in text:
-        text = _COLOURS.sub("", text)
+    text = without_colours(text)
     if "</" in text:
         text = _TAGS.sub("", text)
     if "&" in text:

@@ -7,7 +7,6 @@ replaced, and with those after the last ``commit_index``. The file does not show
 from __future__ import annotations
 
 import io
-import zlib
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -17,13 +16,15 @@ import msgspec
 
 from ko_tui.errors import reason_of
 from ko_tui.ovn.ovsdb.database import CONVERSION, DECODE_ERRORS, NULL, RAW_OBJECT, Database
-from ko_tui.ovn.ovsdb.records import DatabaseFileError, damaged_file_error, records
+from ko_tui.ovn.ovsdb.records import DatabaseFileError, records
 from ko_tui.texts.i18n import tr
 from ko_tui.util.decoders import json_decoder
+from ko_tui.util.input_limits import DATABASE_BYTES, InputError
+from ko_tui.util.regex import regex
 
 DEMO = Path(__file__).parents[2] / "demo" / "demo.kosnap"
 """The demo snapshot that ships with ko-tui."""
-SAVED_SOUTHBOUND = "db/sb.db"
+_SOUTHBOUND = regex(r"(?:sb(?:_db)?\.db(?:\.\w+)?|\.kosnap)$")
 
 
 def load(path: Path) -> Database:
@@ -37,29 +38,34 @@ def load(path: Path) -> Database:
         ) from None
 
 
-def schema_name(path: Path) -> str:
-    """Return the name of a file's database; "" for another kind of file. Raises DatabaseFileError and OSError."""
-    with path.open("rb") as stream, reporting_invalid_json(path.name):
-        if not stream.peek().startswith(b"OVSDB "):
-            return ""
-        _, first = next(records(stream, path.name))
+def schema_name(stream: BinaryIO, name: str) -> str:
+    """Return the name of a file's database; "" for another kind of file. Raises DatabaseFileError."""
+    if not _starts_with(stream, b"OVSDB "):
+        return ""
+    with reporting_invalid_json(name):
+        _, first = next(records(stream, name))
         return str(msgspec.json.decode(RAW_OBJECT.decode(first).get("name", b'""')))
 
 
-def load_database(path: str | Path) -> Database:
-    """Read a database file, or the southbound database of a saved cluster (.kosnap). Raises DatabaseFileError."""
-    import zipfile  # slow to import, and not needed for a live cluster
+def _starts_with(stream: BinaryIO, start: bytes) -> bool:
+    head = stream.read(len(start))
+    stream.seek(0)
+    return head == start
 
-    path = Path(path)
-    if not zipfile.is_zipfile(path):
-        return load(path)
+
+def load_database(path: str | Path) -> Database:
+    """Read a database file, or the southbound database of a saved cluster (.kosnap). Either may be packed.
+
+    Raises DatabaseFileError.
+    """
+    from ko_tui.util.input_files import Selection, input_file  # slow to import, and not needed for a live cluster
+
     try:
-        with zipfile.ZipFile(path) as archive, archive.open(SAVED_SOUTHBOUND) as stream:
-            return read(stream, path.name)  # type: ignore[arg-type]  # IO[bytes] works as a BinaryIO
-    except KeyError:
-        raise DatabaseFileError(tr("{name} has no southbound database.", name=path.name)) from None
-    except (OSError, zipfile.BadZipFile, zlib.error) as error:
-        raise damaged_file_error(path.name, str(error)) from None
+        file = input_file(Path(path), Selection(DATABASE_BYTES, lambda member: bool(_SOUTHBOUND.search(member))))
+    except InputError as error:
+        raise DatabaseFileError(error.what, error.next_step) from None
+    with file.open() as stream:
+        return read(stream, Path(path).name)
 
 
 def loads(content: bytes, name: str) -> Database:
@@ -95,12 +101,11 @@ def read_log(stream: BinaryIO, name: str, *, is_whole: bool = False) -> tuple[Da
         return empty, [entry for entry in entries[start:] if entry.data != NULL]
 
 
-def count_maybe_uncommitted(path: Path) -> int:
-    """Return the number of transactions after the last commit in a file. Raises DatabaseFileError and OSError."""
-    with path.open("rb") as stream:
-        if not stream.peek().startswith(b"OVSDB CLUSTER "):
-            return 0
-        _, entries = read_log(stream, path.name)
+def count_maybe_uncommitted(stream: BinaryIO, name: str) -> int:
+    """Return the number of transactions after the last commit in a file. Raises DatabaseFileError."""
+    if not _starts_with(stream, b"OVSDB CLUSTER "):
+        return 0
+    _, entries = read_log(stream, name)
     return sum(entry.maybe_uncommitted for entry in entries)
 
 

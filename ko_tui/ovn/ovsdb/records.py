@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import hashlib
+import os
 from collections.abc import Iterator
 from contextlib import suppress
-from pathlib import Path
 from typing import BinaryIO, Literal, NamedTuple
 
 from ko_tui.errors import KoError
@@ -121,32 +121,31 @@ def _check_header_is_truncated(header: bytes, name: str, position: int, is_whole
         raise _missing_header_error(name, position)
 
 
-def truncation_warning(path: Path) -> str:
+def truncation_warning(stream: BinaryIO, name: str) -> str:
     """Return a warning if a file is readable but ends within a record, else "".
 
     A server that stops while writing also leaves such a file. Reads only the headers. Raises OSError.
     """
-    size = path.stat().st_size
-    position = 0
+    size = stream.seek(0, os.SEEK_END)
+    position = stream.seek(0)
     count = 0
-    with path.open("rb") as stream:
-        while header := stream.readline(HEADER_LIMIT):
-            fields = _HEADER.fullmatch(header)
-            if fields is None and header.endswith(b"\n"):
-                return ""  # damaged, not cut off
-            end = position + len(header) + (int(fields[2]) if fields else 1)
-            if end > size:
-                if count < _MIN_RECORDS:
-                    return ""  # nothing can be read
-                return tr(
-                    "{name} is truncated: it ends within a record, at byte {size}. The latest changes are "
-                    "missing, perhaps whole rows. Copy the file again.",
-                    name=path.name,
-                    size=size,
-                )
-            stream.seek(end)
-            position = end
-            count += 1
+    while header := stream.readline(HEADER_LIMIT):
+        fields = _HEADER.fullmatch(header)
+        if fields is None and header.endswith(b"\n"):
+            return ""  # damaged, not cut off
+        end = position + len(header) + (int(fields[2]) if fields else 1)
+        if end > size:
+            if count < _MIN_RECORDS:
+                return ""  # nothing can be read
+            return tr(
+                "{name} is truncated: it ends within a record, at byte {size}. The latest changes are "
+                "missing, perhaps whole rows. Copy the file again.",
+                name=name,
+                size=size,
+            )
+        stream.seek(end)
+        position = end
+        count += 1
     return ""
 
 

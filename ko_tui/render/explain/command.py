@@ -27,6 +27,7 @@ def render_explain(result: ExplainResult, query: Explain, page: Page) -> Iterato
             yield Note(tr("--check shows where the syntax is wrong."))
     elif result.logs is not UNSET:
         yield from archive_lines(result)
+        yield from section_lines(result, page.width, everything=query.all)
     elif result.comparison is not UNSET:
         yield from comparison_lines(result.comparison, (query.file or STDIN, query.compare), page.width)
     else:

@@ -70,7 +70,7 @@ def section_lines(result: ExplainResult, width: int, *, everything: bool = False
         if finding.key == DESTINATION:
             yield from text_lines(finding.title, tone="strong")
             yield from text_lines(finding.next_step)
-    if len(result.sections) == 1:
+    if len(result.sections) == 1 and not result.sections[0].file:
         yield from _content_lines(result.sections[0], result.objects, width, everything)
         return
     overview = _overview_lines(result)
@@ -146,7 +146,8 @@ def _title(section: ExplainedSection) -> str:
     """Return the kind of a trace with its packet, else the command that printed the output, else its kind."""
     name = section.headline if section.kind == "state" else tr(_KIND_TITLES[section.kind])
     packet = summarize_flow(section.packet)
-    return visible(f"{name}: {packet}" if packet else section.command or name)
+    title = f"{name}: {packet}" if packet else section.command or name
+    return visible(f"{section.file}: {title}" if section.file else title)
 
 
 def _content_lines(

@@ -167,7 +167,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         return (f"-n {namespace}" if namespace else "",)
 
     def set_up(self) -> None:
-        self.table.choose_columns([name.strip() for name in self.ko.settings.pod_columns.upper().split(",")])
+        self.table.choose_columns(self.ko.settings.column_titles)
         self.set_interval(SUBNET_SECONDS, self._read_subnets)
 
     def on_unmount(self) -> None:

@@ -6,6 +6,7 @@ import base64
 import os
 import ssl
 import threading
+from contextlib import suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from urllib.parse import unquote, urlsplit
@@ -23,6 +24,7 @@ from ko_tui.backend.access.kube.kubeconfig_fields import ClusterEntry, Kubeconfi
 from ko_tui.backend.access.kube.tls import tls_context, trusting_context
 from ko_tui.backend.access.kube.urls import proxy_url, server_url
 from ko_tui.errors import reason_of, register_secrets
+from ko_tui.util.input_limits import SETTINGS_BYTES, check_size
 from ko_tui.texts.i18n import tr
 
 USER_AGENT = f"ko-tui/{__version__}"
@@ -87,6 +89,9 @@ def _load(
     }
     parent = MEMORY_FOLDER if os.access(MEMORY_FOLDER, os.W_OK) else None
     try:
+        for file in (cluster.certificate_authority, user.client_certificate, user.client_key, user.token_file):
+            with suppress(OSError):  # the package reports a file that it needs
+                check_size(file, Path(file).stat().st_size, SETTINGS_BYTES)
         with _loading, TemporaryDirectory(prefix="ko-tui-", dir=parent) as folder:
             load_kube_config_from_dict(
                 msgspec.to_builtins(document), "x", configuration, persist_config=False, temp_file_path=folder

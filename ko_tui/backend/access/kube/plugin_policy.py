@@ -17,6 +17,7 @@ from ko_tui.backend.access.kube.kubeconfig_fields import KubeconfigError
 from ko_tui.errors import reason_of
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.decoders import convert_without_nulls
+from ko_tui.util.input_text import read_settings
 from ko_tui.util.yaml_reader import YAMLError, read_yaml
 
 _VERSIONS = [f"kubectl.config.k8s.io/{version}" for version in ("v1", "v1beta1", "v1alpha1")]
@@ -81,7 +82,7 @@ def _spellings(command: str) -> set[str]:
 def _read(path: Path, *, is_optional: bool) -> _Preference:
     """Return the first Preference of a file. A file without documents has no policy."""
     try:
-        documents = list(filter(None, read_yaml(path.read_bytes(), path)))
+        documents = list(filter(None, read_yaml(read_settings(path), path)))
         for document in documents:
             is_preference = isinstance(document, dict) and document.get("kind") == "Preference"
             if is_preference and document.get("apiVersion") in _VERSIONS:
@@ -89,7 +90,7 @@ def _read(path: Path, *, is_optional: bool) -> _Preference:
         if not documents:
             return _Preference()
         reason: str = tr("it has no Preference of a known version")
-    except OSError as error:
+    except (OSError, UnicodeError) as error:
         if is_optional and isinstance(error, FileNotFoundError | NotADirectoryError):
             return _Preference()
         reason = reason_of(error)

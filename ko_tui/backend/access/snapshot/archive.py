@@ -21,6 +21,7 @@ from typing import IO, Any, BinaryIO
 
 import msgspec
 
+from ko_tui import __version__
 from ko_tui.backend.access.recorded import RecordedConnection
 from ko_tui.backend.access.source import RequestCancelledError, SnapshotError
 from ko_tui.errors import reason_of
@@ -28,6 +29,8 @@ from ko_tui.ovn.ovsdb.database import DECODE_ERRORS
 from ko_tui.texts.i18n import encode_phrase, tr
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.files import NewFile
+from ko_tui.util.input_files import InputFile
+from ko_tui.util.input_limits import DATABASE_BYTES, GB, MAX_FILES, MAX_RATIO, MB, TEXT_BYTES, TooLargeError
 from ko_tui.util.regex import regex
 
 FORMAT = "kosnap/1"
@@ -38,14 +41,14 @@ PREVIOUS_LOGS = (*LOGS, "--previous")
 NO_SUCH_KIND = "this cluster has no such kind"
 """``SavedObjects.reason`` for a kind that the cluster lacks. It is part of the file format, so not translated."""
 
-MAX_MEMBERS = 20_000
-MAX_MANIFEST_BYTES = 64 << 20
-MAX_TOTAL_BYTES = 16 << 30
-MAX_RATIO = 400  # of compression; the text of OVN compresses by 10 to 30
+MAX_MANIFEST_BYTES = 64 * MB
+MAX_TOTAL_BYTES = 16 * GB
 RATIO_FROM_BYTES = 1 << 20  # smaller members may have any ratio
 SPOOL_BYTES = 4 << 20  # a larger member is kept in a temporary file until it is complete
 CHUNK = 1 << 20
 _MEMBER_NAME = regex(r"(?:db/(?:nb|sb)\.db|objects/\d{1,6}\.json|exec/\d{1,6}\.(?:out|err))")
+_FIRST_NAME_AT = 30  # bytes of the fixed part of a zip header
+_NUMBER = regex(r"\d{1,9}")
 _ZIP_ERRORS = (OSError, zipfile.BadZipFile, zlib.error, EOFError, RuntimeError, ValueError, OverflowError)
 
 
@@ -119,16 +122,42 @@ class SnapshotManifest(msgspec.Struct, frozen=True):
         return ({kind.member for kind in self.objects} | outputs) - {""}
 
 
+class _Origin(msgspec.Struct, frozen=True):
+    """The fields that the manifest of every format has."""
+
+    format: str
+    program: str = ""
+
+    @property
+    def is_newer(self) -> bool:
+        """Whether a later version of ko-tui wrote the file."""
+        return _numbers(self.format) > _numbers(FORMAT) or _numbers(self.program) > _numbers(__version__)
+
+
+def _numbers(text: str) -> list[int]:
+    return [int(number) for number in _NUMBER.findall(text)]
+
+
+def is_snapshot(file: InputFile) -> bool:
+    """Return whether a zip file is a .kosnap file, even a truncated one: by its name, or by its first member."""
+    head = file.head(_FIRST_NAME_AT + 40)
+    first = head[_FIRST_NAME_AT:].decode("latin-1")
+    is_ours = file.name.endswith(".kosnap") or first.startswith(MANIFEST) or _MEMBER_NAME.match(first)
+    return head.startswith(b"PK") and bool(is_ours)
+
+
 class Archive:
     """An open .kosnap file, read from ``content`` if given. Every method raises SnapshotError if it is invalid."""
 
-    def __init__(self, path: Path, content: IO[bytes] | None = None) -> None:
+    def __init__(self, path: Path, content: IO[bytes] | InputFile | None = None) -> None:
         self.name = path.name
         self._closing = threading.Lock()
+        self._content = content  # an InputFile closes its stream when it is dropped
+        self._origin = _Origin(FORMAT)
         try:
-            self._zip = zipfile.ZipFile(content or path)
-            self._infos = self._checked_infos()
+            self._zip = zipfile.ZipFile(content.stream if isinstance(content, InputFile) else content or path)
             self.manifest = self._read_manifest()
+            self._infos = self._checked_infos()
         except _ZIP_ERRORS as error:
             raise self._incomplete(f"{error}") from None
         self._check_members()
@@ -178,6 +207,8 @@ class Archive:
         try:
             yield
         except (*DECODE_ERRORS, *_ZIP_ERRORS) as error:
+            if self._origin.is_newer:
+                raise self._newer() from None
             raise SnapshotError(
                 tr(
                     "{name}: {member} is invalid: {error}.",
@@ -192,11 +223,11 @@ class Archive:
         """Apply the limit on the unpacked size to a member that is itself compressed."""
         with self.decoding(member), gzip.open(io.BytesIO(self.read(member))) as stream:
             while stream.read(CHUNK):
-                self._check_size(self._infos[member], stream.tell())
+                self._check_size(self._infos[member], stream.tell(), DATABASE_BYTES)
 
     def _checked_infos(self) -> dict[str, zipfile.ZipInfo]:
         infos = self._zip.infolist()
-        if len(infos) > MAX_MEMBERS:
+        if len(infos) > MAX_FILES:
             raise self._incomplete(tr("it has {count} members", count=len(infos)))
         by_name: dict[str, zipfile.ZipInfo] = {}
         for info in infos:
@@ -215,39 +246,32 @@ class Archive:
         # With other methods, zipfile unpacks a member at once, however large it is.
         if info.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED):
             raise self._incomplete(tr("it uses an unsupported compression method"))
-        self._check_size(info, info.file_size)
+        self._check_size(info, info.file_size, _size_limit(info.filename))
 
-    def _check_size(self, info: zipfile.ZipInfo, unpacked: int) -> None:
+    def _check_size(self, info: zipfile.ZipInfo, unpacked: int, limit: int) -> None:
+        if unpacked > limit:
+            raise SnapshotError(TooLargeError(f"{self.name}: {info.filename}", limit).what)
         if unpacked > max(RATIO_FROM_BYTES, MAX_RATIO * max(info.compress_size, 1)):
             raise self._incomplete(
                 tr("its member {filename} is too large when unpacked", filename=info.filename)
             )
 
     def _read_manifest(self) -> SnapshotManifest:
-        info = self._infos.get(MANIFEST)
-        if info is None:
+        """Return the manifest. Its format is read first, since all else may differ in a newer one."""
+        if MANIFEST not in self._zip.namelist():
             raise self._incomplete(tr("it has no manifest"))
-        if info.file_size > MAX_MANIFEST_BYTES:
-            raise self._incomplete(tr("its manifest is too large"))
-        with self._zip.open(info) as stream:
-            content = stream.read(MAX_MANIFEST_BYTES + 1)
+        self._check_info(self._zip.getinfo(MANIFEST))
+        with self._zip.open(MANIFEST) as stream:
+            content = stream.read(MAX_MANIFEST_BYTES)
         try:
-            manifest = json_decoder(SnapshotManifest).decode(content)
+            self._origin = json_decoder(_Origin).decode(content)
+            if self._origin.format != FORMAT:
+                raise self._incomplete(tr("its format is {format!r}", format=self._origin.format[:40]))
+            return json_decoder(SnapshotManifest).decode(content)
         except DECODE_ERRORS as error:
             raise self._incomplete(
                 tr("its manifest is invalid: {problem}", problem=reason_of(error))
             ) from None
-        if manifest.format != FORMAT:
-            raise SnapshotError(
-                tr(
-                    "{name} has format {format!r}; this ko-tui reads {supported}.",
-                    name=self.name,
-                    format=manifest.format[:40],
-                    supported=FORMAT,
-                ),
-                tr("Use the ko-tui that saved it, or a newer one."),
-            )
-        return manifest
 
     def _check_members(self) -> None:
         listed = self.manifest.members
@@ -263,11 +287,30 @@ class Archive:
                 tr("its manifest refers to {member}, which it does not list", member=min(unknown))
             )
 
+    def _newer(self) -> SnapshotError:
+        return SnapshotError(
+            tr(
+                "{name} was saved by a newer version ({program}). This is ko-tui {version}.",
+                name=self.name,
+                program=(self._origin.program or self._origin.format)[:40],
+                version=__version__,
+            ),
+            tr("Upgrade ko-tui to open it."),
+        )
+
     def _incomplete(self, problem: str) -> SnapshotError:
+        if self._origin.is_newer:
+            return self._newer()
         return SnapshotError(
             tr("{name} is not a complete snapshot: {problem}.", name=self.name, problem=problem),
             tr("Save or copy it again."),
         )
+
+
+def _size_limit(member: str) -> int:
+    if member == MANIFEST:
+        return MAX_MANIFEST_BYTES
+    return DATABASE_BYTES if member.startswith("db/") else TEXT_BYTES
 
 
 class _HashingReader(io.RawIOBase):

@@ -3,21 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from pathlib import Path
 
 from ko_tui.backend.access.snapshot.archive import SnapshotManifest
 from ko_tui.backend.access.source import ALTERED_MATCH, FileWarning
 from ko_tui.ovn.ovsdb.file import count_maybe_uncommitted
 from ko_tui.ovn.ovsdb.records import DatabaseFileError, truncation_warning
 from ko_tui.texts.i18n import plural, tr
+from ko_tui.util.input_files import InputFile
 
 
-def file_warnings(path: Path) -> Iterator[FileWarning]:
+def file_warnings(file: InputFile) -> Iterator[FileWarning]:
     """Yield why a database file may differ from what its cluster had. Raises OSError."""
-    if text := truncation_warning(path):
+    with file.open() as stream:
+        text = truncation_warning(stream, file.name)
+    if text:
         yield FileWarning("file.truncated", tr("incomplete file"), text)
     try:
-        count = count_maybe_uncommitted(path)
+        with file.open() as stream:
+            count = count_maybe_uncommitted(stream, file.name)
     except DatabaseFileError:
         return  # Reading the database raises it again.
     if count:

@@ -27,7 +27,7 @@ from ko_tui.backend.access.snapshot.archive import (
     SavedObjects,
     SavedRun,
 )
-from ko_tui.backend.access.snapshot.database_files import find_database_files
+from ko_tui.backend.access.snapshot.database_files import find_saved
 from ko_tui.backend.access.snapshot.file_warnings import file_warnings, redaction_warnings
 from ko_tui.backend.access.snapshot.saved_outputs import read_output
 from ko_tui.backend.access.source import (
@@ -39,17 +39,17 @@ from ko_tui.backend.access.source import (
     OnBytes,
     PodRef,
     Resource,
-    SnapshotError,
     SourceInfo,
     WatchEvent,
 )
 from ko_tui.errors import UsageError
 from ko_tui.ovn.output.dump_flows import parse_dump
 from ko_tui.ovn.ovsdb.database import Database
-from ko_tui.ovn.ovsdb.file import DEMO, load, read
+from ko_tui.ovn.ovsdb.file import DEMO, read
 from ko_tui.ovn.ovsdb.query import normalize_name
 from ko_tui.texts.i18n import tr
 from ko_tui.util.decoders import json_decoder
+from ko_tui.util.input_files import InputFile
 from ko_tui.util.regex import regex
 
 _LONG_NAMES = {"nb": "northbound", "sb": "southbound"}
@@ -66,38 +66,16 @@ def demo_path() -> str:
 
 
 def open_snapshot(*names: str | Path) -> SnapshotSource:
-    """Open a .kosnap file, or the northbound and southbound databases: backups, clustered files, or their folder.
+    """Open a .kosnap file, or the northbound and southbound databases: backups, or clustered files.
 
-    Raises SnapshotError or DatabaseFileError. The databases are read on first use.
+    Each may be packed, or in a folder. Raises SnapshotError or DatabaseFileError. The databases are read on first use.
     """
     paths = [Path(name) for name in names]
-    try:
-        archives = [path for path in paths if _is_archive(path)]
-        if not archives:
-            return SnapshotSource(paths[0], None, find_database_files(paths))
-    except OSError as error:
-        raise SnapshotError(
-            tr("{path} cannot be opened: {reason}.", path=error.filename, reason=error.strerror),
-            tr("Check its name."),
-        ) from None
-    if len(paths) > 1:
-        raise SnapshotError(
-            tr("{name} is a whole cluster, and cannot be combined with other files.", name=archives[0].name),
-            tr("Use --snapshot once. To add an earlier snapshot, use --history."),
-        )
-    return SnapshotSource(paths[0], Archive(paths[0]), {})
-
-
-def _is_archive(path: Path) -> bool:
-    if path.is_fifo() or path.is_socket():  # opening a FIFO would block
-        raise SnapshotError(
-            tr("{path} is a pipe, but a snapshot must be read more than once.", path=path),
-            tr("Write it to a file first."),
-        )
-    if path.is_dir():
-        return False
-    with path.open("rb") as stream:
-        return stream.read(2) == b"PK"
+    found = find_saved(paths)
+    if not isinstance(found, InputFile):
+        return SnapshotSource(paths[0], None, found)
+    path = Path(str(found))
+    return SnapshotSource(path, Archive(path, found if found.is_unpacked else None), {})
 
 
 def normalize_argv(argv: tuple[str, ...]) -> tuple[str, ...]:
@@ -119,7 +97,7 @@ class SnapshotSource:
     clock_ahead = 0.0
     silent_for = 0.0
 
-    def __init__(self, path: Path, archive: Archive | None, files: Mapping[DatabaseName, Path]) -> None:
+    def __init__(self, path: Path, archive: Archive | None, files: Mapping[DatabaseName, InputFile]) -> None:
         self.path = path
         self.archive = archive
         self.files = files  # in place of an archive
@@ -169,7 +147,7 @@ class SnapshotSource:
                 self._databases[name] = self._read_database(name)
             return self._databases[name]
 
-    def database_file(self, name: DatabaseName) -> Path | None:
+    def database_file(self, name: DatabaseName) -> InputFile | None:
         """Return the file of a database, which contains its log; None in a .kosnap file. Raises NotInSnapshotError."""
         if self.files and name not in self.files:
             raise NotInSnapshotError(
@@ -185,7 +163,8 @@ class SnapshotSource:
 
     def _read_database(self, name: DatabaseName) -> Database:
         if file := self.database_file(name):
-            return load(file)
+            with file.open() as stream:
+                return read(stream, file.name)
         assert self.archive is not None
         member = f"db/{name}.db"
         if member not in self.archive.manifest.members:

@@ -19,7 +19,7 @@ def run_against(match: str | None, microflow: str, version: OvnVersion, frontend
     """Evaluate one match, or each line of standard input if both are ``-``. Raises UsageError."""
     results: Iterable[dict[str, Any]]
     if match == microflow == "-":
-        results = (evaluate_line(line.rstrip("\r\n"), version) for line in frontend.stdin if line.strip())
+        results = (evaluate_line(line, version) for line in frontend.input_lines() if line.strip())
     elif match is None or "-" in (match, microflow):
         raise UsageError(
             tr("--against needs a match."), tr("Specify --match X --against MICROFLOW, or - for both.")

@@ -67,7 +67,7 @@ def run_check(
         else partial(check_actions, version=version, stage=stage)
     )
     if as_json:
-        is_valid = check_lines(frontend.stdin if text == "-" else [text], check, frontend.emit)
+        is_valid = check_lines(frontend.input_lines() if text == "-" else [text], check, frontend.emit)
         return ExplainResult(ok=is_valid, failure_status=_INVALID_STATUS)
     outcome = check(text)
     write = frontend.write if outcome.ok else frontend.write_error

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from itertools import chain
 
 from ko_tui.backend.commands.explain.result import ExplainResult
@@ -16,16 +15,42 @@ from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.output import ovn_trace
 from ko_tui.ovn.versions import OvnVersion
 from ko_tui.texts.i18n import tr
+from ko_tui.util.input_files import Selection, Source, input_file, input_files
+from ko_tui.util.input_limits import LOG_BYTES, TEXT_BYTES
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.explain.destinations import with_destinations
+from ko_tui.backend.commands.explain.log_bundle import Bundle, ExplainText, read_parts
 
 
-def explain_parts(parts: Iterator[str], version: OvnVersion | None) -> ExplainResult:
-    """Explain a text that is given in parts of whole lines. A long log is never held in memory as a whole."""
+def explain_input(given: str | Source, explain: ExplainText, options: SessionOptions, cancel: Cancel) -> ExplainResult:
+    """Explain a text, or the files of an input. A long log is never held in memory as a whole.
+
+    Raises InputError and ExecCancelledError.
+    """
+    if isinstance(given, str):
+        return explain(given)
+    bundle = Bundle(explain, cancel)
+    files = input_files(given, Selection(LOG_BYTES, bundle.wants, follows_links=False))
+    file = next(files, None)
+    if file is None or file.member or (file.is_unpacked and (file.size or not file.error)):
+        return bundle.explain(chain([file] if file else [], files))
+    parts = read_parts(file.whole(), cancel)
     first = next(parts, "")
-    if is_long_log(first):
-        return ExplainResult(
-            ok=True, sections=[ExplainedSection("state", explain_log(chain([first], parts)))]
-        )
-    return explain_text(first + "".join(parts), ExplainContext(version))
+    if not is_long_log(first):
+        return explain(file.text())
+    result = ExplainResult(ok=True, sections=[ExplainedSection("state", explain_log(chain([first], parts)))])
+    return with_destinations(result, first, options)
+
+
+def explain_alone(options: SessionOptions, version: OvnVersion | None, text: str) -> ExplainResult:
+    """Explain a text without the names of a cluster."""
+    return with_destinations(explain_text(text, ExplainContext(version)), text, options)
+
+
+def read_text(given: str | Source, limit: int = TEXT_BYTES) -> str:
+    """Return a text, or that of the only file of an input. Raises InputError."""
+    return given if isinstance(given, str) else input_file(given, Selection(limit)).text()
 
 
 def compare_files(

@@ -1,95 +1,132 @@
-"""Explain the logs that ``kubectl ko log`` or ``ko-tui log`` collected, with the first failure on top."""
+"""Explain the files of a folder or archive, such as that of ``ko-tui log``, with the first failure on top."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
 
 from msgspec.structs import replace
 
 from ko_tui.backend.access.source import Cancel, ExecCancelledError
-from ko_tui.backend.commands.explain.log_files import READ_ERRORS, BundledFile, list_files
 from ko_tui.backend.commands.explain.result import ExplainResult
-from ko_tui.backend.commands.explain.text import SKIPPED
+from ko_tui.backend.commands.explain.text import SKIPPED, split_outputs
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.errors import UsageError
+from ko_tui.ovn.output.sections import whole_log
 from ko_tui.ovn.explain.logs.messages import LogMessage, parse_messages, seconds_of
 from ko_tui.ovn.explain.logs.summary import explain_messages
 from ko_tui.ovn.explain.logs.waits import StartupWaits, Wait
 from ko_tui.ovn.explain.outputs.model import ExplainedState
 from ko_tui.ovn.explain.wording import first_names
 from ko_tui.texts.i18n import N_, join, tr
+from ko_tui.util.input_files import InputFile
+from ko_tui.util.input_limits import TEXT_BYTES, InputError, check_size
 from ko_tui.util.regex import regex
 
 FIRST_FAILURE = "explain.first_failure"
-MAX_FILES = 20_000
 MAX_PROBLEMS = 20  # that are kept of one file
 _YEAR = 12 * 31 * 24 * 3600  # as seconds_of counts
-_LOG_NAME = regex(r"(?:log|\.txt|\.out|\.[gx]z|\.bz2|dmesg|messages|\.INFO|\.WARNING|\.ERROR)[^/]*$")
-_NO_LOG = regex(r"(?:^|/)linux/(?!dmesg)[^/]*$|\.tar\.\w+$")  # the state of a node, or a nested archive
+_SAMPLE = 100_000  # characters that tell a log from the output of a tool
+_TEXT_NAME = regex(
+    r"(?i)(?:log|trace|flow|dump|dmesg|messages|\.(?:txt|out|json|[gx]z|bz2|zst|tar|tgz|zip|info|warning|error))[^/]*$"
+)
+_NODE_STATE = regex(r"(?:^|/)linux/(?!dmesg)[^/]*$")
 _DATED = regex(r"\d{4}-")
 _TITLES = {"bad": N_("First failure: {where}"), "warn": N_("First warning: {where}")}
 
 _Located = tuple[str, LogMessage]  # with the name of its file
 _Firsts = dict[tuple[str, Wait], LogMessage]  # by weight; each pending startup wait is kept separately
+ExplainText = Callable[[str], ExplainResult]
 
 
-def explain_log_bundle(path: Path, cancel: Cancel | None = None) -> ExplainResult:
-    """Explain a folder, archive or compressed log. Raises UsageError if it is unreadable, and ExecCancelledError."""
-    bundle = _Bundle(cancel or Cancel())
-    count = 0
-    try:
-        for count, file in enumerate(list_files(path), 1):
-            if count > MAX_FILES:
-                bundle.notes.append(tr("Only the first {count} files were read.", count=MAX_FILES))
-                break
-            bundle.add(file)
-    except READ_ERRORS as error:
-        if not count:
-            raise UsageError(
-                _read_error(str(path), error), tr("Give a log file, a folder, or a tar or zip archive.")
-            ) from error
-        bundle.notes.append(_read_error(str(path), error))
-    return bundle.result()
+def read_parts(file: InputFile, cancel: Cancel) -> Iterator[str]:
+    """Yield the text of a file, without the zeros that a rotation leaves in a log. Raises ExecCancelledError."""
+    for part in file.parts():
+        if cancel.cancelled:
+            raise ExecCancelledError(tr("Cancelled."))
+        yield part.replace("\0", "")
 
 
-def _read_error(name: str, error: Exception) -> str:
-    reason = getattr(error, "strerror", None) or str(error).partition("\n")[0].rstrip(":")
-    return tr("Cannot read all of {name}: {reason}.", name=name, reason=reason)
+def _has_output(text: str) -> bool:
+    """Return whether a text starts with an output that is explained, and is not part of a log."""
+    sample = text[:_SAMPLE]
+    if whole_log(sample):
+        return False
+    return any(kind not in (None, "state") or section.kind == "events" for kind, section in split_outputs(sample))
 
 
-class _Bundle:
-    """Keeps the problems of each file, and its first failure and warning."""
+class Bundle:
+    """Keeps the problems of each log with its first failure and warning, and the explanation of each other text."""
 
-    def __init__(self, cancel: Cancel) -> None:
-        self.notes: list[str] = []
+    def __init__(self, explain: ExplainText, cancel: Cancel) -> None:
+        self._explain = explain
         self._cancel = cancel
+        self._notes: list[str] = []
         self._logs: dict[str, ExplainedState] = {}
+        self._texts: dict[str, ExplainResult] = {}
+        self._text_bytes = 0
         self._firsts: list[_Located] = []
         self._skipped: list[str] = []
         self._has_log = False
 
-    def add(self, file: BundledFile) -> None:
-        firsts: _Firsts = {}
-        if Path(file.name).name == "FAILED.txt":
-            self.notes.append(tr("Some logs were not collected. {name} lists them.", name=file.name))
-            return
-        notes_before = len(self.notes)
-        if _LOG_NAME.search(file.name) and not _NO_LOG.search(file.name):
-            state = explain_messages(self._messages(file, firsts))
-            if state.problems:
-                more = len(state.problems) - MAX_PROBLEMS
-                rows = [tr("Problems not shown: {count}.", count=more)] if more > 0 else []
-                self._logs[file.name] = replace(state, problems=state.problems[:MAX_PROBLEMS], rows=rows)
-        self._firsts += [(file.name, message) for message in firsts.values() if message.weight in _TITLES]
-        self._has_log |= bool(firsts)
-        if not firsts and len(self.notes) == notes_before:  # an unreadable file has its own note
-            self._skipped.append(file.name)
+    def wants(self, name: str) -> bool:
+        """Return whether a file is to be read, by its name. The others are reported as skipped."""
+        if Path(name).name == "FAILED.txt":
+            self._notes.append(tr("Some logs were not collected. {name} lists them.", name=name))
+            return False
+        is_wanted = bool(_TEXT_NAME.search(name)) and not _NODE_STATE.search(name)
+        if not is_wanted:
+            self._skipped.append(name)
+        return is_wanted
 
-    def _messages(self, file: BundledFile, firsts: _Firsts) -> Iterator[LogMessage]:
+    def explain(self, files: Iterable[InputFile]) -> ExplainResult:
+        """Return the result for all files. One that cannot be read is a finding."""
+        try:
+            for file in files:
+                self._add(file)
+        except InputError as error:
+            self._notes.append(error.what)
+        return self._result()
+
+    def _add(self, file: InputFile) -> None:
+        name = file.member or file.name
+        try:
+            is_explained = self._add_file(file, name)
+            file.whole()
+        except UsageError as error:
+            self._notes.append(error.what if isinstance(error, InputError) else f"{name}: {error.what}")
+        else:
+            self._skipped += [] if is_explained else [name]
+
+    def _add_file(self, file: InputFile, name: str) -> bool:
+        """Explain a file, and return whether it has a known format. A trace can have log lines too."""
+        has_output = _has_output(next(read_parts(file, self._cancel), ""))
+        if has_output:
+            self._add_text(file, name)
+        firsts: _Firsts = {}
+        state = explain_messages(self._messages(file, firsts))
+        self._firsts += [(name, message) for message in firsts.values() if message.weight in _TITLES]
+        if has_output:
+            return True
+        if state.problems:
+            more = len(state.problems) - MAX_PROBLEMS
+            rows = [tr("Problems not shown: {count}.", count=more)] if more > 0 else []
+            self._logs[name] = replace(state, problems=state.problems[:MAX_PROBLEMS], rows=rows)
+        self._has_log |= bool(firsts)
+        return bool(firsts) or (file.size <= _SAMPLE and self._add_text(file, name))
+
+    def _add_text(self, file: InputFile, name: str) -> bool:
+        check_size(file.origin, self._text_bytes + file.size, TEXT_BYTES)
+        result = self._explain(file.text())
+        if result.ok:
+            self._texts[name] = result
+            self._text_bytes += file.size
+        return bool(result.ok)
+
+    def _messages(self, file: InputFile, firsts: _Firsts) -> Iterator[LogMessage]:
         time = ""  # a line without a time, such as a panic, gets that of the line before it
         waits = StartupWaits()
-        for message in parse_messages(self._parts(file)):
+        for message in parse_messages(read_parts(file, self._cancel)):
             time = message.first or time
             if message.is_fatal:
                 message.weight = "bad"
@@ -102,27 +139,37 @@ class _Bundle:
                 firsts[slot] = replace(message, first=time, objects={})
             yield message
 
-    def _parts(self, file: BundledFile) -> Iterator[str]:
-        try:
-            for part in file.parts():
-                if self._cancel.cancelled:
-                    raise ExecCancelledError(tr("It was cancelled."))
-                yield part
-        except READ_ERRORS as error:
-            self.notes.append(_read_error(file.name, error))
-
-    def result(self) -> ExplainResult:
+    def _result(self) -> ExplainResult:
+        notes = dict.fromkeys((*self._notes, *self._limits()))
+        skipped = [Finding(Severity.UNKNOWN, SKIPPED, note) for note in notes]
+        texts = self._joined_texts()
+        if self._texts and not self._has_log:
+            return replace(texts, findings=[*texts.findings, *skipped])
         firsts = _by_time(self._firsts)
         failures = [first for first in firsts if first[1].weight == "bad"]
         on_top = failures[:1] + [first for first in firsts[:1] if first[1].weight != "bad"]
-        skipped = [Finding(Severity.UNKNOWN, SKIPPED, note) for note in (*self.notes, *self._limits())]
         logs = {name: self._logs[name] for name, _ in (*failures, *firsts) if name in self._logs} | self._logs
-        return ExplainResult(ok=self._has_log, findings=[*map(_finding, on_top), *skipped], logs=logs)
+        findings = [*map(_finding, on_top), *texts.findings, *skipped]
+        return replace(texts, ok=self._has_log, findings=findings, logs=logs)
+
+    def _joined_texts(self) -> ExplainResult:
+        """Return the explanations of the texts as one. Beside other files, each section names its own."""
+        results = self._texts.values()
+        if len(results) == 1 and not self._has_log:
+            return next(iter(results))
+        return ExplainResult(
+            ok=True,
+            findings=[finding for result in results for finding in result.findings],
+            sections=[
+                replace(section, file=name) for name, result in self._texts.items() for section in result.sections
+            ],
+            objects={token: item for result in results for token, item in result.objects.items()},
+        )
 
     def _limits(self) -> Iterator[str]:
         if self._skipped:
             files = tr(
-                "Files not explained, as they are not logs of a known format: {count} ({names})",
+                "Files not explained, as their format is not known: {count} ({names})",
                 count=len(self._skipped),
                 names=first_names(self._skipped),
             )

@@ -2,30 +2,27 @@
 
 from __future__ import annotations
 
-import codecs
 import os
-from collections.abc import Iterator
-from contextlib import nullcontext
-from itertools import chain
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, ClassVar
 
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.source import Cancel, ExecCancelledError
+from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.backend.commands.query import Frontend, Query, argument, option
 from ko_tui.errors import ConflictingOptionsError, UsageError
 from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion, known_release
 from ko_tui.texts.i18n import N_, tr
+from ko_tui.util.input_limits import LINE_BYTES
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
+    from ko_tui.util.input_files import Source
 
 STDIN = "-"
-_ARCHIVES = (".gz", ".tgz", ".tar", ".xz", ".txz", ".bz2", ".zip")
-PART_BYTES = 2_000_000  # of a file that are read at a time
 
 _FLOW = N_("one match or action")
 
@@ -118,10 +115,8 @@ class Explain(Query[ExplainResult], frozen=True):
                 tr("Unknown OVN release: {version}.", version=self.ovn_version),
                 tr("Supported: {versions}.", versions=", ".join(KNOWN)),
             )
-        if (self.is_archive and self.stage) or (self.compare and (self.is_archive or self._term)):
-            raise ConflictingOptionsError(
-                "--stage" if self.stage else "--compare", repr(self.file or self.text)
-            )
+        if self.compare and self._term:
+            raise ConflictingOptionsError("--compare", repr(self.file or self.text))
 
     def uses_cluster(self, options: SessionOptions) -> bool:
         """Return whether a cluster was given that can name the objects in the text, or the release."""
@@ -130,18 +125,20 @@ class Explain(Query[ExplainResult], frozen=True):
             return not self.version and bool(has_cluster or options.context or options.kubeconfig)
         if self.expression is not None:
             return has_cluster and not self.version
-        return has_cluster and not (self.stage or self.compare or self.is_archive)
+        return has_cluster and not (self.stage or self.compare)
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ExplainResult:
         from ko_tui.backend.commands.explain.cluster_names import (
             explain_with_names,
         )  # loads the code for clusters
+        from ko_tui.backend.commands.explain.inputs import explain_input
         from ko_tui.backend.model.facts.northd import ovn_version
 
         if self._term or self.expression is not None:
             query = replace(self, ovn_version=ovn_version(cluster))
             return query.execute_offline(cluster.options, cancel, frontend)
-        return explain_with_names(cluster, "".join(self._read_input(cancel, frontend)), version=self.version)
+        explain = partial(explain_with_names, cluster, version=self.version)
+        return explain_input(self._input(frontend), explain, cluster.options, cancel)
 
     def execute_offline(self, options: SessionOptions, cancel: Cancel, frontend: Frontend) -> ExplainResult:
         version = self.version or DEFAULT
@@ -167,34 +164,25 @@ class Explain(Query[ExplainResult], frozen=True):
         return self._explain(options, cancel, frontend)
 
     def _explain(self, options: SessionOptions, cancel: Cancel, frontend: Frontend) -> ExplainResult:
-        from ko_tui.backend.commands.explain import (  # loads all explanations
-            destinations,
-            expressions,
-            inputs,
-            log_bundle,
-        )
+        from ko_tui.backend.commands.explain import expressions, inputs  # loads all explanations
 
+        version = self.version or DEFAULT
         if self.expression is not None:
-            text = frontend.stdin.read().strip() if self.expression == STDIN else self.expression
-            return expressions.explain_expression(
-                text, self.version or DEFAULT, self.stage, is_match=self.match is not None
-            )
+            text = self.expression
+            if text == STDIN:
+                text = inputs.read_text(frontend.stdin.buffer, LINE_BYTES).strip()
+            return expressions.explain_expression(text, version, self.stage, is_match=self.match is not None)
+        given = self._input(frontend)
         if self.compare:
-            first = "".join(self._read_input(cancel, frontend))
-            second = "".join(_read_file(self.compare, cancel, frontend))
-            return inputs.compare_files((self.file or STDIN, self.compare), (first, second), self.version)
-        if self.is_archive:
-            return log_bundle.explain_log_bundle(Path(self.file), cancel)
-        parts = self._read_input(cancel, frontend)
-        first = next(parts, "")
+            texts = inputs.read_text(given), inputs.read_text(_source(self.compare, frontend))
+            return inputs.compare_files((self.file or STDIN, self.compare), texts, self.version)
         if self.stage:
-            if result := expressions.explain_if_expression(first, self.version or DEFAULT, self.stage):
+            if result := expressions.explain_if_expression(inputs.read_text(given, LINE_BYTES), version, self.stage):
                 return result
             raise UsageError(
                 tr("--stage needs a match or an action."), tr("Omit {option}.", option="--stage")
             )
-        result = inputs.explain_parts(chain([first], parts), self.version)
-        return destinations.with_destinations(result, first)
+        return inputs.explain_input(given, partial(inputs.explain_alone, options, self.version), options, cancel)
 
     @property
     def _term(self) -> str:
@@ -204,15 +192,11 @@ class Explain(Query[ExplainResult], frozen=True):
         text = self.text or ("" if os.path.lexists(self.file) else self.file)
         return text if is_term(text) else ""
 
-    @property
-    def is_archive(self) -> bool:
-        """Whether the input is a folder or an archive. The name decides, never the content."""
-        return self.file not in ("", STDIN) and (self.file.endswith(_ARCHIVES) or os.path.isdir(self.file))  # noqa: PTH112 (never raises)
-
-    def _read_input(self, cancel: Cancel, frontend: Frontend) -> Iterator[str]:
+    def _input(self, frontend: Frontend) -> str | Source:
+        """Return the text to explain, or where it is read from."""
         if self._term or is_literal(self.file):
-            return iter([self._term or self.file])
-        return iter([self.text]) if self.text is not None else _read_file(self.file, cancel, frontend)
+            return self._term or self.file
+        return self.text if self.text is not None else _source(self.file, frontend)
 
 
 def is_literal(argument: str) -> bool:
@@ -221,19 +205,10 @@ def is_literal(argument: str) -> bool:
     return is_text and not os.path.lexists(argument)
 
 
-def _read_file(name: str, cancel: Cancel, frontend: Frontend) -> Iterator[str]:
-    """Yield a file or standard input in parts of whole lines. Raises UsageError if it cannot be read."""
-    try:
-        with nullcontext(frontend.stdin.buffer) if name in ("", STDIN) else Path(name).open("rb") as file:
-            while lines := file.readlines(PART_BYTES):
-                if cancel.cancelled:
-                    raise ExecCancelledError(tr("Cancelled."))
-                data = b"".join(lines)
-                if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):  # saved by Windows PowerShell
-                    yield (data + file.read()).decode("utf-16", "replace")
-                else:
-                    yield data.decode("utf-8-sig", "replace")
-    except OSError as error:
-        from ko_tui.backend.commands.explain.terms import unreadable_error  # loads the catalogues
+def _source(name: str, frontend: Frontend) -> Source:
+    """Return a path, or standard input. Raises UsageError for a name that does not exist."""
+    if name in ("", STDIN):
+        return frontend.stdin.buffer
+    from ko_tui.backend.commands.explain.terms import existing_path  # loads the catalogues
 
-        raise unreadable_error(name, error) from error
+    return existing_path(name, tr("Specify a term such as reg0[2], a file, or - for standard input."))

@@ -19,7 +19,7 @@ if TYPE_CHECKING:  # ``explain --help`` and ``--check`` do not load the explanat
 
 
 class ExplainResult(Result, frozen=True):
-    """What ``explain`` found. It has one of ``sections``, ``terms``, ``sentences``, ``logs`` and ``comparison``.
+    """What ``explain`` found. It has ``terms``, ``sentences``, a ``comparison``, or ``sections`` and ``logs``.
 
     ``ok`` is False if nothing could be explained, if compared traces diverge, or if a checked text is invalid.
     The findings are ``explain.disagreement`` for outputs that contradict each other, and ``explain.skipped`` for text

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, ClassVar, Literal
 
-from msgspec import Struct
+from msgspec import UNSET, Struct, UnsetType
 
 from ko_tui.backend.commands.explain.openflow import (
     ExplainedDatapathDump,
@@ -33,6 +33,7 @@ class ExplainedSection(Struct, frozen=True):
     kind: OutputKind
     content: SectionContent
     command: str = ""
+    file: str | UnsetType = UNSET  # if the input has several
 
     not_in_json: ClassVar[tuple[str, ...]] = ("content",)
     also_in_json: ClassVar[tuple[str, ...]] = ("packet", "headline", "explanation")

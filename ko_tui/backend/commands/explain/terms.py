@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
+from ko_tui.util.input_limits import read_error
 from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.errors import UsageError
@@ -28,12 +31,13 @@ def explain_term(text: str, version: OvnVersion) -> ExplainResult:
     return ExplainResult(terms=terms, ok=True, findings=findings)
 
 
-def unreadable_error(name: str, error: OSError, advice: str = "") -> UsageError:
-    """Return the error for an argument that is not a term, and cannot be read as a file."""
-    advice = advice or tr("Specify a term such as reg0[2], a file, or - for standard input.")
-    if "/" in name or not isinstance(error, FileNotFoundError):
-        return UsageError(
-            tr("{name} cannot be read: {strerror}.", name=name, strerror=error.strerror), advice
-        )
-    suggestion = did_you_mean(most_similar(name, term_names()))
-    return UsageError(tr("Unknown term or file: {name}.", name=name), suggestion or advice)
+def existing_path(name: str, advice: str) -> Path:
+    """Return the path for an argument that is not a term. Raises UsageError if it does not exist."""
+    try:
+        Path(name).stat()
+    except OSError as error:
+        if "/" in name or not isinstance(error, FileNotFoundError):
+            raise UsageError(read_error(name, error).what, advice) from error
+        suggestion = did_you_mean(most_similar(name, term_names()))
+        raise UsageError(tr("Unknown term or file: {name}.", name=name), suggestion or advice) from error
+    return Path(name)

@@ -206,7 +206,7 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
                     tr("{name} is a database file. Only a snapshot can be redacted.", name=source.path.name),
                     tr("Specify a .kosnap file."),
                 )
-            if Path(self.file).resolve() == source.path.resolve():
+            if Path(self.file).resolve() in (source.path.resolve(), *source.path.resolve().parents):
                 raise UsageError(
                     tr(
                         "{path} is the original, which cannot be recovered from a redacted copy.",
@@ -224,8 +224,8 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
             archive = source.archive
             if len(source.files) > 1:
                 raise UsageError(
-                    tr("{path} is a folder.", path=self.file),
-                    did_you_mean(shlex.join(["ko-tui", "snapshot", "show", str(source.files["nb"])])),
+                    tr("{path} has two databases, and snapshot show reads one.", path=self.file),
+                    did_you_mean(shlex.join(["ko-tui", "--snapshot", self.file])),
                 )
             if archive is None:
                 database = source.database(next(iter(source.files)))

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import time
-from contextlib import AbstractContextManager, nullcontext
+from collections.abc import Iterator
 from pathlib import Path
-from typing import Annotated, TextIO
+from typing import Annotated
 
 from msgspec import UNSET, DecodeError, Meta, Struct, UnsetType
 from msgspec.structs import replace
@@ -31,6 +31,8 @@ from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator, simulate_in_network
 from ko_tui.texts.i18n import tr
 from ko_tui.util.decoders import json_decoder
+from ko_tui.util.input_limits import TEXT_BYTES
+from ko_tui.util.input_text import text_lines
 
 
 class _BatchRequest(Struct, frozen=True):
@@ -106,25 +108,24 @@ def _report(simulator: Simulator, simulation: Simulation) -> FlowsReport:
 def _run_batch(simulator: Simulator, path: str, cancel: Cancel, frontend: Frontend) -> SimulatorOutput:
     """Emit an answer for each line of a file. The result is not ok if a line was not a valid request."""
     all_valid = True
-    with _open_lines(path, frontend) as lines:
-        for line in filter(str.strip, lines):
-            if cancel.cancelled:
-                return SimulatorOutput(ok=None)
-            answer = answer_line(simulator, line)
-            all_valid = all_valid and answer.error is UNSET
-            frontend.emit(answer)
+    for line in filter(str.strip, _read_lines(path, frontend)):
+        if cancel.cancelled:
+            return SimulatorOutput(ok=None)
+        answer = answer_line(simulator, line)
+        all_valid = all_valid and answer.error is UNSET
+        frontend.emit(answer)
     return SimulatorOutput(ok=all_valid)
 
 
-def _open_lines(path: str, frontend: Frontend) -> AbstractContextManager[TextIO]:
+def _read_lines(path: str, frontend: Frontend) -> Iterator[str]:
     if path == "-":
-        return nullcontext(frontend.stdin)
-    try:
-        return Path(path).open(encoding="utf-8", errors="replace")
-    except OSError as error:
-        raise UsageError(
-            tr("{path} cannot be read: {strerror}.", path=path, strerror=error.strerror)
-        ) from None
+        yield from frontend.input_lines()
+        return
+    from ko_tui.util.input_files import Selection, input_file  # slow to import
+
+    file = input_file(Path(path), Selection(TEXT_BYTES))
+    with file.open() as stream:
+        yield from text_lines(stream, file)
 
 
 def answer_line(simulator: Simulator, line: str) -> BatchAnswer:

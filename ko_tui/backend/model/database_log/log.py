@@ -7,7 +7,7 @@ import io
 import zlib
 from functools import partial
 from math import inf
-from pathlib import Path
+from typing import TYPE_CHECKING
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -22,6 +22,9 @@ from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.unread import read_or
 from ko_tui.ovn.ovsdb.history import History, read_history
 from ko_tui.texts.i18n import tr
+
+if TYPE_CHECKING:
+    from ko_tui.util.input_files import InputFile
 
 MAX_AGE = 60.0  # seconds for which the log of a live cluster is cached
 PROPAGATION_SECONDS = 10.0
@@ -48,8 +51,8 @@ def read_database_log(
 
     def read() -> DatabaseLog:
         database_file = getattr(cluster.source, "database_file", None)
-        if database_file and (path := database_file(database)):
-            log = _read_local_file(path)
+        if database_file and (file := database_file(database)):
+            log = _read_local_file(file)
         else:
             log = _read_member_file(cluster, database, limit, cancel)
         for snapshot in sorted(cluster.earlier_snapshots, key=cluster_now, reverse=True):
@@ -75,9 +78,9 @@ def _is_outgrown(cluster: Cluster, database: DatabaseName) -> bool:
     return size != log.value.size and size <= SMALL_MB * 1e6
 
 
-def _read_local_file(path: Path) -> DatabaseLog:
-    with path.open("rb") as stream:
-        return DatabaseLog(read_history(stream, path.name))
+def _read_local_file(file: InputFile) -> DatabaseLog:
+    with file.open() as stream:
+        return DatabaseLog(read_history(stream, file.name))
 
 
 def _read_member_file(

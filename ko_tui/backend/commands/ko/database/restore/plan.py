@@ -46,6 +46,8 @@ from ko_tui.backend.model.finding import OnText
 from ko_tui.errors import KoError, UsageError
 from ko_tui.texts.i18n import join, tr
 from ko_tui.util.files import replace_file, writable
+from ko_tui.util.input_files import Selection, input_file
+from ko_tui.util.input_limits import RESTORE_BYTES
 
 
 class RestorePlan(Struct, frozen=True):
@@ -216,12 +218,8 @@ def result_text(journal: RestoreJournal) -> str:
 
 
 def _read_given(file: Path) -> tuple[bytes, MemberFile]:
-    try:
-        content = file.read_bytes()
-    except OSError as error:
-        raise UsageError(
-            tr("{file} cannot be read: {strerror}.", file=file, strerror=error.strerror)
-        ) from error
+    with input_file(file, Selection(RESTORE_BYTES)).open() as stream:
+        content = stream.read()
     examined = examine(str(file), content, NB_SCHEMA)
     if examined.problem:
         raise UsageError(
