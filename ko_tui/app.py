@@ -23,14 +23,14 @@ from textual.screen import Screen
 from textual.scrollbar import ScrollBar
 from textual.theme import Theme
 
-from ko_tui.config import Warn, Settings, load, resolve_theme
-from ko_tui.errors import KoError, ConflictingOptionsError, UsageError
+from ko_tui.config import Settings, Warn, load, resolve_theme
+from ko_tui.errors import ConflictingOptionsError, KoError, UsageError
 from ko_tui.render.glyphs import use_glyphs
 from ko_tui.screens.frame.app.login import run_suspended
 from ko_tui.screens.frame.app.session_holder import SessionHolder
+from ko_tui.screens.frame.app.setting_problems import setting_problems
 from ko_tui.screens.frame.app.shutdown import ShutdownWatcher
 from ko_tui.screens.frame.app.stray_keys import handle_stray_key
-from ko_tui.screens.frame.app.setting_problems import setting_problems
 from ko_tui.screens.frame.app.themes import THEMES, theme_variables
 from ko_tui.screens.frame.app.timing import Timing
 from ko_tui.screens.frame.base import BaseScreen

@@ -22,7 +22,9 @@ def report_crash(error: Exception) -> int:
         report(UsageError(tr("The input is nested too deeply."), tr("Details: {path}", path=path)))
         return 2
     if isinstance(error, MemoryError):
-        report(KoError(tr("ko-tui ran out of memory."), tr("Raise its memory limit, or use a larger machine.")))
+        report(
+            KoError(tr("ko-tui ran out of memory."), tr("Raise its memory limit, or use a larger machine."))
+        )
         return KoError.exit_code
     note(f"a defect of ko-tui itself: {type(error).__name__}: {error}")
     detail(f"  Please report it with {path}.")

@@ -6,14 +6,12 @@ before it is parsed. The names in an archive never become paths on the disk.
 
 from __future__ import annotations
 
-import lzma
 import os
 import stat
 import tarfile
 import threading
 import weakref
 import zipfile
-import zlib
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from io import BytesIO
@@ -22,10 +20,9 @@ from pathlib import Path
 from tempfile import SpooledTemporaryFile
 from typing import IO, Any, BinaryIO, cast
 
-from compression.zstd import ZstdError
 from msgspec import Struct
 
-from ko_tui.errors import reason_of
+from ko_tui.errors import KoError, reason_of
 from ko_tui.texts.i18n import tr
 from ko_tui.util.input_limits import (
     MAX_FILES,
@@ -170,14 +167,6 @@ def _is_tar(file: InputFile) -> bool:
     return True
 
 
-def _damage_errors() -> tuple[type[Exception], ...]:
-    """Return what the libraries raise for damaged data. zipfile raises RuntimeError for an encrypted file."""
-    from isal.isal_zlib import error as GzipError  # loaded with xopen
-
-    unpacking = tarfile.TarError, zipfile.BadZipFile, zlib.error, lzma.LZMAError, ZstdError, GzipError
-    return OSError, EOFError, RuntimeError, ValueError, *unpacking
-
-
 class _Unpacker:
     """Unpacks one input, and counts its files and bytes."""
 
@@ -253,7 +242,9 @@ class _Unpacker:
             for inner in contents:
                 inner.is_unpacked = True
                 yield from self._unpack(inner, layer + 1)
-        except _damage_errors() as error:
+        except KoError:
+            raise
+        except Exception as error:  # each format has errors of its own
             file.error = file.error or read_error(file, error)
         if file.error:
             yield self._failed(file.member, file.error)
@@ -295,7 +286,7 @@ class _Unpacker:
                 raise ValueError(tr("it uses an unsupported compression method"))
             with archive.open(entry) as stream:
                 return self._copy(member, stream, lambda: entry.compress_size)
-        except (InputError, *_damage_errors()) as error:
+        except (InputError, OSError, RuntimeError, ValueError, zipfile.BadZipFile) as error:  # or encrypted
             return self._failed(member, error)
 
     def _copy(
@@ -316,7 +307,9 @@ class _Unpacker:
         except InputError as error:
             copy.close()
             return self._failed(member, error)
-        except _damage_errors() as error:
+        except KoError:
+            raise
+        except Exception as error:  # as above
             return InputFile(self.origin, member, copy, read_error(name, error))
         return InputFile(self.origin, member, copy)
 

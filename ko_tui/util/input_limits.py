@@ -32,11 +32,15 @@ class TooLargeError(InputError):
     """An input exceeds its limit, which is given in bytes."""
 
     def __init__(self, name: object, limit: int) -> None:
-        size = f"{limit // GB} GB" if limit >= GB else f"{limit // MB} MB"
         super().__init__(
-            tr("{name} is too large. The limit is {size}.", name=name, size=size),
+            tr("{name} is too large. The limit is {size}.", name=name, size=size_text(limit)),
             tr("Check that it is the right file, or pass a part of it."),
         )
+
+
+def size_text(limit: int) -> str:
+    """Return a limit with its unit, such as ``512 MB``."""
+    return f"{limit // GB} GB" if limit >= GB else f"{limit // MB} MB"
 
 
 def check_size(name: object, size: int, limit: int) -> None:

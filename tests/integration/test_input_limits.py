@@ -24,7 +24,12 @@ KUBECONFIG = {
     "current-context": "a",
     "contexts": [{"name": "a", "context": {"cluster": "a", "user": "a"}}],
     "clusters": [{"name": "a", "cluster": {"server": "https://127.0.0.1:1"}}],
-    "users": [{"name": "a", "user": {"exec": {"apiVersion": "client.authentication.k8s.io/v1beta1", "command": "true"}}}],
+    "users": [
+        {
+            "name": "a",
+            "user": {"exec": {"apiVersion": "client.authentication.k8s.io/v1beta1", "command": "true"}},
+        }
+    ],
 }
 
 
@@ -60,7 +65,9 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     (folder / "nested.zip").write_bytes(zipped({"trace.txt.gz": packed}))
     write_large_snapshot(folder / "large.kosnap")
     (folder / "kubeconfig").write_text(json.dumps(KUBECONFIG))
-    (folder / "token").write_text(json.dumps({**KUBECONFIG, "users": [{"name": "a", "user": {"tokenFile": "zeros"}}]}))
+    (folder / "token").write_text(
+        json.dumps({**KUBECONFIG, "users": [{"name": "a", "user": {"tokenFile": "zeros"}}]})
+    )
     (folder / "small.kosnap").symlink_to(SNAPSHOT)
     return folder
 
@@ -102,6 +109,11 @@ def test_it_is_refused(folder: Path, line: str) -> None:
     environment = {**os.environ, "HOME": str(folder), "KO_TUI_STATE": str(folder / "state")}
     with Path("/dev/zero").open("rb") as zeros:
         run = subprocess.run(
-            [*LIMITED, *line.split()], cwd=folder, env=environment, stdin=zeros, capture_output=True, text=True
+            [*LIMITED, *line.split()],
+            cwd=folder,
+            env=environment,
+            stdin=zeros,
+            capture_output=True,
+            text=True,
         )
     assert run.returncode in range(1, 4) and "too large" in run.stderr + run.stdout, run

@@ -58,10 +58,15 @@ def load_database(path: str | Path) -> Database:
 
     Raises DatabaseFileError.
     """
-    from ko_tui.util.input_files import Selection, input_file  # slow to import, and not needed for a live cluster
+    from ko_tui.util.input_files import (
+        Selection,
+        input_file,
+    )  # slow to import, and not needed for a live cluster
 
     try:
-        file = input_file(Path(path), Selection(DATABASE_BYTES, lambda member: bool(_SOUTHBOUND.search(member))))
+        file = input_file(
+            Path(path), Selection(DATABASE_BYTES, lambda member: bool(_SOUTHBOUND.search(member)))
+        )
     except InputError as error:
         raise DatabaseFileError(error.what, error.next_step) from None
     with file.open() as stream:

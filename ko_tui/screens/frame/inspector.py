@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from functools import partial
-from pathlib import Path
 from typing import TYPE_CHECKING
 
 from ko_tui.render.folding import FRAME
@@ -19,6 +18,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.ovn.object_ref import ObjectRef
+    from ko_tui.screens.flows.output_explainer import Explanation
     from ko_tui.screens.frame.links import ObjectLookup
 
 
@@ -65,7 +65,7 @@ class Inspector:
         """Explain a term of OVN, a match, an action, or the text of a file."""
         # The first paint must not wait for the backend.
         from ko_tui.backend.commands.explain.query import is_literal
-        from ko_tui.backend.commands.explain.terms import is_term, unreadable_error
+        from ko_tui.backend.commands.explain.terms import is_term
 
         if is_term(term):
             self._screen.run_task(
@@ -76,20 +76,21 @@ class Inspector:
                 opens_screen=True,
             )
             return
-        try:
-            path = expand_home(term)
-            self.explain(term if is_literal(path) else Path(path).read_text("utf-8", "replace"))
-        except OSError as error:
-            advice = tr("Specify a term such as reg0[2], or a file.")
-            self._screen.notices.show_error(unreadable_error(term, error, advice))
+        path = expand_home(term)
+        if is_literal(path):
+            self.explain(term)
+        else:
+            self._run_explanation(partial(_explain_file, path))
 
     def explain(self, text: str) -> None:
         """Explain output of OVN, Open vSwitch or a node, with the names of this cluster."""
-        width = self._screen.size.width - FRAME
+        self._run_explanation(partial(_explain, text))
+
+    def _run_explanation(self, explain: Callable[[int, Cluster, Cancel], Explanation]) -> None:
         self._screen.run_task(
             "explain",
-            partial(_explain, text, width),
-            lambda explanation: self._show_explanation(text, *explanation),
+            partial(explain, self._screen.size.width - FRAME),
+            lambda explanation: self._show_explanation(*explanation),
             label=tr("explaining"),
             opens_screen=True,
         )
@@ -111,12 +112,16 @@ def _find_manifest(lookup: ObjectLookup, session: Cluster, _cancel: Cancel) -> t
     return read_manifest(session, reference) if reference is not None else None
 
 
-def _explain(
-    text: str, width: int, session: Cluster, _cancel: Cancel
-) -> tuple[list[Line], Mapping[str, ObjectRef]]:
+def _explain(text: str, width: int, session: Cluster, _cancel: Cancel) -> Explanation:
     from ko_tui.screens.flows.output_explainer import explain_output  # as above
 
-    return explain_output(session, text, width)
+    return text, *explain_output(session, text, width)
+
+
+def _explain_file(name: str, width: int, session: Cluster, cancel: Cancel) -> Explanation:
+    from ko_tui.screens.flows.output_explainer import explain_file  # as above
+
+    return explain_file(session, name, width, cancel)
 
 
 def _term_lines(term: str, session: Cluster | None, _cancel: Cancel | None) -> list[Line]:

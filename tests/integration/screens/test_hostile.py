@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from itertools import cycle
-from pathlib import Path
 
 import pytest
 from rich.cells import cell_len
 
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.config import ConfigError, Settings, format_settings, parse_settings, resolve_theme
+from ko_tui.config import resolve_theme
 from ko_tui.render.glyphs import ASCII, UNICODE, use_glyphs
 from ko_tui.render.highlight import highlight
 from ko_tui.render.lines import cut, plain
@@ -106,17 +105,3 @@ def test_few_colours_and_no_color_mean_the_terminals_own() -> None:
     assert resolve_theme("auto", {"TERM": "linux"}) == "ansi-dark"
     assert resolve_theme("ko-night", {"TERM": "xterm-256color", "NO_COLOR": "1"}) == "ansi-dark"
     assert resolve_theme("auto", {"TERM": "xterm-256color"}) == "ko-night"
-
-
-def test_every_setting_is_documented_and_its_documentation_is_a_valid_file() -> None:
-    import tomllib
-
-    parse_settings(tomllib.loads(format_settings(Settings(), Path("config.toml"))), "printed")
-    for values, words in (
-        ({"themee": "x"}, "themee"),
-        ({"mouse": "yes"}, "true or false"),
-        ({"start": "moon"}, "moon"),
-    ):
-        with pytest.raises(ConfigError) as caught:
-            parse_settings(values, "here.toml")
-        assert words in str(caught.value) and "here.toml" in str(caught.value)

@@ -14,9 +14,9 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.kube.kubeconfig import load_kubeconfig
 from ko_tui.backend.access.kube.plugin_policy import PluginPolicyError, require_allowed
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.ko.database.restore.plan import _read_given
 from ko_tui.cli.entry import main
 from ko_tui.util.login import may_have_plugin
@@ -150,9 +150,11 @@ def test_database_files(run: Run, tmp_path: Path, packing: str) -> None:
 def test_a_snapshot(run: Run, tmp_path: Path, packing: str) -> None:
     (path,) = write_files(tmp_path, PACKINGS[packing]({"case.kosnap": SNAPSHOT.read_bytes()}))
     query = ("whois", "--json", "ovn-default")
-    assert run("--snapshot", path, *query).count("Subnet") == run(
-        "--snapshot", str(SNAPSHOT), *query
-    ).count("Subnet") > 0
+    assert (
+        run("--snapshot", path, *query).count("Subnet")
+        == run("--snapshot", str(SNAPSHOT), *query).count("Subnet")
+        > 0
+    )
 
 
 @packings

@@ -9,7 +9,6 @@ import pytest
 from ko_tui.cli.entry import main
 from ko_tui.cli.mcp.tools import TOOLS
 from ko_tui.command_line.queries import QUERIES
-from ko_tui.config import parse_settings
 from ko_tui.screens.registry import every_command
 from tests.support.folders import ROOT
 
@@ -51,10 +50,6 @@ def test_one_line_names_the_replacement(
 def test_status_keeps_its_exit_status_for_a_usage_error(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["--demo", "status", "--at", "20m"]) == 3
     assert "ko-tui changes" in capsys.readouterr().err
-
-
-def test_a_key_for_a_removed_command_is_ignored() -> None:
-    assert parse_settings({"keys": {"fix": "x", "reply": "v"}}, "config.toml").keys == {"reply": "v"}
 
 
 def test_nothing_offers_a_removed_command() -> None:

@@ -113,7 +113,9 @@ def test_the_command(words: list[str], status: int, printed: str, capsys: pytest
 def test_blank_lines_between_questions(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr("sys.stdin", io.StringIO('\n{"match": "ip6", "microflow": "ip4"}\n\n'))
+    monkeypatch.setattr(
+        "sys.stdin", io.TextIOWrapper(io.BytesIO(b'\n{"match": "ip6", "microflow": "ip4"}\n\n'))
+    )
     assert main(["explain", "--match", "-", "--against", "-"]) == 0
     (line,) = capsys.readouterr().out.splitlines()
     assert json.loads(line)["value"] is False

@@ -8,13 +8,15 @@ import lzma
 import shutil
 import tarfile
 from pathlib import Path
+from random import Random
 
 import pytest
 
-from ko_tui.backend.commands.explain.log_bundle import FIRST_FAILURE, explain_log_bundle
-from ko_tui.backend.commands.explain.log_files import MAX_LINE_BYTES, PART_BYTES, list_files
+from ko_tui.backend.commands.explain.log_bundle import FIRST_FAILURE
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
+from ko_tui.util.input_files import MAX_HEADER_BYTES
+from tests.support.file_forms import explain_path, tarred
 
 NO_ENCAP = b"2026-01-01T00:05:00.000Z|00001|chassis|INFO|Need to specify an encap type and ip\n"
 ROTATED = "n2/kube-ovn/kube-ovn-controller.log.2.gz"
@@ -41,7 +43,7 @@ def test_the_first_failure_of_all_files_is_on_top(
     folder: Path, form: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     path = shutil.make_archive(str(folder), form, folder) if form else str(folder)
-    findings = explain_log_bundle(Path(path)).findings
+    findings = explain_path(Path(path)).findings
     assert [item.facts["message"] for item in findings if item.key == FIRST_FAILURE] == [
         "no_free_address",
         "slow",
@@ -54,7 +56,7 @@ def test_the_first_failure_of_all_files_is_on_top(
 def test_a_truncated_log_is_read_up_to_the_damage(tmp_path: Path) -> None:
     path = tmp_path / "ovn-controller.log.1.gz"
     path.write_bytes(gzip.compress(NO_ENCAP * 50)[:-10])
-    assert [finding.key for finding in explain_log_bundle(path).findings] == [
+    assert [finding.key for finding in explain_path(path).findings] == [
         FIRST_FAILURE,
         "explain.skipped",
     ]
@@ -67,9 +69,9 @@ def test_a_compressed_log_is_read(tmp_path: Path, suffix: str, capsys: pytest.Ca
     for target in (path, tmp_path):
         assert main(["explain", str(target)]) == 0
         assert "no tunnel address" in capsys.readouterr().out
-    path.write_bytes(NO_ENCAP)
+    path.write_bytes(path.read_bytes()[:20])
     with pytest.raises(UsageError):
-        explain_log_bundle(path)
+        explain_path(path)
 
 
 def test_links_are_not_followed(folder: Path, tmp_path: Path) -> None:
@@ -77,8 +79,8 @@ def test_links_are_not_followed(folder: Path, tmp_path: Path) -> None:
     links.mkdir()
     (links / "a.log").symlink_to(folder / "n1/ovn/ovn-controller.log")
     (links / "n1").symlink_to(folder / "n1")
-    assert not explain_log_bundle(links).ok
-    assert not explain_log_bundle(Path(shutil.make_archive(str(links), "tar", links))).ok
+    assert not explain_path(links).ok
+    assert not explain_path(Path(shutil.make_archive(str(links), "tar", links))).ok
 
 
 def test_a_text_that_names_a_folder_does_not_open_it(folder: Path) -> None:
@@ -97,17 +99,11 @@ def test_logs_without_problems_differ_from_no_logs(
     assert capsys.readouterr().out not in ("", without_logs)
 
 
-def test_a_line_without_an_end_is_not_held_in_memory(tmp_path: Path) -> None:
-    path = tmp_path / "a.log.gz"
-    path.write_bytes(gzip.compress(b"a" * 3 * PART_BYTES, 1))
-    assert max(len(part) for file in list_files(path) for part in file.parts()) <= PART_BYTES + MAX_LINE_BYTES
-
-
 def test_an_oversized_header_is_refused(tmp_path: Path) -> None:
     with tarfile.open(tmp_path / "a.tar", "w") as archive:
-        archive.addfile(tarfile.TarInfo("a" * 2 * MAX_LINE_BYTES))
+        archive.addfile(tarfile.TarInfo("a" * 2 * MAX_HEADER_BYTES))
     with pytest.raises(UsageError):
-        explain_log_bundle(tmp_path / "a.tar")
+        explain_path(tmp_path / "a.tar")
 
 
 @pytest.mark.sample(cases=3)
@@ -135,5 +131,29 @@ def test_a_startup_wait_that_ended_is_not_the_first_failure(
     }
     log = (f"I0101 10:00:0{n}.000000 7 a.go:1] {texts[name]}\n" for n, name in enumerate(lines.split()))
     (tmp_path / "cni.log").write_text("".join(log))
-    times = [item.facts["time"] for item in explain_log_bundle(tmp_path).findings]
+    times = [item.facts["time"] for item in explain_path(tmp_path).findings]
     assert times == ([] if first is None else [f"01-01 10:00:0{first}"])
+
+
+def test_a_trace_beside_logs_is_explained_under_its_name(
+    folder: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    trace = 'ingress(dp="a", inport="b")\n---\n 0. ls_in_check_port_sec (northd.c:1): 1, priority 50, uuid 57337153\n    drop;\n'
+    (folder / "trace.txt").write_text(trace)
+    result = explain_path(folder)
+    assert [(section.kind, section.file) for section in result.sections] == [("trace", "trace.txt")]
+    assert main(["explain", str(folder)]) == 0
+    out = capsys.readouterr().out
+    assert ROTATED in out and "trace.txt: " in out and "ls_in_check_port_sec" in out
+
+
+def test_the_logs_before_the_damage_of_an_archive_are_read(tmp_path: Path) -> None:
+    path = tmp_path / "logs.tgz"
+    path.write_bytes(gzip.compress(tarred({"a.log": NO_ENCAP, "b.log": Random(0).randbytes(50_000)}))[:-9000])
+    first, *notes = explain_path(path).findings
+    assert first.facts["file"] == "a.log" and "logs.tgz cannot be read" in notes[-1].title
+
+
+def test_a_log_that_starts_with_zeros_is_read(tmp_path: Path) -> None:
+    (tmp_path / "a.log").write_bytes(bytes(5_000_000) + NO_ENCAP)
+    assert [finding.key for finding in explain_path(tmp_path).findings] == [FIRST_FAILURE]

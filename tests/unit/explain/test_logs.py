@@ -154,7 +154,7 @@ def test_a_long_log_is_read_in_parts_with_the_same_result(
     file, printed = tmp_path / "long.log", []
     file.write_text("".join(f"{line}\n" for _, line in REPORTS) * 4)
     for part in (1_000_000, 2000):
-        monkeypatch.setattr("ko_tui.backend.commands.explain.query.PART_BYTES", 2 * part)
+        monkeypatch.setattr("ko_tui.util.input_text.PART_BYTES", 2 * part)
         monkeypatch.setattr("ko_tui.backend.commands.explain.text.LONG_LOG", part)
         assert main(["explain", "--json", str(file)]) == 0
         printed.append(capsys.readouterr().out)

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.commands.explain.log_bundle import explain_log_bundle
 from ko_tui.backend.commands.explain.text import SKIPPED, explain_text
 from ko_tui.render.explain.sections import explanation_lines, skipped_notes
 from ko_tui.render.lines import plain
+from tests.support.file_forms import explain_path
 from tests.support.folders import FIXTURES
 
 # Each text follows a line "=== WANTED ~ UNWANTED" with patterns for its explanation.
@@ -87,6 +87,6 @@ def test_an_unsupported_output_is_reported(kind: str, above: str, below: str) ->
 def test_unsupported_outputs_in_a_log_bundle_are_reported(tmp_path: Path) -> None:
     for name, text in {**UNSUPPORTED, "controller": HEALTHY_LOG}.items():
         (tmp_path / f"{name}.log").write_text(text)
-    (finding,) = explain_log_bundle(tmp_path).findings
+    (finding,) = explain_path(tmp_path).findings
     assert finding.key == SKIPPED
     assert str(len(UNSUPPORTED)) in finding.title and "ko-tui status" in finding.title

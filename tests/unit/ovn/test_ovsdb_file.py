@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import hashlib
+import io
 import json
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -115,12 +115,8 @@ def test_a_last_record_that_was_being_written_is_left_out() -> None:
         (len(record(SCHEMA) + record({"T": {A: {"name": "x"}}})) + 9, True),
     ],
 )
-def test_a_file_that_ends_within_a_record_is_said_to_be_cut_off(
-    tmp_path: Path, size: int, is_cut: bool
-) -> None:
-    file = tmp_path / "t.db"
-    file.write_bytes(WHOLE[:size])
-    assert ("is truncated" in truncation_warning(file)) is is_cut
+def test_a_file_that_ends_within_a_record_is_said_to_be_cut_off(size: int, is_cut: bool) -> None:
+    assert ("is truncated" in truncation_warning(io.BytesIO(WHOLE[:size]), "t.db")) is is_cut
 
 
 @given(st.binary(max_size=200), st.integers(0, len(WHOLE)))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gzip
 import shutil
 import zipfile
 from pathlib import Path
@@ -34,7 +35,26 @@ def test_backups_and_other_files_in_a_folder_are_ignored(folder: Path) -> None:
     shutil.copy(folder / "nb.db", folder / "nb.db.backup")
     (folder / "sb.db").rename(folder / "sb.backup")
     (folder / "notes.db").write_text("text")
-    assert open_snapshot(folder).files == {"nb": folder / "nb.db", "sb": folder / "sb.backup"}
+    (folder / "old").mkdir()
+    shutil.copy(folder / "nb.db", folder / "old/nb.db")
+    (folder / "ovn.log.gz").write_bytes(gzip.compress(b"text")[:-9])
+    found = {name: file.member for name, file in open_snapshot(folder).files.items()}
+    assert found == {"nb": "nb.db", "sb": "sb.backup"}
+
+
+def test_a_truncated_packed_database_is_refused(folder: Path) -> None:
+    (folder / "nb.db.gz").write_bytes(gzip.compress((folder / "nb.db").read_bytes())[:-100])
+    (folder / "nb.db").unlink()
+    for path in (folder, folder / "nb.db.gz"):
+        with pytest.raises(SnapshotError, match=r"nb\.db\.gz cannot be read"):
+            open_snapshot(path)
+
+
+def test_two_snapshots_in_a_folder_are_refused(tmp_path: Path) -> None:
+    for name in ("a", "b"):
+        (tmp_path / f"{name}.kosnap").symlink_to(demo_path())
+    with pytest.raises(SnapshotError, match=r"a\.kosnap and .*b\.kosnap"):
+        open_snapshot(tmp_path)
 
 
 def test_two_files_of_one_database_are_refused(folder: Path) -> None:

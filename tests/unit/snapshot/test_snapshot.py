@@ -76,7 +76,7 @@ GOOD = {"db/sb.db": b"OVSDB ..."}
         (archive(GOOD, members={}), "does not list"),
         (archive({}, members={"db/sb.db": {"size": 1, "sha256": ""}}), "is missing"),
         (archive(GOOD, members={"db/sb.db": {"size": 1, "sha256": ""}}), "wrong size"),
-        (archive(GOOD, format="kosnap/99"), "this ko-tui reads"),
+        (archive(GOOD, format="kosnap/99"), "saved by a newer version"),
         (archive(GOOD, manifest={"what": 1}), "its manifest is invalid"),
         (archive({}, runs=[{"namespace": "a", "pod": "b", "container": "", "argv": ["x"], "exit_code": 0,
                             "out": "exec/1.out"}]), "does not list"),

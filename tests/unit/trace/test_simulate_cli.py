@@ -81,7 +81,7 @@ def test_a_batch_goes_on_after_errors(
         [],
     ]
     lines = [json.dumps(r) for r in requests] + ["{", "", json.dumps(requests[0])]
-    monkeypatch.setattr("sys.stdin", io.StringIO("\n".join(lines) + "\n"))
+    monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO("\n".join([*lines, ""]).encode())))
     assert main(["trace", "--snapshot", str(backup), "--batch", "-"]) == 1
     answers = [json.loads(line) for line in capsys.readouterr().out.splitlines()]
     assert [a["verdict"] for a in answers] == [

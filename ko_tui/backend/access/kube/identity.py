@@ -24,8 +24,8 @@ from ko_tui.backend.access.kube.kubeconfig_fields import ClusterEntry, Kubeconfi
 from ko_tui.backend.access.kube.tls import tls_context, trusting_context
 from ko_tui.backend.access.kube.urls import proxy_url, server_url
 from ko_tui.errors import reason_of, register_secrets
-from ko_tui.util.input_limits import SETTINGS_BYTES, check_size
 from ko_tui.texts.i18n import tr
+from ko_tui.util.input_limits import SETTINGS_BYTES, check_size
 
 USER_AGENT = f"ko-tui/{__version__}"
 MAX_IDLE_CONNECTIONS = 48  # those of an opening round
@@ -89,7 +89,12 @@ def _load(
     }
     parent = MEMORY_FOLDER if os.access(MEMORY_FOLDER, os.W_OK) else None
     try:
-        for file in (cluster.certificate_authority, user.client_certificate, user.client_key, user.token_file):
+        for file in (
+            cluster.certificate_authority,
+            user.client_certificate,
+            user.client_key,
+            user.token_file,
+        ):
             with suppress(OSError):  # the package reports a file that it needs
                 check_size(file, Path(file).stat().st_size, SETTINGS_BYTES)
         with _loading, TemporaryDirectory(prefix="ko-tui-", dir=parent) as folder:

@@ -86,7 +86,9 @@ class _Search:
             self._refuse_broken()
         if self._databases:  # beside a .db file, the other files of its database are backups
             return [
-                (name, file) for name, file in self._databases if name not in current or _CURRENT.search(file.name)
+                (name, file)
+                for name, file in self._databases
+                if name not in current or _CURRENT.search(file.name)
             ]
         if not self._snapshots:
             raise SnapshotError(tr("{path} contains no OVN database.", path=self._path), tr(_SPECIFY))

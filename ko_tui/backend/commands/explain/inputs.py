@@ -4,6 +4,10 @@ from __future__ import annotations
 
 from itertools import chain
 
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.explain.destinations import with_destinations
+from ko_tui.backend.commands.explain.log_bundle import Bundle, ExplainText, read_parts
 from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.backend.commands.explain.sections import ExplainedSection
 from ko_tui.backend.commands.explain.text import ExplainContext, explain_text, is_long_log, split_outputs
@@ -17,13 +21,11 @@ from ko_tui.ovn.versions import OvnVersion
 from ko_tui.texts.i18n import tr
 from ko_tui.util.input_files import Selection, Source, input_file, input_files
 from ko_tui.util.input_limits import LOG_BYTES, TEXT_BYTES
-from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.explain.destinations import with_destinations
-from ko_tui.backend.commands.explain.log_bundle import Bundle, ExplainText, read_parts
 
 
-def explain_input(given: str | Source, explain: ExplainText, options: SessionOptions, cancel: Cancel) -> ExplainResult:
+def explain_input(
+    given: str | Source, explain: ExplainText, options: SessionOptions, cancel: Cancel
+) -> ExplainResult:
     """Explain a text, or the files of an input. A long log is never held in memory as a whole.
 
     Raises InputError and ExecCancelledError.

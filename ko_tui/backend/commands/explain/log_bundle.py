@@ -12,12 +12,12 @@ from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.backend.commands.explain.text import SKIPPED, split_outputs
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.errors import UsageError
-from ko_tui.ovn.output.sections import whole_log
 from ko_tui.ovn.explain.logs.messages import LogMessage, parse_messages, seconds_of
 from ko_tui.ovn.explain.logs.summary import explain_messages
 from ko_tui.ovn.explain.logs.waits import StartupWaits, Wait
 from ko_tui.ovn.explain.outputs.model import ExplainedState
 from ko_tui.ovn.explain.wording import first_names
+from ko_tui.ovn.output.sections import whole_log
 from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.input_files import InputFile
 from ko_tui.util.input_limits import TEXT_BYTES, InputError, check_size
@@ -52,7 +52,9 @@ def _has_output(text: str) -> bool:
     sample = text[:_SAMPLE]
     if whole_log(sample):
         return False
-    return any(kind not in (None, "state") or section.kind == "events" for kind, section in split_outputs(sample))
+    return any(
+        kind not in (None, "state") or section.kind == "events" for kind, section in split_outputs(sample)
+    )
 
 
 class Bundle:
@@ -161,7 +163,9 @@ class Bundle:
             ok=True,
             findings=[finding for result in results for finding in result.findings],
             sections=[
-                replace(section, file=name) for name, result in self._texts.items() for section in result.sections
+                replace(section, file=name)
+                for name, result in self._texts.items()
+                for section in result.sections
             ],
             objects={token: item for result in results for token, item in result.objects.items()},
         )

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 from functools import partial
-from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, ClassVar
 
 from msgspec.structs import replace
@@ -177,12 +176,16 @@ class Explain(Query[ExplainResult], frozen=True):
             texts = inputs.read_text(given), inputs.read_text(_source(self.compare, frontend))
             return inputs.compare_files((self.file or STDIN, self.compare), texts, self.version)
         if self.stage:
-            if result := expressions.explain_if_expression(inputs.read_text(given, LINE_BYTES), version, self.stage):
+            if result := expressions.explain_if_expression(
+                inputs.read_text(given, LINE_BYTES), version, self.stage
+            ):
                 return result
             raise UsageError(
                 tr("--stage needs a match or an action."), tr("Omit {option}.", option="--stage")
             )
-        return inputs.explain_input(given, partial(inputs.explain_alone, options, self.version), options, cancel)
+        return inputs.explain_input(
+            given, partial(inputs.explain_alone, options, self.version), options, cancel
+        )
 
     @property
     def _term(self) -> str:

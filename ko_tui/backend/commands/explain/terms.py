@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from ko_tui.util.input_limits import read_error
 from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.glossary import look_up, term_names
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.texts.i18n import tr
+from ko_tui.util.input_limits import read_error
 from ko_tui.util.suggestions import did_you_mean, most_similar
 
 MAX_TERM = 80  # characters

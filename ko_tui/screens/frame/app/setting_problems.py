@@ -16,7 +16,7 @@ def setting_problems(settings: Settings) -> Iterator[str]:
     """Yield a sentence for each mistake. The setting is then ignored, or that part of it."""
     themes = [*(theme.name for theme in THEMES), *BUILTIN_THEMES]
     if resolve_theme(settings.theme, {}) not in themes:
-        yield tr("Unknown theme: {name}.", name=settings.theme)
+        yield tr("Unknown theme: {theme}. Themes: {names}", theme=settings.theme, names=", ".join(themes))
     if settings.column_titles:
         from ko_tui.screens.pods.columns import default_columns, optional_columns  # not for the first paint
 
