@@ -296,8 +296,8 @@ class _Unpacker:
         name = _joined(self.origin, member)
         copy = SpooledTemporaryFile(_MEMORY_BYTES)  # noqa: SIM115  # the InputFile closes it
         try:
-            # Unlike read, read1 returns what precedes the damage in a truncated file.
-            while chunk := stream.read1(_CHUNK_BYTES):
+            # The read that meets the damage of a truncated file returns nothing, so each is a small share.
+            while chunk := stream.read1(min(_CHUNK_BYTES, 256 + copy.tell() // 64)):
                 self._bytes += len(chunk)
                 size = copy.tell() + len(chunk)
                 check_size(self.origin, self._bytes, UNPACKED_BYTES)

@@ -11,13 +11,7 @@ import tarfile
 import zipfile
 from collections.abc import Callable, Mapping
 from compression import zstd
-from functools import partial
 from pathlib import Path
-
-from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.explain.inputs import explain_alone, explain_input
-from ko_tui.backend.commands.explain.result import ExplainResult
 
 Files = Mapping[str, bytes]
 """Contents by relative path."""
@@ -101,9 +95,3 @@ def write_files(folder: Path, files: Files) -> list[str]:
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_bytes(data)
     return sorted({str(folder / Path(name).parts[0]) for name in files})
-
-
-def explain_path(path: Path) -> ExplainResult:
-    """Return the result of ``ko-tui explain PATH``."""
-    options = SessionOptions()
-    return explain_input(path, partial(explain_alone, options, None), options, Cancel())

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ko_tui.backend.commands.explain.log_bundle import explain_log_bundle
+from ko_tui.backend.commands.explain.inputs import explain_path
 from ko_tui.backend.commands.ko.log.query import Log, LogResult
+from ko_tui.render.explain.sections import section_lines
 from ko_tui.render.explain.state import archive_lines
 from ko_tui.render.lines import plain
 from ko_tui.render.page import Block, Page, text_block
@@ -20,7 +21,8 @@ def render_log(result: LogResult, query: Log, page: Page) -> Iterator[Block]:
     yield text_block([tr("{path}: {files} files, {size}", path=archive.path, files=archive.files, size=size)])
 
     summary = archive.path.with_name(f"{archive.path.name}.txt")
-    lines = archive_lines(explain_log_bundle(archive.path))
+    explained = explain_path(archive.path)
+    lines = [*archive_lines(explained), *section_lines(explained, page.width)]
     with writable(summary):
         replace_file(summary, "".join(f"{plain(line)}\n" for line in lines).encode())
     yield text_block([tr("{path}: explanations of the log messages", path=summary)])

@@ -33,12 +33,11 @@ def test_this_version_has_its_files() -> None:
 
 @releases
 def test_the_snapshot(release: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    def run(status: int, *words: str) -> Any:
-        assert main([f"--snapshot={release}/cluster.kosnap", *words, "--json"]) == status
-        return json.loads(capsys.readouterr().out)
-
-    assert run(0, "snapshot", "show")["manifest"]["program"] == f"ko-tui {release.name}"
-    blocked = run(1, "trace", "default/server", "prod/db-0", "tcp", "80")
+    option = f"--snapshot={release}/cluster.kosnap"
+    assert main([option, "snapshot", "show"]) == 0  # reads and checks each part
+    assert f"ko-tui {release.name}" in capsys.readouterr().out
+    assert main([option, "trace", "default/server", "prod/db-0", "tcp", "80", "--json"]) == 1
+    blocked = json.loads(capsys.readouterr().out)
     assert blocked["outcome"] == "blocked" and "np1" in json.dumps(blocked["object"])
 
 
@@ -63,7 +62,9 @@ def test_the_histories(release: Path) -> None:
 def test_the_audit_log_is_continued_with_its_fields(release: Path, tmp_path: Path) -> None:
     path = Path(shutil.copy(release / "audit.jsonl", tmp_path))
     old = [*map(json.loads, path.read_text().splitlines())]
-    run = CommandRun(PodRef("kube-system", "ovn-central-0", "ovn-central"), ("ovn-nbctl", "show"), 0, 1.0)
+    run = CommandRun(
+        ("ovn-nbctl", "show"), PodRef("kube-system", "ovn-central-0", "ovn-central"), exit_code=0
+    )
     AuditLog(SourceInfo("live", "admin"), path)(run, True, "")
     *kept, new = map(json.loads, path.read_text().splitlines())
     assert kept == old and old[0].keys() <= new.keys()

@@ -12,11 +12,12 @@ from random import Random
 
 import pytest
 
+from ko_tui.backend.commands.explain.inputs import explain_path
 from ko_tui.backend.commands.explain.log_bundle import FIRST_FAILURE
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
 from ko_tui.util.input_files import MAX_HEADER_BYTES
-from tests.support.file_forms import explain_path, tarred
+from tests.support.file_forms import tarred
 
 NO_ENCAP = b"2026-01-01T00:05:00.000Z|00001|chassis|INFO|Need to specify an encap type and ip\n"
 ROTATED = "n2/kube-ovn/kube-ovn-controller.log.2.gz"
@@ -138,7 +139,8 @@ def test_a_startup_wait_that_ended_is_not_the_first_failure(
 def test_a_trace_beside_logs_is_explained_under_its_name(
     folder: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    trace = 'ingress(dp="a", inport="b")\n---\n 0. ls_in_check_port_sec (northd.c:1): 1, priority 50, uuid 57337153\n    drop;\n'
+    trace = 'ingress(dp="a", inport="b")\n---\n'
+    trace += " 0. ls_in_check_port_sec (northd.c:1): 1, priority 50, uuid 57337153\n    drop;\n"
     (folder / "trace.txt").write_text(trace)
     result = explain_path(folder)
     assert [(section.kind, section.file) for section in result.sections] == [("trace", "trace.txt")]

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
+from ko_tui.backend.commands.explain.inputs import explain_path
 from ko_tui.backend.commands.explain.text import SKIPPED, explain_text
 from ko_tui.render.explain.sections import explanation_lines, skipped_notes
 from ko_tui.render.lines import plain
-from tests.support.file_forms import explain_path
 from tests.support.folders import FIXTURES
 
 # Each text follows a line "=== WANTED ~ UNWANTED" with patterns for its explanation.

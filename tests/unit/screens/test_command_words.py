@@ -14,11 +14,13 @@ from ko_tui.command_line.query_parser import CommandLineParser, ParsedCommand
 from ko_tui.config import setting_docs
 from ko_tui.errors import UsageError
 from ko_tui.screens.frame.prompt.advice import screen_advice
-from ko_tui.screens.frame.prompt.command_routes import find_route
+from ko_tui.screens.frame.prompt.command_routes import find_route, line_for_kind
 from ko_tui.screens.frame.prompt.session_options import check_session_options
 from ko_tui.screens.frame.prompt.words import split_command, split_words
+from ko_tui.screens.pods.filter import parse_pod_filter, row_pattern
 from ko_tui.screens.registry import every_command
 from ko_tui.texts.i18n import english, set_command_style, tr
+from ko_tui.util.filters import read_filter
 from ko_tui.widgets.commands import SCREEN_MODES
 from tests.support.saved import open_model
 from tests.support.texts import english_templates
@@ -108,3 +110,40 @@ def test_texts_name_only_commands_and_keys_that_exist() -> None:
     assert set(re.findall(r"(?:Type|Run|use|with) :([a-z][\w-]+)", texts)) <= names
     assert not re.findall(r"kubectl ko \w+ctl.*", texts)
     assert set(setting_docs()["start"][1]) <= {place.mode for place in SCREEN_MODES}
+
+
+def test_the_expression_of_pods_matches_a_row() -> None:
+    assert read_filter(row_pattern("~^prod/api$")).keep(["pod prod api 10.16.0.20"])
+    assert not read_filter(row_pattern("~^api")).keep(["pod prod api 10.16.0.20"])
+
+
+def test_problems_is_no_text_filter() -> None:
+    assert parse_pod_filter("-n prod --problems web").text == "web"
+
+
+def test_a_field_of_the_packet_as_an_option_is_corrected() -> None:
+    with pytest.raises(UsageError, match="ttl="):
+        parse("trace client server --ttl 1")
+
+
+def test_a_kind_leads_to_the_view_that_has_it() -> None:
+    views = {
+        "vpcs": "whois vpcs",
+        "subnets": "whois subnets",
+        "eip": "whois eip",
+        "events": "changes",
+        "policies": "netpol",
+        "deploy": "pods --by workload",
+    }
+    assert {word: line_for_kind(word, "").strip() for word in views} == views
+    assert line_for_kind("subnet", "join") == "why subnet join"
+    assert not line_for_kind("apply", "")
+
+
+def test_advice_after_a_colon_says_to_type_the_command() -> None:
+    assert screen_advice("See why: ko-tui why a", None) == "See why: type :why a"
+
+
+def test_the_hint_for_all_names_its_key() -> None:
+    assert screen_advice("3 more (--all)", None) == "3 more (press z)"
+    assert screen_advice("ovn-trace --all", None) == "ovn-trace --all"

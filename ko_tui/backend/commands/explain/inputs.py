@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from functools import partial
 from itertools import chain
+from pathlib import Path
 
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.source import Cancel
@@ -43,6 +45,12 @@ def explain_input(
         return explain(file.text())
     result = ExplainResult(ok=True, sections=[ExplainedSection("state", explain_log(chain([first], parts)))])
     return with_destinations(result, first, options)
+
+
+def explain_path(path: Path) -> ExplainResult:
+    """Explain a file, folder or archive without the names of a cluster. Raises InputError."""
+    options = SessionOptions()
+    return explain_input(path, partial(explain_alone, options, None), options, Cancel())
 
 
 def explain_alone(options: SessionOptions, version: OvnVersion | None, text: str) -> ExplainResult:

@@ -240,7 +240,7 @@ def _explain(screen: CommandHost, command: ParsedCommand, query: Any) -> None:
         raise UsageError(
             tr("Standard input needs a shell."), tr("Specify a term such as reg0[2], or a file.")
         )
-    is_term_or_file = not query.is_archive and (" " not in query.file or os.path.lexists(query.file))
+    is_term_or_file = " " not in query.file or os.path.lexists(query.file)
     if is_term_or_file and command.sets_only("file"):
         screen.inspector.take_explain(query.file)
     else:
