@@ -109,7 +109,7 @@ class Selection(Struct, frozen=True):
     """Which files of an input are read, and how large each may be.
 
     ``wants`` gets the path of each file in a folder or archive, before that file is opened.
-    ``keeps`` tells an archive that is not to be unpacked.
+    ``keeps`` is true for an archive that is not to be unpacked.
     """
 
     limit: int

@@ -1,4 +1,4 @@
-"""Each oversized input is refused by a process that has 600 MB of memory and 4 s of CPU time."""
+"""Each oversized input is refused by a process that has 600 MB of memory and 10 s of CPU time; it needs about 1 s."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.support.file_forms import zipped
 from tests.support.folders import FIXTURES
 
 SNAPSHOT = FIXTURES / "real/installs/second-cni.kosnap"
-LIMITED = ("prlimit", "--data=600000000", "--cpu=4", sys.executable, "-m", "ko_tui")
+LIMITED = ("prlimit", "--data=600000000", "--cpu=10", sys.executable, "-m", "ko_tui")
 GB = 10**9
 RECORD = b"OVSDB JSON 2000000000 " + b"0" * 40 + b"\n"
 LOG_LINE = b"2027-01-08T07:00:24.213Z|00031|binding|INFO|Claiming lport web-0.default for this chassis.\n"

@@ -20,6 +20,7 @@ from ko_tui.widgets.shortcuts import Shortcut
 from tests.integration.e2e.terminal import PROGRAM, Terminal
 from tests.integration.screens.conftest import Driven, Running
 from tests.integration.screens.driving import drives
+from tests.support.file_forms import zipped
 from tests.support.lab.places import until
 from tests.support.prerequisites import needs_tmux
 from tests.support.saved import ON_MODEL, open_model
@@ -384,6 +385,10 @@ async def test_text_of_several_lines_is_explained_where_it_is_pasted(
         (tmp_path / "log.txt").write_text(log)
         await driven.command(f"explain {tmp_path / 'log.txt'}")
         await driven.sees("Log lines: 1", "This node has no tunnel address")
+        await driven.press("escape")
+        (tmp_path / "logs.zip").write_bytes(zipped({"node.log": log.encode("utf-16")}))
+        await driven.command(f"explain {tmp_path / 'logs.zip'}")
+        await driven.sees("=== node.log", "This node has no tunnel address")
 
 
 @drives("explanation.object", "explanation.trace")

@@ -191,3 +191,9 @@ def test_a_kubeconfig(tmp_path: Path, encoding: str, end: str) -> None:
 def test_a_kuberc(tmp_path: Path, encoding: str) -> None:
     with pytest.raises(PluginPolicyError, match="forbids login"):
         require_allowed("login", saved(tmp_path, "kuberc", KUBERC, encoding))
+
+
+@pytest.mark.parametrize("log_lines", [1, 90])
+def test_a_packed_trace_after_log_lines(run: Run, tmp_path: Path, log_lines: int) -> None:
+    text = LOG.splitlines(keepends=True)[-1] * log_lines + TRACE
+    assert run("explain", saved(tmp_path, "trace.txt", text, "utf-8", "gz")) == run("explain", "--text", text)

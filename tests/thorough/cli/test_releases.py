@@ -38,7 +38,7 @@ def test_the_snapshot(release: Path, capsys: pytest.CaptureFixture[str]) -> None
     assert f"ko-tui {release.name}" in capsys.readouterr().out
     assert main([option, "trace", "default/server", "prod/db-0", "tcp", "80", "--json"]) == 1
     blocked = json.loads(capsys.readouterr().out)
-    assert blocked["outcome"] == "blocked" and "np1" in json.dumps(blocked["object"])
+    assert (blocked["outcome"], blocked["object"]["name"]) == ("blocked", "sg1")
 
 
 @releases

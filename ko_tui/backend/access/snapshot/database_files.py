@@ -76,6 +76,7 @@ class _Search:
         self._databases: list[tuple[DatabaseName, InputFile]] = []
         self._snapshots: list[InputFile] = []
         self._broken: list[InputFile] = []  # they may be what the user means
+        self._error: InputError | None = None  # the first of any file
 
     def run(self) -> Sequence[tuple[DatabaseName | None, InputFile]]:
         selection = Selection(DATABASE_BYTES, lambda member: _level(member) <= self._level, is_snapshot)
@@ -91,7 +92,9 @@ class _Search:
                 if name not in current or _CURRENT.search(file.name)
             ]
         if not self._snapshots:
-            raise SnapshotError(tr("{path} contains no OVN database.", path=self._path), tr(_SPECIFY))
+            raise self._error or SnapshotError(
+                tr("{path} contains no OVN database.", path=self._path), tr(_SPECIFY)
+            )
         if len(self._snapshots) > 1:
             first, second, *_ = self._snapshots
             raise SnapshotError(
@@ -103,6 +106,7 @@ class _Search:
     def _add(self, file: InputFile) -> None:
         if file.error and not file.member:
             raise file.error
+        self._error = self._error or file.error
         if file.error or (file.member and not file.size):
             if _SAVED_NAME.search(file.name) if file.error else file.name.endswith(".db"):
                 self._broken.append(file)

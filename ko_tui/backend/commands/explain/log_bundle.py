@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.source import Cancel, ExecCancelledError
 from ko_tui.backend.commands.explain.result import ExplainResult
-from ko_tui.backend.commands.explain.text import SKIPPED, split_outputs
+from ko_tui.backend.commands.explain.text import LONG_LOG, SKIPPED, split_outputs
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.logs.messages import LogMessage, parse_messages, seconds_of
@@ -17,7 +17,8 @@ from ko_tui.ovn.explain.logs.summary import explain_messages
 from ko_tui.ovn.explain.logs.waits import StartupWaits, Wait
 from ko_tui.ovn.explain.outputs.model import ExplainedState
 from ko_tui.ovn.explain.wording import first_names
-from ko_tui.ovn.output.sections import whole_log
+from ko_tui.ovn.output.ovn_trace import is_trace
+from ko_tui.ovn.output.sections import LOG_LINE
 from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.input_files import InputFile
 from ko_tui.util.input_limits import TEXT_BYTES, InputError, check_size
@@ -26,7 +27,8 @@ from ko_tui.util.regex import regex
 FIRST_FAILURE = "explain.first_failure"
 MAX_PROBLEMS = 20  # that are kept of one file
 _YEAR = 12 * 31 * 24 * 3600  # as seconds_of counts
-_SAMPLE = 100_000  # characters that tell a log from the output of a tool
+_SAMPLE = 100_000  # characters that show whether a text is a log
+_LOG_SHARE = 0.7  # of its lines
 _TEXT_NAME = regex(
     r"(?i)(?:log|trace|flow|dump|dmesg|messages|\.(?:txt|out|json|[gx]z|bz2|zst|tar|tgz|zip|info|warning|error))[^/]*$"
 )
@@ -48,10 +50,11 @@ def read_parts(file: InputFile, cancel: Cancel) -> Iterator[str]:
 
 
 def _has_output(text: str) -> bool:
-    """Return whether a text starts with an output that is explained, and is not part of a log."""
+    """Return whether a text has an output that is explained. In a log, only a trace counts."""
     sample = text[:_SAMPLE]
-    if whole_log(sample):
-        return False
+    lines = sample.splitlines()
+    if sum(1 for _ in filter(LOG_LINE.match, lines)) > _LOG_SHARE * len(lines):
+        return len(text) < LONG_LOG and is_trace(text)
     return any(
         kind not in (None, "state") or section.kind == "events" for kind, section in split_outputs(sample)
     )
