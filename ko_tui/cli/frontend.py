@@ -7,7 +7,7 @@ import sys
 import threading
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
-from typing import TextIO
+from typing import BinaryIO, TextIO
 
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.progress import tracking
@@ -130,9 +130,9 @@ class TerminalFrontend(MessageFrontend):
         self._stderr.write(data)
 
     @property
-    def stdin(self) -> TextIO:
+    def stdin(self) -> BinaryIO:
         self._reads_terminal = sys.stdin.isatty()
-        return sys.stdin
+        return sys.stdin.buffer
 
     @property
     def is_terminal(self) -> bool:

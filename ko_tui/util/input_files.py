@@ -33,6 +33,7 @@ from ko_tui.util.input_limits import (
     TEXT_BYTES,
     UNPACKED_BYTES,
     InputError,
+    NoFileError,
     check_size,
     read_error,
 )
@@ -147,7 +148,7 @@ def input_file(source: Source, selection: Selection) -> InputFile:
                 ),
                 tr("Unpack it if necessary, and name one file."),
             )
-    raise InputError(tr("{name} has no matching file.", name=source))
+    raise NoFileError(tr("{name} has no file.", name=source))
 
 
 class _BoundedHeader(tarfile.TarInfo):

@@ -28,6 +28,10 @@ class InputError(UsageError):
     title = N_("The input cannot be read")
 
 
+class NoFileError(InputError):
+    """A folder or archive has no file of the wanted kind."""
+
+
 class TooLargeError(InputError):
     """An input exceeds its limit, which is given in bytes."""
 

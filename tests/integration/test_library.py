@@ -59,6 +59,7 @@ def test_every_name_is_loaded_on_first_use_and_needs_no_other_part(tmp_path: Pat
         "ko_tui.util.templates",
         "ko_tui.util.data_files",
         "ko_tui.util.decoders",
+        "ko_tui.util.input_limits",
         "ko_tui.util.last_parsed",
         "ko_tui.util.regex",
         "ko_tui.util.sharing",

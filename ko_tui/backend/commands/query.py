@@ -59,10 +59,10 @@ from operator import attrgetter
 from typing import (
     TYPE_CHECKING,
     Any,
+    BinaryIO,
     ClassVar,
     Literal,
     Self,
-    TextIO,
     get_args,
     get_type_hints,
 )
@@ -213,13 +213,13 @@ class Frontend:
         """Write bytes to standard error, as :meth:`write` does."""
 
     @property
-    def stdin(self) -> TextIO:
-        """Standard input, with its ``buffer``. A query never reads ``sys.stdin``, which may be the screen's."""
-        return io.TextIOWrapper(io.BytesIO())
+    def stdin(self) -> BinaryIO:
+        """Standard input. A query never reads ``sys.stdin``, which may be the screen's."""
+        return io.BytesIO()
 
     def input_lines(self) -> Iterator[str]:
         """Yield each line of standard input as soon as it has arrived. Raises TooLargeError for a long line."""
-        return text_lines(self.stdin.buffer, tr("standard input"))
+        return text_lines(self.stdin, tr("standard input"))
 
     @property
     def is_terminal(self) -> bool:

@@ -19,7 +19,7 @@ from ko_tui.ovn.ovsdb.database import CONVERSION, DECODE_ERRORS, NULL, RAW_OBJEC
 from ko_tui.ovn.ovsdb.records import DatabaseFileError, records
 from ko_tui.texts.i18n import tr
 from ko_tui.util.decoders import json_decoder
-from ko_tui.util.input_limits import DATABASE_BYTES, InputError
+from ko_tui.util.input_limits import DATABASE_BYTES, InputError, NoFileError
 from ko_tui.util.regex import regex
 
 DEMO = Path(__file__).parents[2] / "demo" / "demo.kosnap"
@@ -67,6 +67,8 @@ def load_database(path: str | Path) -> Database:
         file = input_file(
             Path(path), Selection(DATABASE_BYTES, lambda member: bool(_SOUTHBOUND.search(member)))
         )
+    except NoFileError:
+        raise DatabaseFileError(tr("{name} has no southbound database.", name=Path(path).name)) from None
     except InputError as error:
         raise DatabaseFileError(error.what, error.next_step) from None
     with file.open() as stream:

@@ -172,12 +172,12 @@ def test_text_that_is_nothing_known(explain):
     assert "The input format was not recognized. ko-tui explain reads" in err
 
 
-def test_control_characters_are_shown_and_markup_is_text(explain):
+def test_sequences_are_removed_other_controls_are_shown_and_markup_is_text(explain):
     name = "client-7c6f9d5b8-k2m4n.default"
-    text = traces("25.03.3")["trace-svc-dns-udp"].replace(name, "[red]x\x1b[2J".ljust(len(name), "y"))
+    text = traces("25.03.3")["trace-svc-dns-udp"].replace(name, "[red]x\x1b[2J\x9b".ljust(len(name) + 4, "y"))
     _, out, _ = explain(given=text)
     assert "\x1b" not in out
-    assert "[red]x\\x1b[2J" in out
+    assert "[red]x\\x9byyy" in out
 
 
 @pytest.mark.parametrize(

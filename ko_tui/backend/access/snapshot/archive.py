@@ -156,10 +156,13 @@ class Archive:
         self._origin = _Origin(FORMAT)
         try:
             self._zip = zipfile.ZipFile(content.stream if isinstance(content, InputFile) else content or path)
-            self.manifest = self._read_manifest()
+            manifest = self._read_manifest()
             self._infos = self._checked_infos()
         except _ZIP_ERRORS as error:
             raise self._incomplete(f"{error}") from None
+        if manifest is None:
+            raise self._incomplete(tr("it has no manifest"))
+        self.manifest = manifest
         self._check_members()
         with self.decoding(f"{MANIFEST} (taken_at)"):
             if not 1970 <= datetime.fromisoformat(self.manifest.taken_at).year < 9999:
@@ -256,10 +259,10 @@ class Archive:
                 tr("its member {filename} is too large when unpacked", filename=info.filename)
             )
 
-    def _read_manifest(self) -> SnapshotManifest:
-        """Return the manifest. Its format is read first, since all else may differ in a newer one."""
+    def _read_manifest(self) -> SnapshotManifest | None:
+        """Return the manifest, if any. Its format is read first, since all else may differ in a newer one."""
         if MANIFEST not in self._zip.namelist():
-            raise self._incomplete(tr("it has no manifest"))
+            return None
         self._check_info(self._zip.getinfo(MANIFEST))
         with self._zip.open(MANIFEST) as stream:
             content = stream.read(MAX_MANIFEST_BYTES)

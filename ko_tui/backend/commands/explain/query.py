@@ -169,7 +169,7 @@ class Explain(Query[ExplainResult], frozen=True):
         if self.expression is not None:
             text = self.expression
             if text == STDIN:
-                text = inputs.read_text(frontend.stdin.buffer, LINE_BYTES).strip()
+                text = inputs.read_text(frontend.stdin, LINE_BYTES).strip()
             return expressions.explain_expression(text, version, self.stage, is_match=self.match is not None)
         given = self._input(frontend)
         if self.compare:
@@ -211,7 +211,7 @@ def is_literal(argument: str) -> bool:
 def _source(name: str, frontend: Frontend) -> Source:
     """Return a path, or standard input. Raises UsageError for a name that does not exist."""
     if name in ("", STDIN):
-        return frontend.stdin.buffer
+        return frontend.stdin
     from ko_tui.backend.commands.explain.terms import existing_path  # loads the catalogues
 
     return existing_path(name, tr("Specify a term such as reg0[2], a file, or - for standard input."))
