@@ -14,7 +14,7 @@ from contextlib import closing, redirect_stdout
 from fnmatch import fnmatchcase
 from functools import cache
 from pathlib import Path
-from typing import TextIO
+from typing import BinaryIO
 
 import pytest
 import time_machine
@@ -219,8 +219,8 @@ class Recorder(TerminalFrontend):
     detail = note
 
     @property
-    def stdin(self) -> TextIO:
-        return io.TextIOWrapper(io.BytesIO(json.dumps({"microflow": PACKET}).encode()))
+    def stdin(self) -> BinaryIO:
+        return io.BytesIO(json.dumps({"microflow": PACKET}).encode())
 
 
 @pytest.fixture(scope="module")
