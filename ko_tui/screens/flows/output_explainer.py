@@ -46,7 +46,7 @@ def explain_file(session: Cluster, name: str, width: int, cancel: Cancel) -> Exp
         return explain_with_names(session, text)
 
     path = existing_path(name, tr("Specify a term such as reg0[2], or a file."))
-    result = explain_input(path, explain, session.options, cancel)
+    result = explain_input(path, explain, cancel)
     lines = explanation_lines(result, width)
     if result.logs is not UNSET:
         lines = [*archive_lines(result), *section_lines(result, width)]

@@ -6,7 +6,6 @@ from functools import partial
 from itertools import chain
 from pathlib import Path
 
-from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.explain.destinations import with_destinations
 from ko_tui.backend.commands.explain.log_bundle import Bundle, ExplainText, read_parts
@@ -25,9 +24,7 @@ from ko_tui.util.input_files import Selection, Source, input_file, input_files
 from ko_tui.util.input_limits import LOG_BYTES, TEXT_BYTES
 
 
-def explain_input(
-    given: str | Source, explain: ExplainText, options: SessionOptions, cancel: Cancel
-) -> ExplainResult:
+def explain_input(given: str | Source, explain: ExplainText, cancel: Cancel) -> ExplainResult:
     """Explain a text, or the files of an input. A long log is never held in memory as a whole.
 
     Raises InputError and ExecCancelledError.
@@ -44,18 +41,17 @@ def explain_input(
     if not is_long_log(first):
         return explain(file.text())
     result = ExplainResult(ok=True, sections=[ExplainedSection("state", explain_log(chain([first], parts)))])
-    return with_destinations(result, first, options)
+    return with_destinations(result, first)
 
 
 def explain_path(path: Path) -> ExplainResult:
     """Explain a file, folder or archive without the names of a cluster. Raises InputError."""
-    options = SessionOptions()
-    return explain_input(path, partial(explain_alone, options, None), options, Cancel())
+    return explain_input(path, partial(explain_alone, None), Cancel())
 
 
-def explain_alone(options: SessionOptions, version: OvnVersion | None, text: str) -> ExplainResult:
+def explain_alone(version: OvnVersion | None, text: str) -> ExplainResult:
     """Explain a text without the names of a cluster."""
-    return with_destinations(explain_text(text, ExplainContext(version)), text, options)
+    return with_destinations(explain_text(text, ExplainContext(version)), text)
 
 
 def read_text(given: str | Source, limit: int = TEXT_BYTES) -> str:

@@ -137,7 +137,7 @@ class Explain(Query[ExplainResult], frozen=True):
             query = replace(self, ovn_version=ovn_version(cluster))
             return query.execute_offline(cluster.options, cancel, frontend)
         explain = partial(explain_with_names, cluster, version=self.version)
-        return explain_input(self._input(frontend), explain, cluster.options, cancel)
+        return explain_input(self._input(frontend), explain, cancel)
 
     def execute_offline(self, options: SessionOptions, cancel: Cancel, frontend: Frontend) -> ExplainResult:
         version = self.version or DEFAULT
@@ -160,9 +160,9 @@ class Explain(Query[ExplainResult], frozen=True):
             from ko_tui.backend.commands.explain.against import run_against  # loads the simulator
 
             return run_against(self.match, self.against, version, frontend)
-        return self._explain(options, cancel, frontend)
+        return self._explain(cancel, frontend)
 
-    def _explain(self, options: SessionOptions, cancel: Cancel, frontend: Frontend) -> ExplainResult:
+    def _explain(self, cancel: Cancel, frontend: Frontend) -> ExplainResult:
         from ko_tui.backend.commands.explain import expressions, inputs  # loads all explanations
 
         version = self.version or DEFAULT
@@ -183,9 +183,7 @@ class Explain(Query[ExplainResult], frozen=True):
             raise UsageError(
                 tr("--stage needs a match or an action."), tr("Omit {option}.", option="--stage")
             )
-        return inputs.explain_input(
-            given, partial(inputs.explain_alone, options, self.version), options, cancel
-        )
+        return inputs.explain_input(given, partial(inputs.explain_alone, self.version), cancel)
 
     @property
     def _term(self) -> str:
