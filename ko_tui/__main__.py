@@ -59,6 +59,8 @@ def _restart_in_encoding_of_locale() -> None:
 def main() -> None:
     """Run the command line and end the process with its exit status."""
     _restart_in_encoding_of_locale()
+    if sys.stdout and sys.stdout.encoding != "utf-8":  # a name may not exist in that encoding
+        sys.stdout.reconfigure(errors="backslashreplace")  # type: ignore[union-attr]  # a TextIOWrapper
     ignore_working_directory()
     from ko_tui.cli.entry import main as run
 
