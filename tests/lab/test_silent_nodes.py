@@ -162,7 +162,7 @@ def test_status(session: Cluster) -> None:
     assert {c.node for c in health.chassis if c.flows} == OTHERS
     sampled = collect.collect_health(session)
     assert set(sampled.unread) <= {"logs", "kube-ovn-pinger"}  # made nodes have none
-    assert sampled.not_queried == len(OTHERS | NAMES) - MAX_NODES > 0 and "--all-nodes" in sampled.skipped
+    assert sampled.not_queried == len(OTHERS | NAMES) - MAX_NODES > 0 and "--all-nodes" in sampled.skipped[-1]
 
 
 def test_a_snapshot(session: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -12,9 +12,14 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.source import ApiUnavailableError, ForbiddenError, NotInProfileError, NotInSnapshotError
+from ko_tui.backend.access.source import (
+    ApiUnavailableError,
+    ForbiddenError,
+    NotInProfileError,
+    NotInSnapshotError,
+)
 from ko_tui.backend.commands.pods.query import Pods
-from ko_tui.backend.commands.query import Query
+from ko_tui.backend.commands.query import Frontend, Query
 from ko_tui.backend.commands.status.query import Status, StatusResult
 from ko_tui.backend.commands.status.rules import passed_checks
 from ko_tui.backend.commands.trace.query import TraceQuery
@@ -32,11 +37,12 @@ WAYS = ("refused", "failed", "unsaved")
 _REASON = "The test withholds this."
 
 
-class RefusedReads:
+class RefusedReads(Frontend):
     """Records the ``results`` of each kind of read, and withholds one kind."""
 
     def __init__(self, cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
         self.results: dict[str, set[object]] = defaultdict(set)
+        self.notes: list[str] = []
         self._cluster = cluster
         self._withheld = ("", "")
         source = uncached(cluster)
@@ -47,20 +53,26 @@ class RefusedReads:
         """Return the result of a query without one kind of read; None if it ends with an error."""
         self._withheld = read, way
         self.results = defaultdict(set)
+        self.notes = []
         self._cluster.cache.forget()
         try:
-            return query.run(self._cluster)
+            return query.run(self._cluster, frontend=self)
         except KoError:
             return None
         finally:
             self._withheld = ("", "")
+
+    def note(self, text: str) -> None:
+        self.notes.append(text)
 
     def _read(self, method: str, read: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
         name = _kind_of_read(method, *arguments)
         withheld, way = self._withheld
         if name == withheld:
             refusal = NotInProfileError if method == "exec" else ForbiddenError
-            raise {"refused": refusal, "failed": ApiUnavailableError, "unsaved": NotInSnapshotError}[way](_REASON)
+            raise {"refused": refusal, "failed": ApiUnavailableError, "unsaved": NotInSnapshotError}[way](
+                _REASON
+            )
         result = read(*arguments, **options)
         self.results[name].add(id(result) if method == "database" else repr(result))
         return result
@@ -100,7 +112,7 @@ def _node_ticks(status: StatusResult, node: str) -> Iterator[str]:
 
 
 def unnoticed_reads(cluster: Cluster, monkeypatch: pytest.MonkeyPatch, way: str, part: slice) -> list[str]:
-    """Return the reads of a healthy cluster whose loss ``status`` hides. Only a ``part`` of the sorted reads is tried."""
+    """Return the reads of a healthy cluster whose loss ``status`` hides, among a ``part`` of the sorted reads."""
     reads = RefusedReads(cluster, monkeypatch)
     before = reads.run(Status())
     ticks = []
@@ -137,6 +149,6 @@ def false_ticks(cluster: ChangedCluster, monkeypatch: pytest.MonkeyPatch, exampl
 def _passes(reads: RefusedReads, query: Query[Any], read: str, way: str) -> bool:
     """Return whether a query passes. One on a snapshot may, if it names what the file lacks."""
     result = reads.run(query, read, way)
-    steps = [*getattr(result, "findings", ()), *getattr(result, "checks", ())]
-    is_named = way == "unsaved" and any(step.key == "snapshot.not_saved" for step in steps)
+    notes = [*reads.notes, *(step.evidence for step in getattr(result, "checks", ()))]
+    is_named = way == "unsaved" and any("Not in the snapshot" in note for note in notes)
     return bool(result and result.ok and not is_named)

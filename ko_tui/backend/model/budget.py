@@ -17,12 +17,14 @@ MAX_UNREADY = 8  # pods that are read otherwise: one without its address fails t
 class Budget(Struct, frozen=True):
     """The ``nodes`` to query, those whose earlier results are ``kept``, and the keys of the ``pods`` to look into.
 
+    On the ``basic`` nodes, one exec reads only the daemons, the number of flows and the conntrack tables.
     ``daemons`` are those that are queried in ovn-central. Of the reads there, only the ``due`` ones are repeated.
     """
 
     nodes: frozenset[str] = frozenset()
     kept: frozenset[str] = frozenset()
     pods: frozenset[str] = frozenset()
+    basic: frozenset[str] = frozenset()
     daemons: tuple[Literal["northd", "nb", "sb"], ...] = ("northd", "nb", "sb")
     due: Collection[str] = ("daemons", "size")
     gateways: int | None = 0  # how many pods of NAT gateways are read; None for all

@@ -13,7 +13,7 @@ from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import NotFoundError
 from ko_tui.backend.model.facts.controller import predates
-from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.unread import UnreadError, noted
 from ko_tui.errors import KoError
 from ko_tui.ovn.canonical_rows import canonical_row
 from ko_tui.ovn.ovsdb.database import Table
@@ -99,7 +99,7 @@ def list_kind(
     except NotFoundError:
         return ()
     except KoError as error:
-        raise UnreadError.of(error, kind.kind) from None
+        raise noted(UnreadError.of(error, kind.kind)) from None
     if not listing.complete:
         raise UnreadError(listing.reason, is_error=cluster.live, source=kind.kind)
     return listing.items

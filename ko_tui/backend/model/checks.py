@@ -10,6 +10,7 @@ from typing import Any
 
 from msgspec import Struct
 
+from ko_tui.backend.access.cluster.missed_reads import MissedReads
 from ko_tui.backend.access.progress import check_cancelled, counted, current_cancel
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.causes import first_causes
@@ -29,6 +30,7 @@ CONFIRMED_SECONDS = 30.0  # for which a difference that has lasted needs no seco
 SNAPSHOT_SECONDS = 10.0  # a subject that is younger may be missing in a part of a snapshot
 MAX_KEPT_NODES = 12  # whose earlier results one confirmation reads again
 
+OTHER_READS = N_("other facts")  # the source of a read that is part of no fact
 _CHECKED = N_("{done:,} of {count:,} checks done")
 _Outcomes = dict[Hashable, bool | UnreadError]
 
@@ -38,7 +40,8 @@ class CheckResult(Struct, dict=True):
 
     ``expected`` are the problems of subjects in transition: they affect packets, but are not faults. ``causes`` has the
     first cause of each consequence. A subject that is in ``unread`` may have further problems; its key is None if not
-    all subjects are known. After a crash, any subject may.
+    all subjects are known. After a crash, any subject may. ``omitted`` are the reads that a snapshot or the mode leaves
+    out, and without which a check has found nothing.
     """
 
     problems: list[Problem] = []
@@ -46,6 +49,7 @@ class CheckResult(Struct, dict=True):
     passing: list[Problem] = []  # differences that the model has, but that are in progress or did not last
     causes: dict[Problem, Problem] = {}
     unread: dict[Subject | None, list[UnreadError]] = {}
+    omitted: list[UnreadError] = []
     crashes: list[Crash] = []
 
     @cached_property
@@ -72,6 +76,14 @@ class CheckResult(Struct, dict=True):
             for error in errors
         }
         return list(distinct.values())
+
+    @property
+    def left_out(self) -> list[UnreadError]:
+        """The ``omitted`` reads, and the ``errors`` that a snapshot or the mode has caused."""
+        return [
+            *self.omitted,
+            *(error for error in self.errors if error.cause and not error.withholds_verdict),
+        ]
 
 
 def check_subjects(
@@ -166,6 +178,7 @@ def _find(model: Model, subjects: Iterable[Subject]) -> CheckResult:
     for part in parts:
         result.problems += part.problems
         result.unread |= part.unread
+        result.omitted += part.omitted
         result.crashes += part.crashes
     return result
 
@@ -185,15 +198,28 @@ def _check_group(model: Model, subjects: Sequence[Subject]) -> CheckResult:
 
 
 def _apply(model: Model, function: Check[Subject], subjects: Iterator[Subject], result: CheckResult) -> None:
-    for subject in subjects:
-        try:
-            result.problems.extend(function(model, subject))
-        except SkippedError:
-            continue
-        except UnreadError as error:
-            result.unread.setdefault(subject, []).append(error.detached())
-        except KoError as error:  # such as a field that does not decode
-            result.unread.setdefault(subject, []).append(UnreadError.of(error, subject.name))
+    """Run a check. If it finds nothing, each read that it went on without is a gap in the result."""
+    with MissedReads() as missed:
+        for subject in subjects:
+            count = len(result.problems)
+            try:
+                result.problems.extend(function(model, subject))
+            except SkippedError:
+                pass
+            except KoError as error:  # also a field that does not decode
+                result.unread.setdefault(subject, []).append(UnreadError.of(error, subject.name))
+                missed.clear()
+            if missed and len(result.problems) == count:
+                _add_missed(result, subject, missed.values())
+            missed.clear()
+
+
+def _add_missed(result: CheckResult, subject: Subject, missed: Iterable[KoError]) -> None:
+    for error in (UnreadError.of(error, OTHER_READS, subject.node) for error in missed):
+        if error.withholds_verdict:
+            result.unread.setdefault(subject, []).append(error)
+        else:
+            result.omitted.append(error)
 
 
 def _judge(model: Model, first: CheckResult, *, waits: bool = True, reviews: bool = True) -> CheckResult:
@@ -201,7 +227,7 @@ def _judge(model: Model, first: CheckResult, *, waits: bool = True, reviews: boo
     report_crashes(first.crashes)
     if not first.problems:
         return first
-    result = CheckResult(unread=dict(first.unread), crashes=first.crashes)
+    result = CheckResult(unread=dict(first.unread), omitted=first.omitted, crashes=first.crashes)
     current = []
     for problem in first.problems:
         try:
@@ -365,4 +391,7 @@ def _budget_for(model: Model, problems: Sequence[Problem]) -> Budget:
     kept = sorted(nodes & model.budget.kept) if model.budget else []
     owners = filter(None, (problem.subject.owner for problem in problems))
     pods = frozenset(owner.path for owner in owners if model.may_enter(owner.path))
-    return Budget(frozenset(nodes.difference(kept[MAX_KEPT_NODES:])), pods=pods)
+    basic = {node for problem in problems for node in problem.nodes if model.may_query(node, basic=True)}
+    return Budget(
+        frozenset(nodes.difference(kept[MAX_KEPT_NODES:])), pods=pods, basic=frozenset(basic - nodes)
+    )

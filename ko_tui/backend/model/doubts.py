@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
 from functools import partial
 
 from ko_tui.backend.access.cluster.connection import ROWS_AGE, Cluster
+from ko_tui.backend.access.cluster.missed_reads import noting_missed
 from ko_tui.backend.access.cluster.pods import CENTRAL, tool_container
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
@@ -71,7 +71,7 @@ def _stale_reasons(cluster: Cluster, name: DatabaseName) -> Iterator[str]:
 
 def _lacks_northd(cluster: Cluster) -> bool:
     """Return whether no ovn-northd is active. They are queried only if Kube-OVN has labelled none as active."""
-    with suppress(ClusterError):  # the one that did not respond may be active
+    with noting_missed(ClusterError):  # the one that did not respond may be active
         pods = [pod for pod in cluster.app_pods(CENTRAL) if Pod(pod).is_running]
         if {pod.labels.get("ovn-northd-leader") for pod in pods} == {"false"}:
             runs = (cluster.run(tool_container(pod), NORTHD_STATUS, timeout=8) for pod in pods)

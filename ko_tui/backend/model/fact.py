@@ -6,8 +6,7 @@ from collections.abc import Callable
 from functools import wraps
 
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.unread import UnreadError
-from ko_tui.errors import KoError
+from ko_tui.backend.model.unread import reading
 
 SOURCES: set[str] = set()
 """The sources of all facts that have been imported."""
@@ -23,13 +22,11 @@ def fact[*Ts, T](source: str) -> Callable[[Callable[[Model, *Ts], T]], Callable[
     def decorate(function: Callable[[Model, *Ts], T]) -> Callable[[Model, *Ts], T]:
         @wraps(function)
         def read(model: Model, *arguments: *Ts) -> T:
-            try:
+            with reading(source):
                 if arguments:
                     return function(model, *arguments)
                 # Several threads often need a fact of the whole cluster at the same time.
                 return model.cluster.cache.share((model, function), lambda: function(model, *arguments))
-            except KoError as error:
-                raise UnreadError.of(error, source) from None
 
         @wraps(function)
         def held(model: Model, *arguments: *Ts) -> T:

@@ -13,11 +13,12 @@ from ko_tui.backend.access.source import NotFoundError
 from ko_tui.backend.model.finding import Finding, Severity, caused_by, plain_facts
 from ko_tui.backend.model.packet_findings import SEVERITY_OF
 from ko_tui.backend.model.problem import DaemonProblem, LoggedError, Problem
-from ko_tui.backend.model.unread import SkippedError, UnreadError
-from ko_tui.errors import KoError
+from ko_tui.backend.model.unread import SkippedError, UnreadError, omitted_by_strict_mode
+from ko_tui.errors import KoError, PolicyRefusal
 from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import english, join, tr
 
+OMITTED = "read.omitted"
 MAX_NAMES = 10  # objects that one finding lists
 MAX_LOGS = 2  # that one finding quotes
 
@@ -165,6 +166,22 @@ def unread_finding(error: UnreadError) -> Finding:
     title = tr("{name} could not be read: {why}", name=name, why=error.reason)
     facts = {"name": english(name), "node": error.node}
     return Finding(Severity.UNKNOWN, "unread", title, next_step=error.advice, facts=facts)
+
+
+def omitted_finding(errors: Iterable[UnreadError]) -> Finding | None:
+    """Return the note that names what a snapshot or the mode leaves out; None if there is nothing."""
+    reasons = {error.source: omission_reason(error) for error in errors}
+    if not reasons:
+        return None
+    names = join(", ", map(tr, sorted(reasons)))
+    return Finding(Severity.SKIPPED, OMITTED, names, join(" ", sorted(set(reasons.values()), key=english)))
+
+
+def omission_reason(error: UnreadError) -> str:
+    """Return a sentence that is the same for all reads that are left out for one reason."""
+    if error.is_not_saved:
+        return tr("Not in the snapshot.")
+    return omitted_by_strict_mode().what if isinstance(error.cause, PolicyRefusal) else error.reason
 
 
 def add_unread(findings: list[Finding], error: UnreadError) -> None:

@@ -14,6 +14,7 @@ from typing import Any, cast
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import ROWS_AGE, Cluster
+from ko_tui.backend.access.cluster.missed_reads import MissedReads, note_missed
 from ko_tui.backend.access.cluster.pods import DEFAULT_NAMESPACE
 from ko_tui.backend.access.cluster.question import THIS_QUESTION, fresh_facts
 from ko_tui.backend.access.guard.modes import STRICT
@@ -30,7 +31,7 @@ from ko_tui.backend.model.readers import Readers, Reads
 from ko_tui.backend.model.releases import NEWEST_RELEASE, OLDEST_RELEASE, expected_version
 from ko_tui.backend.model.settling import Reading
 from ko_tui.backend.model.slow_reads import SlowRead, list_in_parallel, read_in_parallel
-from ko_tui.backend.model.unread import SkippedError, UnreadError
+from ko_tui.backend.model.unread import SkippedError, UnreadError, noted
 from ko_tui.errors import KoError
 from ko_tui.ovn.canonical_rows import canonical_row
 from ko_tui.ovn.ovsdb.database import Database, Table
@@ -151,6 +152,7 @@ class Model:
         self._northbound: Database | UnreadError | None = database
         self._is_fresh = is_fresh
         self._facts: dict[_Call, Any] = {}
+        self._missed: dict[_Call, tuple[KoError, ...]] = {}  # the reads that a fact or a shared value lacks
         self._requested: dict[str, set[str]] = defaultdict(set)  # the keys of single objects, by kind
         self.is_narrow = is_narrow
         self._stores: dict[str, ObjectStore[Any]] = {}
@@ -203,7 +205,7 @@ class Model:
         if self._northbound is None:
             self._northbound = self._read_northbound(self.max_age(ROWS_AGE))
         if isinstance(self._northbound, UnreadError):
-            raise self._northbound.detached()
+            raise noted(self._northbound)
         return self._northbound
 
     def _read_northbound(self, max_age: float) -> Database | UnreadError:
@@ -229,12 +231,15 @@ class Model:
         """Return :meth:`max_age` for a read in ovn-central; see ``Budget.due``."""
         return self.max_age(usual) if self.budget is None or read in self.budget.due else inf
 
-    def may_query(self, node: str) -> bool:
-        """Return whether the model has the output of commands on a node."""
+    def may_query(self, node: str, *, basic: bool = False) -> bool:
+        """Return whether the model has the output of all commands on a node, or at least that of the ``basic`` ones."""
         self._reads.add(hash((Budget, node)))
         if not node or not self.cluster.has_node_outputs:
             return False
-        return self.budget is None or node in self.budget.nodes or node in self.budget.kept
+        budget = self.budget
+        return (
+            budget is None or node in budget.nodes or node in budget.kept or (basic and node in budget.basic)
+        )
 
     def may_enter(self, pod: str) -> bool:
         """Return whether commands may run in the network namespace of ``NAMESPACE/POD``."""
@@ -250,7 +255,9 @@ class Model:
         self._reads.add(hash(call))
         value: T | UnreadError = self._facts[call] if call in self._facts else self._fetch(call)
         if isinstance(value, UnreadError):
-            raise value.detached()
+            raise noted(value)
+        if self._missed:
+            note_missed(*self._missed.get(call, ()))
         return value
 
     def entry[T](self, fact: Callable[[Model], Mapping[str, T]], key: str) -> T | None:
@@ -262,21 +269,32 @@ class Model:
             self._facts[call] if call in self._facts else self._fetch(call)
         )
         if isinstance(entries, UnreadError):
-            raise entries.detached()
+            raise noted(entries)
+        if self._missed:
+            note_missed(*self._missed.get(call, ()))
         return entries.get(key)
 
     def _fetch(self, call: _Call) -> Any:
-        fact, *arguments = call
         try:
             with self.recording():  # only its result decides about the caller
-                value = fact(self, *arguments)
+                value = self._call(call)
         except UnreadError as error:
             value = error.detached()
         return self._facts.setdefault(call, value)
 
+    def _call(self, call: _Call) -> Any:
+        """Return the result of a call, and keep the reads that it went on without."""
+        with MissedReads() as missed:
+            value = call[0](self, *call[1:])
+        if missed:
+            self._missed[call] = tuple(missed.values())
+        elif self._missed:
+            self._missed.pop(call, None)
+        return value
+
     def read_ahead(self, reads: Iterable[SlowRead]) -> None:
         """Read facts in parallel, with shared execs on each node. Errors are left to the code that needs the facts."""
-        with self.recording():
+        with self.recording(), MissedReads():
             read_in_parallel(self.cluster, reads)
 
     @property
@@ -311,7 +329,7 @@ class Model:
         except NotFoundError:
             return None
         except KoError as error:
-            raise UnreadError.of(error, kind.kind) from None
+            raise noted(UnreadError.of(error, kind.kind)) from None
 
     def objects[ObjectT: TypedObject](self, kind: type[ObjectT], namespace: str = "") -> Collection[ObjectT]:
         """Return the objects of a kind, or those in a namespace. Any change of one of them repeats the caller."""
@@ -362,13 +380,15 @@ class Model:
             outer = self._reads
             reads = self._reads = set()  # as recording() does, which costs too much for each pod
             try:
-                self._shared[key] = function(self, *arguments)
+                self._shared[key] = self._call(key)
             except UnreadError:
                 outer |= reads
                 raise
             finally:
                 self._reads = outer
             self._shared_readers.put(key, reads)
+        if self._missed:
+            note_missed(*self._missed.get(key, ()))
         return cast(T, self._shared[key])
 
     def has_shared(self, function: Callable[..., Any], *arguments: Hashable) -> bool:
@@ -413,6 +433,7 @@ class Model:
         old = self.budget or Budget()
         self.budget = budget
         outdated = {hash((Budget, node)) for node in (old.nodes | old.kept) ^ (budget.nodes | budget.kept)}
+        outdated.update(hash((Budget, node)) for node in old.basic ^ budget.basic)
         if old.pods != budget.pods:
             outdated.add(hash(Budget))
         self._forget_shared(outdated)
@@ -426,7 +447,9 @@ class Model:
             for call, old in self._facts.items()
             if any(readers.of([hash(call), hash((call, None))]))
         }
+        incomplete = self._missed.keys() & used.keys()
         self._facts = {}
+        self._missed = {call: errors for call, errors in self._missed.items() if call in self._shared}
         self.read_at = {}
         due = self.budget.nodes if self.budget else ()
         # The facts of nodes come first, since others are made from them.
@@ -437,10 +460,11 @@ class Model:
         outdated: Reads = set()
         for call, old in used.items():
             new = self._facts.get(call, SkippedError())
-            if new is old or new == old:
+            has_same_gaps = (call in incomplete) == (call in self._missed)
+            if has_same_gaps and (new is old or new == old):
                 continue
             outdated.add(hash(call))
-            if isinstance(old, Mapping) and isinstance(new, Mapping):
+            if has_same_gaps and isinstance(old, Mapping) and isinstance(new, Mapping):
                 outdated.update(hash((call, key)) for key in changed_keys(old, new))
             else:
                 outdated.add(hash((call, None)))
@@ -502,6 +526,7 @@ class Model:
         """Forget the objects and all results. That frees their memory at once: they refer back to the model."""
         self._shared.clear()
         self._facts.clear()
+        self._missed.clear()
         self._stores.clear()
         self._indexes.clear()
         self._shared_readers = Readers[_Call]()
@@ -535,7 +560,7 @@ class Model:
             store.update(self.cluster)
             store = self._stores.setdefault(kind, store)
         if store.failure is not None:
-            raise store.failure.detached()
+            raise noted(store.failure)
         return store
 
 

@@ -24,6 +24,7 @@ POD_AGE = 10.0
 LOG_AGE = 30.0
 SURVEY_AGE = 30.0
 HISTORY_AGE = 300.0
+PERMISSIONS_AGE = 600.0
 PROBE_AGE = 900.0
 SOUND_POD_AGE = 600.0
 FAULTY_POD_AGE = 120.0
@@ -63,6 +64,11 @@ def survey_fact[*Ts, T](function: Callable[[Cluster, *Ts], T]) -> Callable[[Clus
 def history_fact[*Ts, T](function: Callable[[Cluster, *Ts], T]) -> Callable[[Cluster, *Ts], T]:
     """Decorate a function that searches the log of a database."""
     return _shared(function, HISTORY_AGE)
+
+
+def permission_fact[*Ts, T](function: Callable[[Cluster, *Ts], T]) -> Callable[[Cluster, *Ts], T]:
+    """Decorate a function that tests what the user may do."""
+    return _shared(function, PERMISSIONS_AGE)
 
 
 def probe_fact[*Ts, T](function: Callable[[Cluster, *Ts], T]) -> Callable[[Cluster, *Ts], T]:

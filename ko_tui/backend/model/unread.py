@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 
+from ko_tui.backend.access.cluster.missed_reads import MissedReads, note_missed
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.source import (
     ExecCancelledError,
@@ -12,7 +14,7 @@ from ko_tui.backend.access.source import (
     RequestCancelledError,
 )
 from ko_tui.errors import ClusterError, KoError, PolicyRefusal
-from ko_tui.texts.i18n import N_
+from ko_tui.texts.i18n import N_, tr
 
 
 class UnreadError(ClusterError):
@@ -77,16 +79,41 @@ class SkippedError(UnreadError):
         """Prepare no texts: a large cluster raises this for most of its pods."""
 
 
+def omitted_by_strict_mode() -> PolicyRefusal:
+    """Return the error for a read that is not even tried, since the guard would refuse it."""
+    return PolicyRefusal(tr("Not read in strict mode."))
+
+
+def noted(error: UnreadError) -> UnreadError:
+    """Return a copy of an error to raise. The current check is incomplete, even if it catches that."""
+    if error.cause is not None:
+        note_missed(error)
+    return error.detached()
+
+
+@contextmanager
+def reading(source: str, node: str = "") -> Iterator[None]:
+    """Turn each error of the block, raised or only noted, into an UnreadError. One that has no source gets this one."""
+    missed = MissedReads()
+    try:
+        with missed:
+            yield
+    except KoError as error:
+        raise UnreadError.of(error, source, node) from None
+    note_missed(*(UnreadError.of(error, source, node) for error in missed.values()))
+
+
 def read_or[D, **P, T](default: D, read: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T | D:
     """Return the result of a read, or ``default`` if it fails. Raises only when cancelled.
 
-    Use it only if a check reports that failure, or for an extra such as a name or a suggestion.
+    A check that finds nothing without that read has not passed: see ``missed_reads.py``.
     """
     try:
         return read(*args, **kwargs)
     except RequestCancelledError, ExecCancelledError:
         raise
-    except KoError:
+    except KoError as error:
+        note_missed(error)
         return default
 
 
@@ -95,11 +122,12 @@ def read_if_available[D, **P, T](
 ) -> T | D:
     """Return a fact of the model, or ``default`` if a snapshot, a budget or the mode leaves it out.
 
-    Raises UnreadError if the read fails or is refused.
+    ``status`` lists what a check lacks for that reason. Raises UnreadError if the read fails or is refused.
     """
     try:
         return read(*args, **kwargs)
     except UnreadError as error:
         if error.withholds_verdict:
             raise
+        note_missed(error)
         return default

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
-from contextlib import suppress
 from typing import ClassVar, Literal, Self
 
 from msgspec.structs import asdict
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.missed_reads import noting_missed
 from ko_tui.backend.access.guard.check import check
 from ko_tui.backend.access.objects import HasMetadata
 from ko_tui.backend.access.replicas.database_size import SMALL_MB
@@ -206,7 +206,7 @@ def _evidence(differences: Sequence[Difference], *, with_owners: bool) -> str:
 
 def northbound_history(cluster: Cluster) -> History | None:
     """Return the log of the northbound database; None in strict mode, if it is large, or if it was not saved."""
-    with suppress(KoError):
+    with noting_missed(KoError):
         return read_database_log(cluster, "nb", limit=SMALL_MB).history
     return None
 

@@ -120,7 +120,7 @@ def part_facts(part: ClusterPart, health: Health, width: int) -> list[Line]:
         return table_lines((tr("POD"), tr("STATE"), tr("NODE")), rows)
     if part == "pods":
         return [*connection_lines(health.connections, width)[2:], *ping_summary(health.pings)]
-    return text_lines(health.skipped, tone="dim") if part == "nodes" else []
+    return text_lines(*health.skipped, tone="dim") if part == "nodes" else []
 
 
 def component_note(component: ComponentHealth) -> Line:

@@ -77,8 +77,8 @@ def _brief_lines(health: Health, width: int, *, cluster: str) -> list[Line]:
 def _not_checked(health: Health) -> Iterator[str]:
     if health.not_checked:
         yield tr("OVN rows of {kinds}", kinds=join(", ", (kinds for kinds, _ in health.not_checked)))
-    if any(node.flows and node.node not in health.drop_counters for node in health.chassis):
-        yield tr("flows that OVN did not create")
+    if omitted := health.omitted_note:
+        yield omitted.title
     connections = health.connections
     if connections is not None and connections.not_checked and not connections.is_error:
         yield join(": ", (tr("Connections from pods"), connections.not_checked))
@@ -142,7 +142,7 @@ def _unread_lines(text: str, width: int) -> list[Line]:
 
 
 def _notes(health: Health) -> Iterator[str]:
-    for note in health.comparison_notes:
+    for note in filter(None, (*health.comparison_notes, health.omitted_note)):
         title = (
             tr("Not checked: {names}", names=note.title) if note.severity is Severity.SKIPPED else note.title
         )
@@ -159,7 +159,9 @@ def node_sign(chassis: ChassisHealth, health: Health, *, works: bool) -> Piece:
     """Return the sign of a node, between spaces. One that was not read completely has no tick."""
     if works and TUNNELS in health.unread:
         return f" {glyphs().unknown} ", "warn"
-    if chassis.is_healthy and not chassis.was_queried:
+    if (chassis.is_healthy and not chassis.was_queried) or (
+        works and not health.is_fully_checked(chassis.node)
+    ):
         return f" {glyphs().dot} ", "dim"
     return _health_sign(works)
 

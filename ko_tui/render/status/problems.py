@@ -18,7 +18,7 @@ from ko_tui.render.status.banner import Headline
 from ko_tui.render.status.observations import StatusObservations
 from ko_tui.render.status.signs import is_problem, worst
 from ko_tui.render.status.times import clock_time
-from ko_tui.texts.i18n import plural, tr
+from ko_tui.texts.i18n import join, plural, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.commands.status.overview import Overview
@@ -122,7 +122,7 @@ def _findings(overview: Overview) -> Iterator[Finding]:
     yield from health.findings
     for names, why in health.not_read:
         yield Finding(Severity.UNKNOWN, "unread", tr("Could not read: {names}", names=names), why)
-    for note in health.comparison_notes:
+    for note in filter(None, (*health.comparison_notes, health.omitted_note)):
         title = (
             tr("Not checked: {names}", names=note.title) if note.severity is Severity.SKIPPED else note.title
         )
@@ -130,7 +130,12 @@ def _findings(overview: Overview) -> Iterator[Finding]:
     empty = cluster_findings(health.empty_services, {}, health.namespace)
     yield from (replace(note, next_step="") for note in empty)  # Enter runs it
     if health.skipped:
-        yield Finding(Severity.INFO, "node.not_asked", tr("Some nodes were not queried"), health.skipped)
+        yield Finding(
+            Severity.INFO,
+            "node.not_asked",
+            tr("Some nodes were not fully checked"),
+            join("; ", health.skipped),
+        )
 
 
 def headline_of(assessment: Assessment, *, old: bool = False) -> Headline:

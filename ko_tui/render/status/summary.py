@@ -33,7 +33,7 @@ class Figure(NamedTuple):
 def headline_line(health: Health, *, cluster: str = "") -> Line:
     """Return "Healthy" or the first finding, after the name of the ``cluster``."""
     state = health.severity if health.severity in ("critical", "warning") else "ok"
-    if state == "ok" and health.not_queried:
+    if state == "ok" and not health.is_complete:
         state = "info"
     glyph, tone = sign("unknown" if health.is_unknown else str(state))
     text = visible(health.headline)
@@ -102,6 +102,9 @@ def _node_figure(health: Health) -> Figure:
         figure = figure._replace(state=worst(states))
     elif all(chassis.node in working or chassis.unreached for chassis in health.chassis):
         figure = figure._replace(state="unknown")
+    if partly := sum(not health.is_fully_checked(node) for node in working):
+        value = join(", ", (figure.value, tr("{count:,} partly checked", count=partly)))
+        figure = Figure(figure.label, value, worst((figure.state, "info")))
     if others := len(health.chassis) - len(known):
         note = tr("{count:,} not queried", count=others)
         value = join(", ", (figure.value, note)) if known else note

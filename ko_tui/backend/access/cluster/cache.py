@@ -11,9 +11,11 @@ from typing import Any, cast
 from msgspec import Struct
 
 from ko_tui.backend.access.cluster.gathering import Deferred
+from ko_tui.backend.access.cluster.missed_reads import MissedReads, note_missed
 from ko_tui.backend.access.cluster.question import current_question, fresh_facts
 from ko_tui.backend.access.extended_wait import extended_wait
 from ko_tui.backend.access.source import ExecCancelledError, RequestCancelledError
+from ko_tui.errors import KoError
 from ko_tui.util.clock import now
 
 UNUSED_SECONDS = 600.0  # for which an expired value is kept, since an update may start from it
@@ -21,10 +23,11 @@ RENEWED_AGE = 120.0  # seconds; a value with a longer maximum age is expensive, 
 
 
 class Cached[T](Struct, frozen=True):
-    """A value and the time of ``clock.now`` at which it was fetched."""
+    """A value, the time of ``clock.now`` at which it was fetched, and the reads that it lacks."""
 
     value: T
     taken_at: float
+    missed: tuple[KoError, ...] = ()
 
     @property
     def age(self) -> float:
@@ -36,6 +39,7 @@ class _Fetch(threading.Event):
     """A fetch in progress. The event is set when it has a result or an error."""
 
     result: Any
+    missed: MissedReads
     error: BaseException | None = None
     waits_longer = False  # see ``extended_wait.py``
 
@@ -67,8 +71,8 @@ class TtlCache:
         def fetch_and_keep() -> Cached[T]:
             if (fetched_meanwhile := self.recent(key, max_age)) is not None:
                 return fetched_meanwhile
-            with fresh_facts() if is_forgotten or not max_age else nullcontext():
-                fetched = Cached(fetch(), now())
+            with fresh_facts() if is_forgotten or not max_age else nullcontext(), MissedReads() as missed:
+                fetched = Cached(fetch(), now(), tuple(missed.values()))
             with self._lock:
                 self._values[key] = fetched
             return fetched
@@ -77,6 +81,8 @@ class TtlCache:
         self._expires_at[key] = cached.taken_at + max_age
         if asked is not None:
             asked.facts[self, key] = cached
+        if cached.missed:
+            note_missed(*cached.missed)
         return cached
 
     def share[T](self, key: Hashable, fetch: Callable[[], T]) -> T:
@@ -90,6 +96,7 @@ class TtlCache:
                     break
             running.wait()
             if running.error is None:
+                note_missed(*running.missed.values())
                 return cast(T, running.result)
             had_less_time = extended_wait() is not None and not running.waits_longer
             was_stopped = isinstance(running.error, (ExecCancelledError, RequestCancelledError, Deferred))
@@ -97,7 +104,9 @@ class TtlCache:
                 raise running.error
             # Only the other thread has failed, so try again.
         try:
-            result = running.result = fetch()
+            with MissedReads() as running.missed:
+                result = running.result = fetch()
+            note_missed(*running.missed.values())
             return result
         except BaseException as error:
             running.error = error

@@ -16,6 +16,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Literal
+from zlib import crc32
 
 import yaml
 
@@ -93,7 +94,7 @@ def rbac_objects(
             is_member=f"{cel_string(group)} in request.userInfo.groups",
             is_small_batch=f"size(variables.words.filter(w, w == {cel_string(NEXT)})) <= {MAX_COMMANDS}",
             has_time_limit=_cel_test([ArgvPattern(TIME_LIMITED)]),
-            not_known=f"ko-tui: this is not a known read-only command, or it is too long ({tables.POLICY_REVISION}).",
+            not_known=f"ko-tui: this is not a known read-only command, or it is too long ({policy_revision()}).",
             is_known=_cel_test(profile_patterns(profile)),
         )
     )
@@ -106,6 +107,14 @@ def rbac_objects(
     namespaced_role["rules"] += operator_rules
     central_role["rules"] += central_operator_rules
     return roles  # the policy for kube-proxy would also limit what operators may do by other roles
+
+
+def policy_revision() -> str:
+    """Return a part of the policy's refusal that changes with its commands and the roles. It shows an outdated one."""
+    template = Path(__file__).with_suffix(".yaml").read_text(encoding="utf-8").splitlines()
+    lines = [line for line in template if not line.lstrip().startswith("#")]
+    lines += (pattern.expression for pattern in profile_patterns("probe"))
+    return f"revision {crc32(' '.join((*lines, *KINDS)).encode()):08x}"
 
 
 def _proxy_objects(profile: Profile, group: str) -> list[JsonObject]:

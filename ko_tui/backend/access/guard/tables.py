@@ -280,8 +280,6 @@ PINGER_WITH_TARGETS = FixedCommand(
     (*PINGER.words, "--(target-ip-ports|external-address)=[A-Za-z0-9.:,-]+"), probe=True
 )
 PINGER_WITH_BOTH = FixedCommand((*PINGER_WITH_TARGETS.words, PINGER_WITH_TARGETS.words[-1]), probe=True)
-POLICY_REVISION = "revision 2"
-"""Part of the policy's refusal. Raise it when the policy stops admitting something, so that preflight notices."""
 POLICY_TEST = FixedCommand(("echo", "ko-tui", "preflight"), strict=True)
 """No profile admits this command. If it runs, the cluster does not enforce the allow lists."""
 

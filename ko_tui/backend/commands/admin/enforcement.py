@@ -2,17 +2,27 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from msgspec import Struct
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.pods import CENTRAL, CNI, tool_container
-from ko_tui.backend.access.guard.tables import POLICY_REVISION, POLICY_TEST
+from ko_tui.backend.access.cluster.pods import CENTRAL, CNI, rbac_command, tool_container
+from ko_tui.backend.access.guard.rbac import PROFILES, policy_revision
+from ko_tui.backend.access.guard.tables import POLICY_TEST
 from ko_tui.backend.access.kinds.pods import Pod
-from ko_tui.backend.access.source import Cancel, NotInProfileError
+from ko_tui.backend.access.progress import current_cancel
+from ko_tui.backend.access.source import CLUSTER_ROLE_BINDINGS, PODS, Cancel, NotInProfileError
+from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.shared_facts import permission_fact
+from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import ClusterError
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_, tr
 
 TEST_SECONDS = 8
+INSTALL = N_(
+    "Ask an administrator to add this user to the profile's group, and to complete both steps of: {command}"
+)
 
 
 class Enforcement(Struct, frozen=True):
@@ -21,23 +31,63 @@ class Enforcement(Struct, frozen=True):
     component: str
     enforced: bool | None
     problem: str | None = None
+    is_outdated: bool = False
 
 
-def check_enforcement(cluster: Cluster, cancel: Cancel) -> list[Enforcement]:
+def check_enforcement(cluster: Cluster, cancel: Cancel | None) -> list[Enforcement]:
     """Run the test on a node, and in ovn-central, which can be in another namespace or cluster."""
     return [_check(cluster, component, cancel) for component in (CNI, CENTRAL)]
 
 
-def _check(cluster: Cluster, component: str, cancel: Cancel) -> Enforcement:
+def policy_findings(tests: Sequence[Enforcement], command: str) -> list[Finding]:
+    """Return a finding if the policy is missing or outdated. ``command`` prints the current one."""
+    if any(test.enforced is False for test in tests):
+        title = tr("Read-only access is not enforced: this user can run commands as root on the nodes.")
+        return [
+            Finding(Severity.CRITICAL, "preflight.no_policy", title, next_step=tr(INSTALL, command=command))
+        ]
+    if any(test.is_outdated for test in tests):
+        outdated = Finding(
+            Severity.WARNING,
+            "preflight.outdated_policy",
+            tr("The admission policy is from another version of ko-tui."),
+            effect=tr("It may refuse reads that the checks need, or admit more than they do."),
+            next_step=tr(
+                "Ask an administrator to complete both steps again, with the same profile: {command}",
+                command=command,
+            ),
+        )
+        return [outdated]
+    return []
+
+
+@permission_fact
+def profile_findings(cluster: Cluster) -> list[Finding]:
+    """Return :func:`policy_findings` for a user of a profile. An administrator costs one request and no exec."""
+    namespace = cluster.namespace
+    if read_or(False, cluster.source.may, "create", PODS, namespace=namespace):
+        return []
+    tests = check_enforcement(cluster, current_cancel())
+    if any(test.enforced is False for test in tests) and not _has_profile(cluster):
+        return []  # the user has a role of their own, which preflight reports
+    return policy_findings(tests, rbac_command("read-only", namespace, cluster.options.central_namespace))
+
+
+def _has_profile(cluster: Cluster) -> bool:
+    """Return whether the roles of a profile with a policy are installed."""
+    names = (f"ko-tui-{profile}" for profile in PROFILES if profile != "operator")
+    return any(read_or(None, cluster.source.get, CLUSTER_ROLE_BINDINGS, "", name) for name in names)
+
+
+def _check(cluster: Cluster, component: str, cancel: Cancel | None) -> Enforcement:
     try:
         pod = max(cluster.app_pods(component), key=lambda pod: Pod(pod).is_ready, default=None)
         if pod is None:
             return Enforcement(component, None, tr("No pod of {component} was found.", component=component))
         cluster.run(tool_container(pod), POLICY_TEST.words, timeout=TEST_SECONDS, cancel=cancel)
     except NotInProfileError as error:
-        if f"({POLICY_REVISION})" not in error.what:
-            problem = tr("It is from another version of ko-tui, and may admit more. Install it again.")
-            return Enforcement(component, None, problem)
+        if f"({policy_revision()})" not in error.what:
+            return Enforcement(component, None, tr("It is from another version of ko-tui."), is_outdated=True)
         return Enforcement(component, True)
     except ClusterError as error:  # any other refusal proves nothing about the policy
         return Enforcement(component, None, error.what)

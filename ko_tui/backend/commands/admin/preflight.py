@@ -15,7 +15,7 @@ from ko_tui.backend.access.cluster.pods import CNI, ComponentNotFoundError, rbac
 from ko_tui.backend.access.guard.permissions import PermissionCheck, check_permissions
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import PODS, Cancel
-from ko_tui.backend.commands.admin.enforcement import Enforcement, check_enforcement
+from ko_tui.backend.commands.admin.enforcement import INSTALL, Enforcement, check_enforcement, policy_findings
 from ko_tui.backend.commands.query import Frontend, Query, Result, all_ok
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import finding_of
@@ -24,11 +24,7 @@ from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.subject import Components
 from ko_tui.backend.network.control_plane.untested import check_switches
 from ko_tui.errors import KoError
-from ko_tui.texts.i18n import N_, abbreviate, tr
-
-_INSTALL = N_(
-    "Ask an administrator to add this user to the profile's group, and to complete both steps of: {command}"
-)
+from ko_tui.texts.i18n import abbreviate, tr
 
 
 class PermissionRow(Struct, frozen=True):
@@ -85,7 +81,8 @@ class Preflight(Query[PreflightResult], frozen=True):
         rows = [_row(check) for check in checks]
         unreadable = _unreadable_nodes(cluster)
         tests = check_enforcement(cluster, cancel)
-        is_limited = all_ok(test.enforced for test in tests) if _needs_policy(checks) else True
+        required = tests if _needs_policy(checks) else []
+        is_limited = all_ok(test.enforced for test in required)
         ok = all_ok([not unreadable, is_limited, *(row.allowed for row in rows if row.needed)])
         command = rbac_command("read-only", namespace, central)
         return PreflightResult(
@@ -98,7 +95,7 @@ class Preflight(Query[PreflightResult], frozen=True):
             tests,
             ok=ok,
             findings=[
-                *_policy_findings(is_limited, command),
+                *_policy_findings(required, command),
                 *_findings(rows, command),
                 *unreadable,
                 *_untested(cluster),
@@ -114,17 +111,12 @@ def _needs_policy(checks: Sequence[PermissionCheck]) -> bool:
     return may_exec and ("create", "") not in granted
 
 
-def _policy_findings(is_limited: bool | None, command: str) -> Iterator[Finding]:
-    if is_limited is None:
-        title = tr("Not checked: whether the cluster limits this user to read-only commands.")
-        yield Finding(Severity.UNKNOWN, "preflight.policy_unknown", title)
-    elif not is_limited:
-        yield Finding(
-            Severity.CRITICAL,
-            "preflight.no_policy",
-            tr("Read-only access is not enforced: this user can run commands as root on the nodes."),
-            next_step=tr(_INSTALL, command=command),
-        )
+def _policy_findings(tests: Sequence[Enforcement], command: str) -> list[Finding]:
+    findings = policy_findings(tests, command)
+    if findings or all(test.enforced for test in tests):
+        return findings
+    title = tr("Not checked: whether the cluster limits this user to read-only commands.")
+    return [Finding(Severity.UNKNOWN, "preflight.policy_unknown", title)]
 
 
 def _findings(rows: Sequence[PermissionRow], command: str) -> Iterator[Finding]:
@@ -134,7 +126,7 @@ def _findings(rows: Sequence[PermissionRow], command: str) -> Iterator[Finding]:
             Severity.CRITICAL,
             "preflight.denied",
             tr("Some checks cannot run. Missing permissions: {names}", names=", ".join(denied)),
-            next_step=tr(_INSTALL, command=command),
+            next_step=tr(INSTALL, command=command),
             facts={"permissions": denied},
         )
     if unknown := [row.permission for row in rows if row.needed and row.allowed is None]:

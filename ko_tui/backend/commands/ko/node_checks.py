@@ -71,7 +71,8 @@ def _nodes_without_running_pod(cluster: Cluster, pods: Mapping[str, Pod]) -> Ite
             yield unread(CNI, tr("{name} is not ready", name=pod.name), about=node)
     try:
         nodes = {node.name for node in cluster.source.list(NODES).items}
-    except ForbiddenError:
-        return  # the checks do not need this permission; only nodes without any pod go unnoticed
+    except ForbiddenError as error:
+        yield unread(tr("nodes"), error.what, error.next_step)
+        return
     for node in sorted(nodes - pods.keys()):
         yield unread(CNI, tr("no kube-ovn-cni pod runs there"), about=node)

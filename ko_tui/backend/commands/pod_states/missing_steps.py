@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.missed_reads import note_missed
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import PODS
 from ko_tui.backend.commands.pod_states.pod_network import GRACE_SECONDS, brief_step, pod_network, with_effect
@@ -27,7 +28,8 @@ def missing_steps(cluster: Cluster, endpoints: Iterable[Endpoint]) -> dict[str, 
     for endpoint in ordered[:MAX_EXPLAINED]:
         try:
             step = _checked_step(cluster, endpoint)
-        except KoError:
+        except KoError as error:
+            note_missed(error)
             continue  # the endpoint keeps its less specific state, which is already a problem
         if step is not None and not isinstance(step, Crash):
             steps[endpoint.key] = step

@@ -186,7 +186,12 @@ class PodSurvey:
     def _read_health(self, cluster: Cluster, cancel: Cancel | None) -> Cached[Health]:
         if self._is_needed is any_endpoint:
             return recent_health(cluster, cancel)
-        return Cached(collect_health(cluster, StatusScope(inside_pods=self._is_needed), cancel=cancel), now())
+        return Cached(
+            collect_health(
+                cluster, StatusScope(inside_pods=self._is_needed, checks_policy=False), cancel=cancel
+            ),
+            now(),
+        )
 
     def read_connections(
         self, cluster: Cluster, cancel: Cancel | None = None, on_change: OnChange = _ignore

@@ -24,6 +24,7 @@ from ko_tui.backend.model.crashes import (
     without_repeated_crashes,
 )
 from ko_tui.backend.model.finding import PASSED, RANK, Finding, Severity
+from ko_tui.backend.model.findings import omitted_finding
 from ko_tui.backend.model.names.lookup import inventory_in
 from ko_tui.backend.model.names.selection import (
     EmptySelectionError,
@@ -34,7 +35,7 @@ from ko_tui.backend.model.names.selection import (
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.vms.endpoints import with_guests
 from ko_tui.errors import UsageError
-from ko_tui.texts.i18n import N_, english, tr
+from ko_tui.texts.i18n import N_, english, join, tr
 from ko_tui.util.arguments import OUTPUT
 
 # The states that a cancelled read causes.
@@ -192,6 +193,8 @@ class Pods(Query[PodsResult], frozen=True):
             frontend.note(
                 tr("{coverage}. To check inside a pod: ko-tui why POD", coverage=connections.coverage)
             )
+        if omitted := omitted_finding(survey.checks.result.left_out):
+            frontend.note(join(". ", (tr("Not checked: {names}", names=omitted.title), omitted.evidence)))
         pairs = [(endpoint, states[endpoint.key]) for endpoint in selected if endpoint.key in states]
         if self.problems:
             pairs = [(endpoint, row) for endpoint, row in pairs if not _is_ok(row.state)]

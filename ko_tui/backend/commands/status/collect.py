@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
-
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.missed_reads import noting_missed
 from ko_tui.backend.access.cluster.pods import CENTRAL
 from ko_tui.backend.access.cluster.question import question
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import Cancel, check_server
+from ko_tui.backend.commands.admin.enforcement import profile_findings
 from ko_tui.backend.commands.status.advice import with_own_advice
 from ko_tui.backend.commands.status.database_updates import raft_version, update_databases
 from ko_tui.backend.commands.status.gateway_checks import with_gateway_checks
@@ -37,6 +37,7 @@ from ko_tui.backend.commands.status.subjects import (
     StatusScope,
     chassis_rows,
     check_scope,
+    partly_read_nodes,
     unread_parts,
 )
 from ko_tui.backend.commands.status.suspects import (
@@ -54,14 +55,16 @@ from ko_tui.backend.model.crashes import (
 from ko_tui.backend.model.current import whole_model
 from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.facts.drop_counters import drop_counters
-from ko_tui.backend.model.facts.nodes import all_node_names
+from ko_tui.backend.model.facts.nodes import all_node_names, unready_nodes
 from ko_tui.backend.model.facts.pods import entered_pods
+from ko_tui.backend.model.finding import causes_first
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.raft_state import are_unknown
 from ko_tui.backend.network.control_plane.subject import RaftProblem
 from ko_tui.backend.network.control_plane.summary import summarize_plane
 from ko_tui.backend.network.control_plane.unreached import Unreached
+from ko_tui.backend.network.nodes.kernel import MAX_KERNELS
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.util.clock import now, system_time
 
@@ -81,6 +84,7 @@ def collect_health(
     elif cluster.live:  # the comparison needs the copy, so rows need no queries
         cluster.prefetch_database("nb", cancel=cancel)
     budget = _central_budget(cluster, schedule, scope)
+    policy = cluster.pool.submit(profile_findings, cluster) if cluster.live and scope.checks_policy else None
     with cluster.requiring_login():
         try:
             outcome = run_check(_checked, cluster, health, scope, schedule, budget, is_repeated=is_repeated)
@@ -89,7 +93,7 @@ def collect_health(
     if isinstance(outcome, Crash):
         outcome = replace(health, unread=dict.fromkeys((CHASSIS, PORTS), outcome.title), crashes=[outcome])
     _rule_out_outage(cluster, outcome, started)
-    health = _with_findings(cluster, outcome)
+    health = _with_findings(cluster, replace(outcome, findings=policy.result() if policy else []))
     schedule.started_at = started
     schedule.record_trouble(_troubled_nodes(health), central=_central_is_troubled(health))
     if not scope.nodes:
@@ -120,9 +124,11 @@ def _checked(
     with whole_model(cluster, is_repeated=is_repeated) as model:
         choice = _choose_nodes(model, scope, schedule)
         pods = scope.pods_to_enter(cluster)
-        model.set_budget(
-            replace(budget, nodes=frozenset(choice.due), kept=frozenset(choice.kept), pods=choose_pods(pods))
+        basic = (
+            _other_nodes(model, choice) if scope.reads_every_node and not is_repeated else frozenset[str]()
         )
+        budget = replace(budget, nodes=frozenset(choice.due), kept=frozenset(choice.kept), basic=basic)
+        model.set_budget(replace(budget, pods=choose_pods(pods)))
         result = check_scope(model, scope)
         chassis = chassis_rows(model, scope.nodes)
         return replace(
@@ -132,6 +138,9 @@ def _checked(
             plane=summarize_plane(model),
             chassis=chassis,
             unread=unread_parts(result, chassis),
+            partly_read=partly_read_nodes(result),
+            basic_nodes=basic,
+            skips_kernels=not scope.nodes and scope.queried != "none" and len(chassis) > MAX_KERNELS,
             not_queried=0 if scope.queried == "none" else sum(not row.was_queried for row in chassis),
             entered_pods=entered_pods(model, pods),
             oldest_seconds=schedule.oldest_seconds,
@@ -148,7 +157,7 @@ def _choose_nodes(model: Model, scope: StatusScope, schedule: Schedule) -> NodeC
     cluster = model.cluster
     if scope.queried == "none":
         return NodeChoice()
-    with suppress(ClusterError):  # the checks report it, and the ports can still be checked
+    with noting_missed(ClusterError):  # the checks report it, and the ports can still be checked
         names = list(scope.nodes or all_node_names(model))
         if scope.nodes or scope.queried == "all" or not cluster.live:
             return NodeChoice(names)
@@ -160,6 +169,12 @@ def _choose_nodes(model: Model, scope: StatusScope, schedule: Schedule) -> NodeC
             node_versions(cluster), suspects, failed_nodes(cluster, schedule.started_at)
         )
     return NodeChoice()
+
+
+def _other_nodes(model: Model, choice: NodeChoice) -> frozenset[str]:
+    """Return the ready nodes outside of a sample. The others are a problem already, and would each take a timeout."""
+    names = read_or((), all_node_names, model) if choice.due else ()
+    return frozenset(names).difference(choice.due, read_or((), unready_nodes, model))
 
 
 def _central_budget(cluster: Cluster, schedule: Schedule, scope: StatusScope) -> Budget:
@@ -194,10 +209,12 @@ def _central_is_troubled(health: Health) -> bool:
 
 
 def _with_findings(cluster: Cluster, health: Health) -> Health:
-    """Return a state with its findings. A doubt is listed unless the control plane is down."""
+    """Return a state with the findings of its problems added. A doubt is listed unless the control plane is down."""
     findings = with_evidence(cluster, evaluate_health(health), health.differences)
     findings = with_examined_path(cluster, findings, health.checked)
     findings = with_gateway_checks(cluster, findings)
+    if health.findings:
+        findings = causes_first([*findings, *health.findings])
     if not health.is_plane_down:
         findings += doubts(cluster)
     return replace(

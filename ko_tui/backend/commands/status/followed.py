@@ -195,7 +195,7 @@ def session_connections(cluster: Cluster) -> FollowedConnections:
 def sound_nodes(health: Health) -> list[str]:
     """Return the nodes that were queried, and have no fault that would explain a loss."""
     queried = {row.node for row in health.chassis if row.was_queried}
-    return sorted(queried & health.working_nodes())
+    return sorted(queried.difference(health.basic_nodes) & health.working_nodes())
 
 
 def follow_nodes(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Set
 
 from msgspec import Struct, field
 
@@ -18,9 +18,10 @@ from ko_tui.backend.model.facts.members import describe_unreached
 from ko_tui.backend.model.facts.nodes import CONNECTED
 from ko_tui.backend.model.facts.pinger_output import ProbeKind
 from ko_tui.backend.model.finding import NOTES, RANK, Finding, Severity, is_consequence
-from ko_tui.backend.model.findings import join_first
+from ko_tui.backend.model.findings import join_first, omitted_finding
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.row_subjects import UncomparedKind, uncompared
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.control_plane.subject import PlaneSubject
 from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.network.control_plane.translation import Untranslated
@@ -91,6 +92,11 @@ class Health(Struct, frozen=True):
     findings: list[Finding] = field(default_factory=list)
     unread: dict[str, str] = field(default_factory=dict)  # the English name of a part -> why it was not read
     crashes: list[Crash] = field(default_factory=list)  # a part that crashed is also ``unread``
+    partly_read: Set[str] = frozenset()  # the nodes on which a check lacks a read
+    basic_nodes: Set[str] = frozenset()  # see ``Budget.basic``
+    skips_kernels: bool = (
+        False  # the cluster is too large for the checks of routes, forwarding and NAT chains
+    )
     not_queried: int = 0  # nodes on which no command ran, because the cluster is large
     doubt: str = ""  # why the copy of a database, which an open screen reads, may be stale
     oldest_seconds: float = (
@@ -183,6 +189,26 @@ class Health(Struct, frozen=True):
         return [(join(", ", dict.fromkeys(kinds)), reason) for reason, kinds in kinds_by_reason.items()]
 
     @property
+    def _omissions(self) -> list[UnreadError]:
+        """The reads that a snapshot or the mode leaves out, except those that ``unread`` or ``not_checked`` name."""
+        named = {*self.unread.values(), *(item.reason for item in self.uncompared_kinds)}
+        return [error for error in self.checked.left_out if error.reason not in named]
+
+    @property
+    def omitted(self) -> dict[str, str]:
+        """The reason for each of these by its English name. They do not change the verdict, but remove its tick."""
+        return dict(sorted({error.source: error.reason for error in self._omissions}.items()))
+
+    @property
+    def omitted_note(self) -> Finding | None:
+        return omitted_finding(self._omissions)
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether every check has run on every node."""
+        return not (self.unread or self.not_checked or self.omitted or self.skipped)
+
+    @property
     def in_progress(self) -> list[str]:
         """The objects whose rows kube-ovn-controller or ovn-northd may still be writing, each with its kind."""
         owners = (
@@ -218,27 +244,38 @@ class Health(Struct, frozen=True):
         return [problem for problem in self.checked.problems if isinstance(problem, NoEndpoints)]
 
     @property
-    def skipped(self) -> str:
-        """What was left out because the cluster is large, or ""."""
-        if not self.not_queried:
-            return ""
-        return tr(
-            "{count:,} of {total:,} nodes; only their objects and database rows were checked. "
-            "To query all: ko-tui status --all-nodes",
-            count=self.not_queried,
-            total=len(self.chassis),
-        )
+    def skipped(self) -> list[str]:
+        """A sentence for each part that was left out because the cluster is large."""
+        parts = []
+        if self.skips_kernels:
+            parts.append(tr("routes, forwarding and NAT chains of the nodes. For one: ko-tui why node/NAME"))
+        if self.basic_nodes:
+            text = N_(
+                "interfaces, logs and flows of {count:,} of {total:,} nodes. To query all: ko-tui status --all-nodes"
+            )
+            parts.append(tr(text, count=len(self.basic_nodes) + self.not_queried, total=len(self.chassis)))
+        elif self.not_queried:
+            text = N_(
+                "{count:,} of {total:,} nodes; only their objects and database rows were checked. "
+                "To query all: ko-tui status --all-nodes"
+            )
+            parts.append(tr(text, count=self.not_queried, total=len(self.chassis)))
+        return parts
 
     @property
     def partial(self) -> list[str]:
         """A sentence for everything that could not be read or was skipped."""
         sentences = [join(": ", pair) for pair in self.not_read]
-        return sorted([*sentences, self.skipped] if self.skipped else sentences, key=english)
+        return sorted([*sentences, *self.skipped], key=english)
 
     @property
     def exit_code(self) -> int:
-        """0 for healthy, 1 for a warning, 2 for critical, 3 for unknown."""
-        return 3 if self.is_unknown else _EXIT_CODES.get(self.severity or Severity.OK, 0)
+        """0 for healthy, 1 for a warning, 2 for critical, 3 for unknown or if no command has run on some nodes."""
+        return (
+            3
+            if self.is_unknown
+            else _EXIT_CODES.get(self.severity or Severity.OK, 3 if self.not_queried else 0)
+        )
 
     @property
     def coverage(self) -> str:
@@ -270,6 +307,10 @@ class Health(Struct, frozen=True):
         others = [finding for finding in rest if not is_consequence(finding)]
         first = tr("{severity}: {finding}", severity=tr(worst.severity), finding=worst.title)
         return tr("{first} (and {count} more)", first=first, count=len(others)) if others else first
+
+    def is_fully_checked(self, node: str) -> bool:
+        """Return whether a node that was queried has had all its checks."""
+        return node not in self.partly_read and node not in self.basic_nodes
 
     def working_nodes(self) -> set[str]:
         """Return the nodes whose chassis is healthy, and has no fault that loses packets."""

@@ -82,8 +82,13 @@ def passed_checks(health: Health) -> Iterator[Finding]:
             yield Finding(Severity.OK, Unavailable.key, component.name, evidence, facts=facts)
     yield from _passed_database_checks(health)
     yield from health.comparison_notes or _passed_comparison(health)
+    yield from filter(None, [health.omitted_note])
     for chassis in health.chassis:
-        if chassis.node in working and chassis.node not in health.not_ready:
+        if (
+            chassis.node in working
+            and chassis.node not in health.not_ready
+            and health.is_fully_checked(chassis.node)
+        ):
             facts = {"node": chassis.node, "address": chassis.tunnel_ip}
             title = tr("Node {node}", **facts)
             evidence = tr("ready, registered with {address}", **facts)

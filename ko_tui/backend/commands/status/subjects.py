@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.missed_reads import noting_missed
 from ko_tui.backend.access.cluster.pods import CENTRAL
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KUBE_OVN_KINDS
@@ -25,7 +26,7 @@ from ko_tui.backend.commands.status.model import (
     ChassisHealth,
 )
 from ko_tui.backend.model.budget import has_own_netns
-from ko_tui.backend.model.checks import CheckResult, check_all, check_subjects
+from ko_tui.backend.model.checks import OTHER_READS, CheckResult, check_all, check_subjects
 from ko_tui.backend.model.dependencies import object_of
 from ko_tui.backend.model.fact import SOURCES
 from ko_tui.backend.model.facts.drop_counters import DROP_COUNTERS
@@ -71,7 +72,7 @@ _PARTS = {
     **dict.fromkeys(
         ("Event", "Namespace", "NetworkAttachmentDefinition", "StatefulSet"), N_("object states")
     ),
-    **{source: source for source in (*PLANE_SOURCES, INSIDE_PODS, IPTABLES, DROP_COUNTERS)},
+    **{source: source for source in (*PLANE_SOURCES, INSIDE_PODS, IPTABLES, DROP_COUNTERS, OTHER_READS)},
 }
 """The name in ``Health.unread`` by the source of a failed read. Any other fact is named after its own source."""
 
@@ -86,6 +87,8 @@ class StatusScope(Struct, frozen=True, kw_only=True):
     subnet: str = ""
     queried: Literal["none", "some", "all"] = "some"  # the nodes on which commands run; see ``schedule.py``
     inside_pods: Callable[[Endpoint], bool] | None = None  # the pods to look into, if they are few
+    reads_every_node: bool = False  # those outside of a sample get the basic checks; see ``Budget.basic``
+    checks_policy: bool = True  # the admission policy that limits the user
     is_watched: bool = False  # it is repeated, as that of an open screen is
 
     def pods_to_enter(self, cluster: Cluster) -> list[Endpoint]:
@@ -163,7 +166,7 @@ def _is_out_of_scope(problem: Problem, nodes: Collection[str], subnet: str) -> b
 
 def endpoints_in_scope(cluster: Cluster, nodes: Collection[str]) -> Sequence[Endpoint]:
     """Return endpoints that include those on some nodes, or all; none if pods may not be listed. Raises KoError."""
-    with suppress(ForbiddenError, NotInSnapshotError):  # the comparison reports that
+    with noting_missed(ForbiddenError, NotInSnapshotError):  # the comparison reports that
         inventory = inventory_on(cluster, min(nodes)) if len(nodes) == 1 else cluster.inventory()
         return inventory.endpoints
     return ()
@@ -182,6 +185,11 @@ def unread_parts(result: CheckResult, chassis: Iterable[ChassisHealth]) -> dict[
         if not is_reported and error.node not in silent and error.source != CENTRAL:  # see ``Unreached``
             parts[_PARTS.get(error.source, error.source if error.source in SOURCES else PORTS)] = error.reason
     return dict(sorted(parts.items()))
+
+
+def partly_read_nodes(result: CheckResult) -> set[str]:
+    """Return the nodes on which a check lacks a read. The inside of pods is counted by itself."""
+    return {error.node for error in (*result.errors, *result.omitted) if error.source != INSIDE_PODS} - {""}
 
 
 def unread_rows(result: CheckResult) -> dict[str, str]:

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint, by_address, has_own_port
+from ko_tui.backend.access.cluster.missed_reads import note_missed
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.pods import CLUSTER_DNS, NODE_DNS
 from ko_tui.backend.access.kinds.services import SwitchLBRule
@@ -278,7 +279,8 @@ def _optional[ObjectT: TypedObject](cluster: Cluster, kind: type[ObjectT]) -> Se
     """Return the objects of a kind. If they may not be read, none is known, and their targets are not traced."""
     try:
         return list_optional(cluster, kind)
-    except ForbiddenError, NotInSnapshotError:
+    except (ForbiddenError, NotInSnapshotError) as error:
+        note_missed(error)
         return ()
 
 

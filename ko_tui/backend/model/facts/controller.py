@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
-
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.missed_reads import before_fallback
 from ko_tui.backend.access.cluster.pods import CONTROLLER
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.containers import Container, image_release
@@ -35,7 +34,7 @@ def service_ranges(cluster: Cluster) -> str:
     """
 
     def read() -> str:
-        with suppress(NotFoundError, ForbiddenError, NotInSnapshotError):
+        with before_fallback(NotFoundError, ForbiddenError, NotInSnapshotError):
             if cidrs := ready_cidrs(map(ServiceCIDR, cluster.source.list(ServiceCIDR.resource).items)):
                 return ",".join(cidrs)
         return controller_flags(cluster).service_cluster_ip_range or ""
@@ -45,12 +44,11 @@ def service_ranges(cluster: Cluster) -> str:
 
 def _deployed_container(cluster: Cluster) -> Container | None:
     """Return the controller's container in its Deployment; None if that cannot be read."""
-    try:
+    with before_fallback(ClusterError):  # each check handles UNKNOWN_FLAGS
         return controller_container(
             Deployment(cluster.source.get(DEPLOYMENTS, cluster.namespace, CONTROLLER))
         )
-    except ClusterError:
-        return None
+    return None
 
 
 def controller_container(workload: Workload) -> Container:
@@ -81,7 +79,7 @@ def controller_release(cluster: Cluster) -> tuple[int, int] | None:
 
 def predates(cluster: Cluster, kind: type[TypedObject]) -> bool:
     """Return whether the controller is known to be older than a kind."""
-    with suppress(ClusterError):
+    with before_fallback(ClusterError):  # the kind is then listed
         if kind.first_release and (release := controller_release(cluster)):
             return release < kind.first_release
     return False

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.components import OVS
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.missed_reads import note_missed
 from ko_tui.backend.access.cluster.pods import CENTRAL, OVS_LABELS, tool_container
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import NotInSnapshotError, PodRef
@@ -96,7 +97,8 @@ def _running_error(model: Model, pod: Pod, daemon: str, failures: Sequence[Failu
     container = tool_container(pod.raw)
     try:
         ending = _find_error(model, pod, daemon, failures)
-    except NotInSnapshotError:
+    except NotInSnapshotError as error:
+        note_missed(error)
         return None
     except KoError as error:
         return LoggedError(tr("Its log could not be read: {why}", why=UnreadError.of(error, "logs").reason))

@@ -13,6 +13,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.missed_reads import note_missed
 from ko_tui.backend.access.cluster.pods import CENTRAL, tool_container, why_not_running
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.kinds.pods import Pod
@@ -130,6 +131,8 @@ def _parse_member(
         return _member(pod, status, problem=status.problem, ended=status.stopped)
     if status.kind == "unknown cluster":
         return _member(pod, status, output=run.stderr.rstrip())
+    if isinstance(storage_run, KoError):
+        note_missed(storage_run)
     storage, storage_output = _parse_storage(storage_run)
     return _member(
         pod,

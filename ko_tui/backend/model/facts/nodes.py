@@ -15,6 +15,7 @@ from math import inf
 from msgspec import Struct
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.missed_reads import noting_missed
 from ko_tui.backend.access.cluster.pods import OVS_LABELS, ComponentNotFoundError
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.cluster.tool_errors import require_success
@@ -22,7 +23,7 @@ from ko_tui.backend.access.kinds.base import StatusCondition
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.source import NotInSnapshotError
 from ko_tui.backend.model.budget import Budget
-from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.fact import SOURCES, fact
 from ko_tui.backend.model.facts.chassis import Chassis, ChassisTable, read_chassis
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.facts.overload import read_load
@@ -32,12 +33,13 @@ from ko_tui.backend.model.facts.switch_ports import Bridge, read_bridge
 from ko_tui.backend.model.facts.tunnel_devices import has_kernel_datapath, peers_without_route, read_links
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.slow_reads import SlowRead
-from ko_tui.backend.model.unread import SkippedError, UnreadError, read_or
-from ko_tui.errors import KoError
+from ko_tui.backend.model.unread import SkippedError, UnreadError, read_if_available, read_or, reading
 from ko_tui.ovn.addresses import in_networks, split_addresses
 from ko_tui.ovn.output.daemon_errors import silence_kind, why_silent
+from ko_tui.texts.i18n import N_
 
 OPEN_VSWITCH = "Open vSwitch"
+LOGS = N_("logs")
 CONNECTED = "connected"  # ovn-controller's connection-status while it has the southbound database
 MAX_AGE = 10.0  # seconds
 CHASSIS_AGE = 5.0  # seconds
@@ -76,22 +78,27 @@ def release_old_facts(model: Model) -> None:
     model.cluster.cache.release(lambda key: isinstance(key, _NodeRead) and key.node not in kept)
 
 
-def node_fact[*Ts, T](function: Callable[[Cluster, str, *Ts], T]) -> Callable[[Model, str, *Ts], T]:
+def node_fact[*Ts, T](
+    function: Callable[[Cluster, str, *Ts], T], source: str = OPEN_VSWITCH, *, is_basic: bool = False
+) -> Callable[[Model, str, *Ts], T]:
     """Decorate a function that runs commands on a node. Outside of the model's budget, it raises SkippedError.
 
+    A fact that ``is_basic`` is also read on the ``Budget.basic`` nodes; all of these share one exec.
     Errors are cached like results, so that an unreachable node delays only one question.
     """
+    SOURCES.add(source)
 
     def fetch(cluster: Cluster, node: str, *arguments: *Ts) -> T | UnreadError:
         try:
-            return function(cluster, node, *arguments)
-        except KoError as error:
-            if isinstance(error, ComponentNotFoundError) and not _has_ovs_pods(cluster):
+            with reading(source, node):
+                return function(cluster, node, *arguments)
+        except UnreadError as error:
+            if isinstance(error.cause, ComponentNotFoundError) and not _has_ovs_pods(cluster):
                 return SkippedError()
-            return UnreadError.of(error, OPEN_VSWITCH, node)
+            return error.detached()
 
     def read(model: Model, node: str, *arguments: *Ts) -> T:
-        if not model.may_query(node):
+        if not model.may_query(node, basic=is_basic):
             raise SkippedError
         key = _NodeRead(function, node, arguments)
         cached = model.cluster.cache.get(
@@ -104,11 +111,15 @@ def node_fact[*Ts, T](function: Callable[[Cluster, str, *Ts], T]) -> Callable[[M
 
     @wraps(function)
     def held(model: Model, node: str, *arguments: *Ts) -> T:
-        if not model.may_query(node):
+        if not model.may_query(node, basic=is_basic):
             raise SkippedError
         return model.read(read, node, *arguments)
 
     return held
+
+
+def _basic_fact[T](source: str) -> Callable[[Callable[[Cluster, str], T]], Callable[[Model, str], T]]:
+    return partial(node_fact, source=source, is_basic=True)
 
 
 def _has_ovs_pods(cluster: Cluster) -> bool:
@@ -152,24 +163,22 @@ def ovs_pod_name(model: Model, node: str) -> str:
     return model.cluster.ovs(node).name
 
 
-@node_fact
+@_basic_fact(OPEN_VSWITCH)
 def controller_status(cluster: Cluster, node: str) -> str | NoResponse:
     """Return the connection-status of ovn-controller."""
     run = cluster.run(cluster.ovs(node), CONTROLLER_STATUS, timeout=TIMEOUT)
     return NoResponse.of(run) if run.exit_code else run.stdout.strip()
 
 
-@node_fact
+@_basic_fact(N_("state of ovn-controller"))
 def is_controller_paused(cluster: Cluster, node: str) -> bool:
     """Return whether ovn-controller was paused with debug/pause. It then still reports that it is connected."""
-    with suppress(NotInSnapshotError):
-        run = cluster.run(cluster.ovs(node), _DEBUG_STATUS, timeout=TIMEOUT)
-        is_silent = run.exit_code and silence_kind(run.stdout, run.stderr)  # controller_status reports that
-        return not is_silent and require_success(run).stdout.strip() == "paused"
-    return False
+    run = cluster.run(cluster.ovs(node), _DEBUG_STATUS, timeout=TIMEOUT)
+    is_silent = run.exit_code and silence_kind(run.stdout, run.stderr)  # controller_status reports that
+    return not is_silent and require_success(run).stdout.strip() == "paused"
 
 
-@node_fact
+@_basic_fact(OPEN_VSWITCH)
 def flow_count(cluster: Cluster, node: str) -> int | NoResponse:
     """Return the number of flows in br-int."""
     ovs = cluster.ovs(node)
@@ -180,7 +189,7 @@ def flow_count(cluster: Cluster, node: str) -> int | NoResponse:
     if silence.is_stopped or silence.is_stuck:
         return silence
     # ovs-ofctl has the same error for a missing bridge and a missing daemon.
-    with suppress(NotInSnapshotError):
+    with noting_missed(NotInSnapshotError):
         if (version := cluster.run(ovs, _VSWITCHD_VERSION, timeout=TIMEOUT)).exit_code:
             return NoResponse.of(version)
     return silence
@@ -200,17 +209,21 @@ def links(cluster: Cluster, node: str) -> Sequence[Link]:
 
 def unrouted_peers(model: Model, node: str) -> set[str]:
     """Return the nodes to whose tunnel addresses the kernel datapath has no route."""
-    return _unrouted_peers(model, node) if has_kernel_datapath(links(model, node)) else set()
+    if not has_kernel_datapath(links(model, node)):
+        return set()
+    return read_if_available(set(), _unrouted_peers, model, node)
 
 
-@node_fact
-def _unrouted_peers(cluster: Cluster, node: str) -> set[str]:
+def _read_unrouted_peers(cluster: Cluster, node: str) -> set[str]:
     table = read_chassis(cluster)
     own = table.by_node.get(node)
     if own is None:
         return set()
     addresses = {peer.hostname: peer.addresses for peer in table.peers_of(own)}
     return peers_without_route(cluster, node, addresses | {node: own.addresses})
+
+
+_unrouted_peers = node_fact(_read_unrouted_peers, N_("routes between nodes"))
 
 
 @node_fact
@@ -262,8 +275,8 @@ def ovs_release(cluster: Cluster, node: str) -> tuple[int, int] | None:
     return (int(version[1]), int(version[2])) if version else None
 
 
-last_rejected_flow = node_fact(rejected_flow)
-node_load = node_fact(read_load)
+last_rejected_flow = node_fact(rejected_flow, LOGS)
+node_load = node_fact(read_load, N_("conntrack tables"), is_basic=True)
 
 
 def node_reads(model: Model, node: str) -> list[SlowRead]:

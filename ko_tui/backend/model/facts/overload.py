@@ -13,9 +13,9 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.guard.tables import FAULT_COUNTERS
-from ko_tui.backend.access.source import NotInProfileError, NotInSnapshotError
 from ko_tui.backend.model.facts.kernel_counters import parse_kernel_counters
 from ko_tui.backend.model.session_state import session_state
+from ko_tui.backend.model.unread import omitted_by_strict_mode
 from ko_tui.ovn.output.kernel_statistics import parse_coverage, parse_datapaths
 from ko_tui.util.regex import regex
 
@@ -83,13 +83,10 @@ class _KeptReadings(Struct):
 
 
 def read_load(cluster: Cluster, node: str) -> NodeLoad:
-    """Return the load of a node; an empty one in strict mode, or with an older snapshot or profile. Raises KoError."""
+    """Return the load of a node. Raises KoError, also in strict mode."""
     if cluster.live and cluster.options.mode == STRICT:
-        return NodeLoad()
-    try:
-        text = require_success(cluster.run(cluster.ovs(node), FAULT_COUNTERS, timeout=_TIMEOUT)).stdout
-    except NotInProfileError, NotInSnapshotError:
-        return NodeLoad()
+        raise omitted_by_strict_mode()
+    text = require_success(cluster.run(cluster.ovs(node), FAULT_COUNTERS, timeout=_TIMEOUT)).stdout
     owners = {zone: owner for owner, zone in _ZONE.findall(text)}
     tables = [
         TableUsage(zone, int(used), int(limit), owners.get(zone, ""))

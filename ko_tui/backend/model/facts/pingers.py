@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.missed_reads import noting_missed
 from ko_tui.backend.access.cluster.pods import PINGER, ComponentNotFoundError, tool_container
 from ko_tui.backend.access.cluster.question import THIS_QUESTION
 from ko_tui.backend.access.kinds.pods import Pod
@@ -79,7 +79,7 @@ def last_tests(model: Model, node: str) -> Sequence[PingTest]:
 
 
 def read_pinger(cluster: Cluster, node: str, max_age: float = THIS_QUESTION) -> PingerResults:
-    """Return the results on a node; none if it has no pinger, or logs may not be read. Raises KoError."""
+    """Return the results on a node; none if it has no pinger. Raises KoError."""
     pod, tests = _read_tests(cluster, node, max_age)
     failed = frozenset(test.target for test in tests if test.failures)
     passed = frozenset(test.target for test in tests) - failed
@@ -102,7 +102,7 @@ def _read_tests(cluster: Cluster, node: str, max_age: float) -> tuple[str, list[
 
 def _ready_pingers(cluster: Cluster) -> _Pingers:
     pods = []
-    with suppress(ComponentNotFoundError, ForbiddenError, NotInSnapshotError):
+    with noting_missed(ComponentNotFoundError, ForbiddenError, NotInSnapshotError):
         pods = [pod for pod in map(Pod, cluster.app_pods(PINGER)) if pod.is_ready and not pod.is_terminating]
     return _Pingers({pod.name: pod for pod in pods}, {pod.node: pod for pod in pods})
 
@@ -111,7 +111,7 @@ def _last_tests(cluster: Cluster, pod: Pod) -> Sequence[tuple[Probe, int]] | Unr
     """Return the last test of each target, with its failures in a row. An error is returned, so that it is cached."""
     try:
         log = cluster.source.logs(tool_container(pod.raw), tail=TAIL, timestamps=True, timeout=TIMEOUT)
-    except ForbiddenError, NotFoundError, NotInSnapshotError:
+    except NotFoundError:
         return ()
     except KoError as error:
         return UnreadError.of(error, PINGER, pod.node)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import nics_of_pod
+from ko_tui.backend.access.cluster.missed_reads import note_missed
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import EVENTS, PODS, ForbiddenError, NotInSnapshotError
@@ -80,7 +81,8 @@ def _events(cluster: Cluster, pod_key: str, since: str) -> list[KubeObject]:
     selector = f"involvedObject.name={name}"
     try:
         events = cluster.source.list(EVENTS, namespace=namespace, field_selector=selector).items
-    except ForbiddenError, NotInSnapshotError:
+    except (ForbiddenError, NotInSnapshotError) as error:
+        note_missed(error)
         return []  # reading events is optional
     own = (event for event in events if event.metadata.creation_timestamp >= since)
     return sorted(own, key=lambda event: event.last_timestamp or event.metadata.creation_timestamp)

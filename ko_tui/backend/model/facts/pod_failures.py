@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.components import OVS
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.missed_reads import note_missed, noting_missed
 from ko_tui.backend.access.cluster.pods import CENTRAL, CNI, CONTROLLER, PINGER, describe_container
 from ko_tui.backend.access.kinds.containers import ContainerStatus
 from ko_tui.backend.access.kinds.events import Event
@@ -223,7 +224,7 @@ def _with_controller_error(pod: FailedPod, log: str) -> FailedPod:
 
 def _with_log_files(cluster: Cluster, pod: FailedPod) -> FailedPod:
     """Add an error from the files of its daemons. The node keeps them, and other pods there mount them too."""
-    with suppress(KoError):  # the finding has the log of the container
+    with noting_missed(KoError):  # the finding has the log of the container
         for daemon in DAEMONS_WITH_FILES.get(pod.component, ()):
             container = PodRef(pod.namespace, pod.name, pod.container)
             if pod.is_down:
@@ -256,7 +257,8 @@ def _with_event(cluster: Cluster, pod: FailedPod) -> FailedPod:
     selector = f"involvedObject.name={pod.name},type=Warning"
     try:
         events = cluster.source.list(EVENTS, namespace=pod.namespace, field_selector=selector).items
-    except KoError:
+    except KoError as error:
+        note_missed(error)
         return pod  # the finding has the state and the log
     messages = [
         (event.last_seen, event.message.strip())

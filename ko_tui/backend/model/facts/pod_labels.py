@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.missed_reads import note_missed
 from ko_tui.backend.access.source import PODS, NotInSnapshotError
 from ko_tui.backend.model.shared_facts import survey_fact
 
@@ -20,5 +21,6 @@ def pod_labels(cluster: Cluster) -> PodLabels:
     """
     try:
         return {(pod.namespace, pod.name, pod.metadata.uid): pod.labels for pod in cluster.objects(PODS)}
-    except NotInSnapshotError:
+    except NotInSnapshotError as error:
+        note_missed(error)
         return {}

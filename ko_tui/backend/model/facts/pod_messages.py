@@ -9,6 +9,7 @@ from itertools import islice
 from operator import itemgetter
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.missed_reads import note_missed
 from ko_tui.backend.access.cluster.pods import CNI, CONTROLLER, tool_container
 from ko_tui.backend.access.cluster.question import THIS_QUESTION
 from ko_tui.backend.access.kinds.pods import Pod
@@ -86,7 +87,8 @@ class ComponentMessages:
         """The time and text of each line of all replicas, oldest first."""
         try:
             containers = [tool_container(replica.raw, self._component) for replica in self.replicas]
-        except KoError:
+        except KoError as error:
+            note_missed(error)
             return []
         read = partial(self._read_log, containers)  # once for all pods of a question
         return self._cluster.cache.get(("timed log", *containers), read, max_age=THIS_QUESTION).value

@@ -10,6 +10,7 @@ from contextlib import suppress
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.missed_reads import MissedReads, note_missed
 from ko_tui.backend.access.cluster.object_cache import whole_object
 from ko_tui.backend.access.cluster.pods import ComponentNotFoundError
 from ko_tui.backend.access.cluster.runner import CommandRun
@@ -24,7 +25,7 @@ from ko_tui.backend.model.facts.port_bindings import PortBinding
 from ko_tui.backend.model.facts.ports import known_bindings, nic_of_port
 from ko_tui.backend.model.facts.routes import Link, in_netns, parse_links, route_to
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.unread import SkippedError, UnreadError
+from ko_tui.backend.model.unread import SkippedError, UnreadError, noted
 from ko_tui.errors import KoError
 from ko_tui.ovn.addresses import split_addresses
 from ko_tui.ovn.linux.packet import OwnerId, SocketOwner
@@ -150,15 +151,18 @@ def pod_netns(model: Model, nic: Endpoint) -> str:
 def _inside[T](model: Model, nic: Endpoint, read: Callable[[str], T]) -> T:
     netns = pod_netns(model, nic)
     try:
-        return read(netns)
+        with MissedReads():  # the errors get their source below
+            return read(netns)
     except UnreadError as error:
+        if error.cause is not None and error.is_not_saved:
+            note_missed(UnreadError.of(error.cause, INSIDE_PODS, nic.node))
         if error.cause is None or error.is_not_saved:
             raise SkippedError from None
         if is_out_of_reach(error.cause):
             raise UnreadError(error.reason, source=INSIDE_PODS, node=nic.node, cause=error.cause) from None
         if not uses_host_kernel(model, nic):
             raise SkippedError from None
-        raise UnreadError.of(error.cause, INSIDE_PODS, nic.node) from None
+        raise noted(UnreadError.of(error.cause, INSIDE_PODS, nic.node)) from None
 
 
 def is_out_of_reach(error: KoError) -> bool:

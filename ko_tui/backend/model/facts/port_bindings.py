@@ -12,6 +12,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.missed_reads import before_fallback
 from ko_tui.backend.access.replicas.row_query import RowQuery
 from ko_tui.backend.access.replicas.row_reader import is_local
 from ko_tui.errors import KoError
@@ -365,7 +366,7 @@ def _list_option(options: Mapping[str, str], name: str) -> tuple[str, ...]:
 
 def _northbound_addresses(cluster: Cluster) -> dict[str, tuple[str, ...]]:
     """Return the addresses of each port in a saved northbound database, which ovn-northd may not have copied yet."""
-    try:
+    with before_fallback(KoError):  # the ports keep their southbound addresses
         table = cluster.database("nb").table("Logical_Switch_Port")
         return {
             str(row["name"]): _ip_addresses(
@@ -373,8 +374,7 @@ def _northbound_addresses(cluster: Cluster) -> dict[str, tuple[str, ...]]:
             )
             for row in table.rows(("name", "addresses", "dynamic_addresses"))
         }
-    except KoError:  # optional: the northbound database may be absent or damaged
-        return {}
+    return {}
 
 
 def _ip_addresses(entries: Iterable[str]) -> tuple[str, ...]:

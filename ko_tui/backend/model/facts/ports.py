@@ -8,6 +8,7 @@ from itertools import accumulate
 
 from ko_tui.backend.access.cluster.connection import ROWS_AGE
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint, node_endpoint, pod_endpoints
+from ko_tui.backend.access.cluster.missed_reads import note_missed
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.vms import VirtualMachine, VirtualMachineStatus
@@ -153,7 +154,8 @@ def vm_status(model: Model, namespace: str, vm: str) -> VirtualMachineStatus | N
     """Return the status of a running VM; None if it is not available."""
     try:
         return VirtualMachine(model.cluster.source.get(VMIS, namespace, vm)).status
-    except NotFoundError, ForbiddenError, NotInSnapshotError:
+    except (NotFoundError, ForbiddenError, NotInSnapshotError) as error:
+        note_missed(error)
         return None  # reading KubeVirt's objects is optional
 
 
@@ -166,5 +168,6 @@ def known_receiver(model: Model, destination: Endpoint, address: str) -> Endpoin
     """Return the pod that gets a packet for an address; the destination itself if none is known."""
     try:
         return receiver(model.cluster, destination, address)
-    except ClusterError:
+    except ClusterError as error:
+        note_missed(error)
         return destination

@@ -9,10 +9,11 @@ from functools import partial
 from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.missed_reads import note_missed
 from ko_tui.backend.access.cluster.pods import CENTRAL, OVS_LABELS, running_pod, tool_container
 from ko_tui.backend.access.kinds.containers import image_tag
 from ko_tui.backend.access.kinds.pods import Pod
-from ko_tui.backend.access.source import ForbiddenError, NotInSnapshotError, PodRef
+from ko_tui.backend.access.source import PodRef
 from ko_tui.errors import KoError
 
 MAX_AGE = 60.0  # seconds
@@ -28,14 +29,15 @@ class RejectedFlow(NamedTuple):
 
 
 def rejected_flow(cluster: Cluster, node: str) -> RejectedFlow | None:
-    """Return the last flow that a node rejected; None if its log shows none, or may not be read.
+    """Return the last flow that a node rejected; None if its log shows none.
 
     The log is read only if the node runs another release than ovn-central. Raises KoError if that read fails.
     """
     try:
         own, others = releases(cluster, node)
         container = tool_container(running_pod(cluster.app_pods(*OVS_LABELS), node))
-    except KoError:
+    except KoError as error:
+        note_missed(error)
         return None
     if not others:
         return None
@@ -64,8 +66,6 @@ def _last_error(cluster: Cluster, container: PodRef) -> str | KoError:
 
     try:
         log = read_log(cluster, container)
-    except ForbiddenError, NotInSnapshotError:
-        return ""  # the different releases have their own finding
     except KoError as error:
         return error.detached()
     for message in filter(None, (line.message() for line in reversed(log) if "|lflow|" in line.text)):

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from contextlib import suppress
 from functools import cached_property
 
 from msgspec import Struct, field
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.missed_reads import before_fallback
 from ko_tui.backend.access.cluster.question import THIS_QUESTION
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.cluster.tool_errors import require_success
@@ -151,17 +151,16 @@ def switch_ports(
         return require_success(cluster.run(cluster.ovs(node), argv, timeout=seconds * 1.5, cancel=cancel))
 
     def fetch() -> SwitchPorts:
-        try:
+        with before_fallback(NotInSnapshotError):
             return _parse_ports(node, list_ports(",link_state"), {})
-        except NotInSnapshotError:
-            return _parse_ports(node, list_ports(""), _saved_link_states(cluster, node))
+        return _parse_ports(node, list_ports(""), _saved_link_states(cluster, node))
 
     return cluster.cache.get(("switch-ports", node), fetch, max_age=max_age).value
 
 
 def _saved_link_states(cluster: Cluster, node: str) -> Mapping[str, str]:
     for arguments in _FIND_LINK_STATES:
-        with suppress(NotInSnapshotError):
+        with before_fallback(NotInSnapshotError):
             run = cluster.run(
                 cluster.ovs(node), ("ovs-vsctl", "--timeout=2", "--format=json", *arguments.split())
             )

@@ -16,9 +16,9 @@ from typing import Any, Literal, NamedTuple
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.guard.modes import STRICT
-from ko_tui.backend.access.source import NotInSnapshotError
 from ko_tui.backend.model.facts.routes import Link, parse_links, route_to
 from ko_tui.backend.model.facts.switch_ports import SwitchPort, switch_ports
+from ko_tui.backend.model.unread import omitted_by_strict_mode
 from ko_tui.util.regex import regex
 
 # The type of a tunnel, cut to five letters, and its port (Open vSwitch 3.5, lib/netdev-vport.c).
@@ -87,25 +87,23 @@ def broken_device(links: Sequence[Link], ports: Sequence[SwitchPort]) -> BrokenD
 
 
 def peers_without_route(cluster: Cluster, node: str, addresses: Mapping[str, Collection[str]]) -> set[str]:
-    """Return the nodes to whose tunnel addresses a node has no route. Raises ClusterError.
+    """Return the nodes to whose tunnel addresses a node has no route. Raises KoError, also in strict mode.
 
     ``addresses`` has those of the node itself and of its peers. This takes one exec, and more only if a table does not
     forward an address, since routing rules decide which table applies. Only the few addresses that the kernel has
-    confirmed are reported. A rule that rejects packets by itself is not seen. Strict mode has no routes.
+    confirmed are reported. A rule that rejects packets by itself is not seen.
     """
     peers = {peer: ips for peer, ips in addresses.items() if peer != node and ips}
     if cluster.options.mode == STRICT:
-        return set()
-    with suppress(NotInSnapshotError):
-        targets = {address for ips in peers.values() for address in ips}
-        lacks_route = partial(_lacks_route, cluster, node, sorted(addresses.get(node, ())))
-        unrouted = {
-            address
-            for group in _suspect_groups(cluster, node, targets)[:_MAX_CONFIRMED]
-            for address in takewhile(lacks_route, group[:_MAX_CONFIRMED])
-        }
-        return {peer for peer, ips in peers.items() if unrouted.issuperset(ips)}
-    return set()
+        raise omitted_by_strict_mode()
+    targets = {address for ips in peers.values() for address in ips}
+    lacks_route = partial(_lacks_route, cluster, node, sorted(addresses.get(node, ())))
+    unrouted = {
+        address
+        for group in _suspect_groups(cluster, node, targets)[:_MAX_CONFIRMED]
+        for address in takewhile(lacks_route, group[:_MAX_CONFIRMED])
+    }
+    return {peer for peer, ips in peers.items() if unrouted.issuperset(ips)}
 
 
 def _suspect_groups(cluster: Cluster, node: str, targets: Iterable[str]) -> list[list[str]]:

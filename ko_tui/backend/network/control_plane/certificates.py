@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from contextlib import suppress
 from functools import partial
 
+from ko_tui.backend.access.cluster.missed_reads import note_missed
 from ko_tui.backend.access.cluster.pods import (
     CENTRAL,
     CONTROLLER,
@@ -82,9 +82,14 @@ def check_certificates(model: Model, central: Central) -> Sequence[Problem]:
     """Check the certificate and the CA in one pod. In a redacted snapshot, that may no longer be the first."""
     if not _may_use_tls(model):
         return ()
+    unsaved = []
     for pod in _running_pods(model):
-        with suppress(NotInSnapshotError):
+        try:
             return _problems_in(model, central, pod) or _unchecked_in(model, central, pod)
+        except NotInSnapshotError as error:
+            unsaved.append(error)
+    if _has_tls_members(model):
+        note_missed(*unsaved[:1])
     return ()
 
 
@@ -108,13 +113,15 @@ def _unchecked_in(model: Model, central: Central, pod: Pod) -> Sequence[Problem]
 
 def _may_use_tls(model: Model) -> bool:
     """A snapshot lacks the setting, and has the dates only if TLS was on."""
-    if not model.cluster.live:
-        return True
-    addresses = (member.status.address for members in known_members(model).values() for member in members)
-    if any(address.startswith("ssl:") for address in addresses):
+    if not model.cluster.live or _has_tls_members(model):
         return True
     component = component_named(model, CENTRAL)
     return component is not None and component.has_tls
+
+
+def _has_tls_members(model: Model) -> bool:
+    addresses = (member.status.address for members in known_members(model).values() for member in members)
+    return any(address.startswith("ssl:") for address in addresses)
 
 
 def _running_pods(model: Model) -> list[Pod]:

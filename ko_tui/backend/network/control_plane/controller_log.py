@@ -9,11 +9,12 @@ from ko_tui.backend.access.cluster.pods import CENTRAL, CONTROLLER, tool_contain
 from ko_tui.backend.access.source import PodRef
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.daemon_logs import TAIL, LogLine, read_log
+from ko_tui.backend.model.facts.nodes import LOGS
 from ko_tui.backend.model.facts.pod_messages import LOG_LINES
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.shared_facts import log_fact
-from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.unread import read_or, reading
 from ko_tui.backend.network.control_plane.controller import STALE_LEASE_SECONDS, controller_leases
 from ko_tui.backend.network.control_plane.leaders import leader_labels
 from ko_tui.backend.network.control_plane.subject import Components
@@ -41,7 +42,7 @@ def check_central_errors(model: Model, subject: Components) -> Sequence[Problem]
 
 
 def _logged_problems(model: Model, subject: Components, daemon: str, names: set[str]) -> Iterator[Problem]:
-    """Yield the errors of each named pod that is ready. Logs are optional."""
+    """Yield the errors of each named pod that is ready."""
     cluster = model.cluster
     if not cluster.options.log_seconds or not names:
         return
@@ -50,7 +51,8 @@ def _logged_problems(model: Model, subject: Components, daemon: str, names: set[
     for pod in component_pods(cluster, daemon):
         if pod.is_ready and pod.name in names:
             container = tool_container(pod.raw)
-            errors = read_or((), _error_lines, model, pod.node, container, tail)
+            with reading(LOGS):
+                errors = read_or((), _error_lines, model, pod.node, container, tail)
             yield from logged_problems(model, subject, daemon, container, errors)
 
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from ko_tui.backend.access.cluster.missed_reads import note_missed
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.kinds.pods import Pod
-from ko_tui.backend.access.source import ForbiddenError
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.central import DISK_SPACE, query_daemons
 from ko_tui.backend.model.facts.northd import NORTHD_STATUS
@@ -51,9 +51,10 @@ def check_disks(model: Model, central: Central) -> Sequence[Problem]:
     problems = []
     for queried in query_daemons(model, "northd"):
         run = queried.runs[DISK_SPACE]
-        if isinstance(run, ForbiddenError) and not isinstance(queried.runs[NORTHD_STATUS], KoError):
-            raise run  # the admission policy of an older ko-tui lacks this command
-        if not isinstance(run, KoError) and (space := _SPACE.search(require_success(run).stdout)):
+        if isinstance(run, KoError):
+            if not isinstance(queried.runs[NORTHD_STATUS], KoError):
+                note_missed(run)
+        elif space := _SPACE.search(require_success(run).stdout):
             free, percent = map(int, space.groups())
             if free < MIN_FREE_MIB and percent >= FULL_PERCENT:
                 problems.append(

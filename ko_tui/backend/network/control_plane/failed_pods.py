@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Mapping, Sequence
-from contextlib import suppress
 from typing import NamedTuple
 
 from msgspec import Struct
@@ -15,6 +14,7 @@ from msgspec import Struct
 from ko_tui.backend.access.cluster.all_nodes import map_parallel
 from ko_tui.backend.access.cluster.components import ADD_ONS
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.missed_reads import noting_missed
 from ko_tui.backend.access.cluster.pods import SYSTEM_NAMESPACE
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.vpcs import VpcEgressGateway
@@ -60,7 +60,7 @@ def all_failed_pods(model: Model) -> Sequence[FailedPod]:
         if component.kind
     }
     own: list[Pod] = []
-    with suppress(ForbiddenError):  # the part of the status that lists them reports this
+    with noting_missed(ForbiddenError):  # the part of the status that lists them reports this
         pending = pending_pods(cluster)
         own = [] if model.is_narrow else _own_pods(cluster)  # several for each node: too many for a preview
         candidates = {pod.key: pod for pod in (*pending, *own, *_egress_pods(model))}

@@ -6,6 +6,7 @@ from collections.abc import Hashable, Sequence
 from typing import Self
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.missed_reads import note_missed
 from ko_tui.backend.access.source import NotInSnapshotError
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.findings import summarize
@@ -111,7 +112,8 @@ def check_row_addresses(model: Model, subject: NorthboundRows) -> Sequence[Inval
     cluster = model.cluster
     try:
         database = whole_northbound(cluster)
-    except NotInSnapshotError:
+    except NotInSnapshotError as error:
+        note_missed(error)
         return []  # the comparison reports that
     rows = NbRows(lambda table: database.table(table).rows())
     problems = []

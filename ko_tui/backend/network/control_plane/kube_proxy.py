@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from contextlib import suppress
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.missed_reads import noting_missed
 from ko_tui.backend.access.cluster.pods import SYSTEM_NAMESPACE, why_not_running
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
@@ -48,7 +48,7 @@ def check_kube_proxy(model: Model, subject: Components) -> Iterator[Problem]:
 
 @fact("components")
 def _nodes_without_proxy(model: Model) -> Mapping[str, str]:
-    with suppress(ForbiddenError, NotFoundError, NotInSnapshotError):
+    with noting_missed(ForbiddenError, NotFoundError, NotInSnapshotError):
         reasons = {node: reason for node, reason in _unserved_nodes(model.cluster) if reason}
         if reasons and installed_proxy(model.cluster) is not ServiceProxy.CILIUM:
             return reasons

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from msgspec import Struct
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.missed_reads import note_missed
 from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import NotInSnapshotError
@@ -91,7 +92,8 @@ def translation_state(model: Model) -> Translation:
     try:
         with using_model(model):
             comparison = _comparison(model.cluster)
-    except NotInSnapshotError:  # a file with one database
+    except NotInSnapshotError as error:  # a file with one database
+        note_missed(error)
         return Translation()
     if comparison.unchecked:
         return Translation(unchecked=comparison.unchecked)

@@ -99,7 +99,7 @@ def check_reached(model: Model, kubelets: Kubelets) -> Sequence[Problem]:
 
 def _node_errors(model: Model, only: str) -> Iterator[tuple[str, KoError]]:
     budget = model.budget or Budget()
-    nodes = {only} if only else budget.nodes | budget.kept
+    nodes = {only} if only else budget.nodes | budget.kept | budget.basic
     for node in nodes:
         try:
             controller_status(model, node)

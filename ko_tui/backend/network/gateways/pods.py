@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.all_nodes import map_parallel
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.missed_reads import note_missed, noting_missed
 from ko_tui.backend.access.cluster.tool_errors import ToolFailedError, require_success
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.nat_gateways import (
@@ -86,7 +87,7 @@ def gateway_behind(cluster: Cluster, port: str) -> tuple[str, KubeObject] | None
     if not name:  # the port of a node
         return None
     # Most ports are not those of a gateway, and some are not those of a pod at all.
-    with suppress(NotFoundError, NotInSnapshotError):
+    with noting_missed(NotFoundError, NotInSnapshotError):
         pod = cluster.source.get(PODS, namespace, name)
         return next(((_KIND_BY_LABEL[label], pod) for label in pod.labels if label in _KIND_BY_LABEL), None)
     return None
@@ -126,7 +127,8 @@ def is_readable(cluster: Cluster, pod: KubeObject) -> bool:
     try:
         read_addresses(cluster, pod)
         pod_rules(cluster, pod, 4)
-    except NotInSnapshotError:
+    except NotInSnapshotError as error:
+        note_missed(error)
         return False
     return True
 
@@ -253,7 +255,8 @@ def _nftables_rules(cluster: Cluster, pod: KubeObject) -> list[NatRule]:
     """Return the DNAT rules with several backends; none if the gateway has no nft, or no such table."""
     try:
         run = run_in_gateway(cluster, pod, "nft", "-j", "list", "table", "ip", "kube-ovn")
-    except ProgramStartError, NotInSnapshotError:  # a snapshot has no output of a missing program
+    except (ProgramStartError, NotInSnapshotError) as error:  # a snapshot has no output of a missing program
+        note_missed(error)
         return []
     return [] if "No such file or directory" in run.stderr else read_shared_rules(require_success(run).stdout)
 

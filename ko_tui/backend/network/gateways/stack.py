@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.missed_reads import before_fallback
 from ko_tui.backend.access.cluster.pods import tool_container
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.cluster.tool_errors import require_success
@@ -37,14 +38,10 @@ class GatewayStack(Stack, frozen=True):
         return require_success(run_in_gateway(self.model.cluster, self.pod, *argv))
 
     def device_settings(self) -> Mapping[str, Mapping[str, str]]:
-        try:
+        with before_fallback(NotInSnapshotError):
             return super().device_settings()
-        except NotInSnapshotError:
-            return {
-                "all": {
-                    "forwarding": "on" if self._read(int, "cat", _FORWARDING_FILES[self.family]) else "off"
-                }
-            }
+        forwards = self._read(int, "cat", _FORWARDING_FILES[self.family])
+        return {"all": {"forwarding": "on" if forwards else "off"}}
 
     def route(self, packet: KernelPacket) -> Route:
         try:

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Hashable
-from contextlib import suppress
 from typing import Any
 
 from msgspec.structs import replace
 
+from ko_tui.backend.access.cluster.missed_reads import noting_missed
 from ko_tui.backend.access.kinds.containers import image_release, image_tag, image_version
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import finding_of
@@ -80,7 +80,7 @@ def as_note(model: Model, difference: Difference) -> Difference:
 
 
 def _image(model: Model) -> str:
-    with suppress(KoError):
+    with noting_missed(KoError):
         return model.image
     return ""
 

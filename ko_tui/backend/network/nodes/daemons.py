@@ -23,7 +23,7 @@ from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Capability, DaemonProblem, Problem
-from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.unread import UnreadError, read_if_available
 from ko_tui.backend.network.daemon_errors import with_log
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.ovn.effects import Effect
@@ -261,7 +261,7 @@ def check_controller(model: Model, node: NodeSubject) -> Iterator[Problem]:
 @NodeSubject.check
 def check_not_paused(model: Model, node: NodeSubject) -> Iterator[Problem]:
     """Check that ovn-controller is not paused."""
-    if is_controller_paused(model, node.name):
+    if read_if_available(False, is_controller_paused, model, node.name):
         yield Paused(node, ovs_pod_name(model, node.name))
 
 
@@ -290,5 +290,5 @@ def check_lag(model: Model, node: NodeSubject) -> Iterator[Problem]:
 @NodeSubject.check
 def check_release(model: Model, node: NodeSubject) -> Iterator[Problem]:
     """Check that ovn-controller accepts the flows of an ovn-northd from another release."""
-    if flow := last_rejected_flow(model, node.name):
+    if flow := read_if_available(None, last_rejected_flow, model, node.name):
         yield FlowsRejected(node, flow.error, flow.own, flow.central)

@@ -22,6 +22,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.simulator import reload_southbound
 from ko_tui.backend.model.slow_reads import SlowRead
+from ko_tui.backend.model.unread import read_if_available
 from ko_tui.backend.network.nodes.subject import NodePart
 from ko_tui.ovn.output.dump_flows import OpenFlow
 from ko_tui.texts.i18n import N_
@@ -81,7 +82,9 @@ def check_cookies(model: Model, subject: NodeDrops) -> Iterator[Problem]:
     """Check that these cookies have rows, unless ovn-controller cannot follow the database."""
     node = subject.node
     flows = [flow for flow in _dropping_flows(model, node) if flow.cookie != NO_COOKIE]
-    if not flows or controller_status(model, node) != CONNECTED or is_controller_paused(model, node):
+    if not flows or controller_status(model, node) != CONNECTED:
+        return
+    if read_if_available(False, is_controller_paused, model, node):
         return
     missing = _cookies_without_row(model, node, tuple(sorted({flow.cookie for flow in flows})))
     for flow in flows:

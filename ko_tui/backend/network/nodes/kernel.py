@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Self
 
+from ko_tui.backend.access.cluster.missed_reads import MissedReads, note_missed
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.facts.nodes import all_node_names, controller_status
 from ko_tui.backend.model.facts.pods import is_out_of_reach
@@ -16,6 +17,7 @@ from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import UnreadError, read_if_available, read_or
 from ko_tui.backend.network.nodes.subject import NodePart
+from ko_tui.errors import KoError
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.linux.netfilter import Table
@@ -23,7 +25,7 @@ from ko_tui.ovn.linux.nftables import NftTable
 from ko_tui.texts.i18n import N_
 
 IPTABLES = "iptables"
-MAX_NODES = 10  # in a larger cluster, only a named node is read: kube-proxy makes the table large
+MAX_KERNELS = 10  # in a larger cluster, only a named node is read: kube-proxy makes the table large
 _MASQUERADE_CHAIN = "OVN-POSTROUTING"
 _NFT_MASQUERADE_CHAIN = "nat-postrouting"
 _PROXY_CHAINS = {"KUBE-SERVICES": "KUBE-SVC-", "KUBE-NODEPORTS": "KUBE-EXT-"}  # and where their rules jump
@@ -35,7 +37,7 @@ class NodeKernel(NodePart, frozen=True):
     @classmethod
     def all(cls, model: Model) -> Iterable[Self]:
         names = all_node_names(model)
-        return [cls(name, name) for name in names if len(names) <= MAX_NODES]
+        return [cls(name, name) for name in names if len(names) <= MAX_KERNELS]
 
     def slow_reads(self, model: Model) -> Iterable[SlowRead]:
         stack = Stack(model, self.node, "", 4)
@@ -165,14 +167,21 @@ def _check_stack(
     if not kernel.is_read(model):
         return ()
     controller_status(model, kernel.node)  # raises if no command runs there
-    try:
-        return list(check(Stack(model, kernel.node, "", 4), kernel))
-    except UnreadError as error:
-        if not error.withholds_verdict or is_out_of_reach(error.cause or error):
-            return ()  # the snapshot has no such read, or the missing pod is a problem of its own
-        raise UnreadError(
-            error.reason, is_error=error.is_error, source=source, node=kernel.node, cause=error.cause
-        ) from None
+    problems: list[Problem] = []
+    with MissedReads() as missed:
+        try:
+            problems += check(Stack(model, kernel.node, "", 4), kernel)
+        except UnreadError as error:
+            # A missing pod is a problem of its own.
+            if error.withholds_verdict and not is_out_of_reach(error.cause or error):
+                raise _with_source(error, source, kernel.node) from None
+    note_missed(*(_with_source(error, source, kernel.node) for error in missed.values()))
+    return problems
+
+
+def _with_source(error: KoError, source: str, node: str) -> UnreadError:
+    unread = UnreadError.of(error, source)
+    return UnreadError(unread.reason, is_error=unread.is_error, source=source, node=node, cause=unread.cause)
 
 
 def _route_problems(networks: Mapping[str, str], stack: Stack, kernel: NodeKernel) -> Iterator[Problem]:

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
-from contextlib import suppress
 from functools import partial
 from typing import Self
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.missed_reads import noting_missed
 from ko_tui.backend.access.cluster.pods import CNI, OVS_LABELS, ComponentNotFoundError, running_pod
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import (
@@ -18,14 +18,14 @@ from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.facts.cni_log import cni_messages
 from ko_tui.backend.model.facts.daemon_logs import LogLine, read_daemon_logs, read_log, read_log_file
-from ko_tui.backend.model.facts.nodes import all_node_names, bridge, controller_status, unready_nodes
+from ko_tui.backend.model.facts.nodes import LOGS, all_node_names, bridge, controller_status, unready_nodes
 from ko_tui.backend.model.facts.northd import northd_options
 from ko_tui.backend.model.facts.rejected_flows import releases
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Cost, ObjectKey, Problem
 from ko_tui.backend.model.shared_facts import log_fact
 from ko_tui.backend.model.slow_reads import SlowRead
-from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.unread import UnreadError, read_or, reading
 from ko_tui.backend.network.messages.errors import (
     MIN_REPEATS,
     KnownError,
@@ -103,8 +103,9 @@ def _cni_errors(cluster: Cluster, node: str) -> list[LogLine]:
 
 @CniLog.check
 def check_cni_log(model: Model, log: CniLog) -> Sequence[Problem]:
-    """Check what kube-ovn-cni logs about objects. This runs no command on the node. Logs are optional."""
-    errors = read_or((), _cni_errors, model, log.node)
+    """Check what kube-ovn-cni logs about objects. This runs no command on the node."""
+    with reading(LOGS, log.node):
+        errors = read_or((), _cni_errors, model, log.node)
     subject = NodeLogs.named(log.node)
     problems = logged_problems(model, subject, CNI, model.cluster.cni(log.node), errors) if errors else ()
     return [problem for problem in problems if subject.object not in problem.objects(model)]
@@ -116,10 +117,10 @@ def _recent_lines(cluster: Cluster, node: str) -> list[LogLine]:
     since = utc_time(cluster_now(cluster) - seconds)
     lines: list[LogLine] = []
     # This comes first because its time limit ends the wait for a node that does not respond.
-    with suppress(NotInSnapshotError, PolicyRefusal):
+    with noting_missed(NotInSnapshotError, PolicyRefusal):
         lines += read_log_file(cluster, cluster.ovs(node), "ovs-vswitchd")
     # Otherwise an open screen would repeat the command above with every status.
-    with suppress(ForbiddenError):
+    with noting_missed(ForbiddenError, NotInSnapshotError):
         for daemon_lines in read_daemon_logs(cluster, node).values():
             lines += daemon_lines
     starts = {
@@ -155,13 +156,16 @@ def check_logs(model: Model, logs: NodeLogs) -> Sequence[Problem]:
     return _logged(model, logs.node) if model.may_query(logs.node) else ()
 
 
-@fact("logs")
+@fact(LOGS)
 def _logged(model: Model, node: str) -> Sequence[Problem]:
     controller_status(model, node)  # raises if no command runs there, which saves a second timeout
     try:
-        messages, errors = _grouped(model, node)
-    except NotInSnapshotError, ComponentNotFoundError, ForbiddenError:
-        return []  # logs are optional, and a missing pod is a problem of its own
+        with reading(LOGS, node):
+            messages, errors = _grouped(model, node)
+    except UnreadError as error:
+        if isinstance(error.cause, ComponentNotFoundError):
+            return []  # that is a problem of its own
+        raise
     critical = [
         _known_error(model, node, message) for message in messages if _is_current(model, node, message)
     ]

@@ -5,12 +5,20 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator
 
 from ko_tui.backend.model.facts.nodes import NoResponse, flow_count, in_userspace, node_load
-from ko_tui.backend.model.facts.overload import ANY_PACKET_REASONS, KERNEL, USERSPACE, Growth, TableUsage
+from ko_tui.backend.model.facts.overload import (
+    ANY_PACKET_REASONS,
+    KERNEL,
+    USERSPACE,
+    Growth,
+    NodeLoad,
+    TableUsage,
+)
 from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.unread import read_if_available
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.explain.catalogue import section_text
@@ -123,7 +131,7 @@ def check_load(model: Model, node: NodeSubject) -> Iterator[Problem]:
     """Check the conntrack tables and the counters of faults. A full table stands for its counters."""
     if isinstance(flow_count(model, node.name), NoResponse):
         return
-    load = node_load(model, node.name)
+    load = read_if_available(NodeLoad(), node_load, model, node.name)
     full = []
     for table in load.tables:
         refusals = load.counters.get(_REFUSALS.get(table.zone, ""), _UNUSED)

@@ -15,7 +15,7 @@ from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Capability, ObjectKey, ObservedLoss, Problem
-from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.unread import read_if_available, read_or
 from ko_tui.backend.network.nodes.conditions import NotReady
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.ovn.effects import Effect
@@ -152,7 +152,7 @@ def _nodes_on(path: PacketPath) -> set[str]:
 @NodeSubject.check
 def check_pinger(model: Model, node: NodeSubject) -> Iterator[Problem]:
     """Check that the pinger of a node reaches the other pingers, the nodes, DNS and the API server."""
-    results = pinger_results(model, node.name)
+    results = read_if_available(PingerResults(), pinger_results, model, node.name)
     if not (results.failed or results.suspect):
         return
     tests = sorted(last_tests(model, node.name), key=lambda test: test.target)

@@ -54,7 +54,7 @@ class NodeSubject(NodePart, frozen=True):
         return ObjectRef("Node", self.name)
 
     def slow_reads(self, model: Model) -> Iterable[SlowRead]:
-        if not model.may_query(self.name):
+        if not model.may_query(self.name, basic=True):
             return ()
         requests = (
             SlowRead(partial(read, model, self.name))

@@ -6,13 +6,13 @@ Source: ovn-nb(5), table ACL. Lower tiers come first, then higher priorities; ``
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 from functools import partial
 from itertools import groupby
 from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.missed_reads import noting_missed
 from ko_tui.backend.access.kinds.containers import image_version
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.registry import KINDS
@@ -132,12 +132,12 @@ class PortFilter:
         return self._tests[peer]
 
     def _get(self, kind: str, namespace: str, name: str) -> KubeObject | None:
-        with suppress(NotFoundError, NotInSnapshotError):
+        with noting_missed(NotFoundError, NotInSnapshotError):
             return self._cluster.source.get(KINDS[kind].resource, namespace, name) if name else None
         return None
 
     def _list(self, kind: str, namespace: str | None = None) -> Sequence[KubeObject]:
-        with suppress(NotFoundError, NotInSnapshotError):
+        with noting_missed(NotFoundError, NotInSnapshotError):
             return self._cluster.source.list(KINDS[kind].resource, namespace=namespace).items
         return ()
 

@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.missed_reads import note_missed
 from ko_tui.backend.access.kinds.services import Service, ServicePort
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import ENDPOINT_SLICES
@@ -121,7 +122,8 @@ def known_backends(cluster: Cluster, service: Endpoint) -> list[Backend]:
         return []
     try:
         return list(backends_in(service_slices(cluster, service.namespace, service.name)))
-    except KoError:  # optional: these only name the backends, which a trace takes from OVN
+    except KoError as error:  # optional: these only name the backends, which a trace takes from OVN
+        note_missed(error)
         return []
 
 

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint, format_port, logical_port, service_endpoint
+from ko_tui.backend.access.cluster.missed_reads import note_missed
 from ko_tui.backend.access.cluster.pods import SERVICE_PROXIES
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.kinds.subnets import Subnet
@@ -80,7 +81,8 @@ def installed_proxy(cluster: Cluster) -> ServiceProxy:
         apps = {
             item.labels["k8s-app"] for item in cluster.all_objects(DAEMONSETS, label_selector=SERVICE_PROXIES)
         }
-    except NotInSnapshotError:  # only OVN's answer is given then
+    except NotInSnapshotError as error:  # only OVN's answer is given then
+        note_missed(error)
         return ServiceProxy.OTHER
     return next((proxy for proxy in ServiceProxy if proxy in apps), ServiceProxy.OTHER)
 

@@ -10,6 +10,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import SYSTEM_NAMESPACE
 from ko_tui.backend.access.kinds.registry import KUBE_OVN_KINDS
 from ko_tui.backend.access.source import (
+    CLUSTER_ROLE_BINDINGS,
     CRDS,
     DAEMONSETS,
     DEPLOYMENTS,
@@ -25,7 +26,6 @@ from ko_tui.texts.i18n import tr
 
 SERVICE_ACCOUNTS = Resource("", "v1", "serviceaccounts")
 CLUSTER_ROLES = Resource("rbac.authorization.k8s.io", "v1", "clusterroles", False)
-CLUSTER_ROLE_BINDINGS = Resource("rbac.authorization.k8s.io", "v1", "clusterrolebindings", False)
 _CORE_CRDS = ("vpcs", "subnets", "ips", "vlans", "provider-networks")  # every release has these
 
 
