@@ -108,6 +108,7 @@ lint: $(STAMP)
 	@$(BIN)/python -m lint.limits
 	@$(BIN)/python -m lint.tests
 	@$(BIN)/python -m lint.one_cache
+	@$(BIN)/python -m lint.missed_reads
 	@$(BIN)/python -m lint.advice
 	@$(BIN)/python -m lint.translations
 

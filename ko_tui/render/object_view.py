@@ -149,7 +149,8 @@ def _message_rows(message: ObjectMessage, now: str, *, is_whole: bool) -> Iterat
         (f" {one_line(source)}: ", "name"),
     ]
     for text in message.lines:
-        yield [*head, (one_line(text if is_whole else quoted(text)), "")]
+        doubt: Line = [(f"({tr('may be about another object')}) ", "dim")] if text in message.doubtful else []
+        yield [*head, *doubt, (one_line(text if is_whole else quoted(text)), "")]
         head = [(f"   {glyphs().corner} ", "dim")]
 
 

@@ -130,10 +130,13 @@ def test_preflight_shows_whether_the_policy_is_enforced(capsys: pytest.CaptureFi
         admin.create(WITH_POLICIES[policy_binding["kind"]], "", policy_binding)
         assert preflight(*reader) == (0, {True}, [])
         assert preflight() == (0, {False}, [])  # an administrator
-        for message in (
-            'admission webhook "other" denied the request',
-            "denied request: ko-tui: this is not a known read-only command.",  # of 0.3.0
+        for message, key in (
+            ('admission webhook "other" denied the request', "preflight.policy_unknown"),
+            (
+                "denied request: ko-tui: this is not a known read-only command.",
+                "preflight.outdated_policy",
+            ),  # 0.3.0
         ):
             lab.faults.clear()
             lab.faults.add("http_status", code=403, message=message, path="/exec")
-            assert preflight(*reader) == (3, {None}, ["preflight.policy_unknown"])
+            assert preflight(*reader) == (3, {None}, [key])

@@ -165,6 +165,18 @@ def test_status(session: Cluster) -> None:
     assert sampled.not_queried == len(OTHERS | NAMES) - MAX_NODES > 0 and "--all-nodes" in sampled.skipped[-1]
 
 
+def test_a_single_status_reads_the_daemons_of_every_node(session: Cluster, many: ManyNodes) -> None:
+    earlier = len(many.audit)
+    health = collect.collect_health(session, StatusScope(reads_every_node=True))
+    assert {c.node for c in health.chassis if "did not start" in c.problem} == NAMES
+    assert {c.node for c in health.chassis if c.flows} == OTHERS
+    assert len(health.basic_nodes) == len(OTHERS | NAMES) - MAX_NODES and not health.not_queried
+    paths = [request.path for request in many.audit[earlier:] if request.path.endswith("/exec")]
+    for node in health.basic_nodes - NAMES:
+        pods = (session.ovs(node).name, session.cni(node).name)
+        assert sum(path.split("/")[-2] in pods for path in paths) == 1
+
+
 def test_a_snapshot(session: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(save, "_NODE_TOOLS", save._NODE_TOOLS[:2])
     monkeypatch.setattr(save, "MAX_NODES", len(NAMES | OTHERS))

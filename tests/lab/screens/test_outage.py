@@ -28,7 +28,7 @@ from ko_tui.ovn.output.daemon_errors import STUCK
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.screens.frame.app.timing import Timing
 from tests.integration.screens.conftest import ALL_POD_STATES, Running
-from tests.lab.screens.idle import ScreenClock
+from tests.lab.screens.idle import STEP_SECONDS, ScreenClock
 from tests.support.lab.cluster import Lab
 from tests.support.lab.places import send_signal
 from tests.support.lab.round_trips import PATIENT
@@ -107,6 +107,30 @@ async def test_no_tick_outlives_a_failed_read(
             lambda: screen.overview.collected is not shown.collected, "the result of that refresh"
         )
         assert f"✔ {label}" not in driven.text()
+
+
+async def test_the_hung_servers_of_an_idle_database_are_queried_within_25_seconds(
+    running: Running, own_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """That query fails after five more seconds."""
+    clock = ScreenClock(monkeypatch)
+    async with running(
+        open_session=lambda: open_session(options_for(own_lab)),
+        settings=Settings(start="status"),
+        timing=ALL_POD_STATES._replace(status_refresh=Timing().status_refresh),
+    ) as driven:
+        session = driven.app.screen.session
+        assert await clock.pass_time(driven, 120, lambda: session.writes["sb"].state)
+        known = session.known_leader("sb")
+        assert await clock.pass_time(driven, 25, lambda: session.known_leader("sb") is not known)
+        await driven.sees("✔ Southbound DB")
+        for pid in PARTS["sb"][1](own_lab.cluster):
+            send_signal(pid, signal.SIGSTOP)
+        for _ in range(round(25 / STEP_SECONDS)):
+            clock.step()
+            await driven.handled()
+            await driven.settled()
+        assert "✔ Southbound DB" not in driven.text()
 
 
 def test_refreshes_pause_while_stuck_servers_refuse_clients_at_once(own_lab: RunningLab) -> None:

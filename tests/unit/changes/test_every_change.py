@@ -213,3 +213,13 @@ def test_a_deleted_rule_may_be_a_router_lb_rule(on_router: tuple[str, ...], kind
     }
     rows = HistoryRows(tables.__getitem__, {"10.96.0.1": ObjectRef("Service", "kubernetes")}, no_rules)
     assert rows.vip_owner("192.0.2.1:80", ObjectRef("Vpc", "a")) == ObjectRef(kind, "192.0.2.1")
+
+
+@pytest.mark.parametrize("was_up", [True, False])
+def test_a_deleted_port_that_was_never_up_may_be_that_of_a_vip(
+    databases: tuple[Database, Database], was_up: bool
+) -> None:
+    states = ({"up": was_up}, {"up": False}, None)
+    steps = ((600.0 * number, {"Logical_Switch_Port": {NEW: row}}) for number, row in enumerate(states, 1))
+    changes = find_changes(history(databases[0], (1.0, NEW_PORT), *steps), {}, everything=True).listed
+    assert [any("Vip" in part for part in change.parts) for change in changes] == [not was_up] * 2

@@ -141,3 +141,15 @@ def test_a_line_with_only_an_address_is_marked(name: str, text: str, is_by_addre
     line = f"{utc_time(cluster_now(cluster.session))} E0101 00:00:00.000000 7 pod.go:1] {text}\n"
     cluster.set_log(cluster.session.app_pods("kube-ovn-controller")[0].name, line)
     assert [message.is_by_address for message in errors(cluster, name)] == [is_by_address]
+
+
+def test_an_error_that_only_precedes_that_of_an_object_is_marked() -> None:
+    cluster = ChangedCluster(str(ROOT / "ko_tui/demo/demo.kosnap"))
+    texts = ["no router vpc9", "failed to handle pod default/client"]
+    log = "".join(
+        f"{utc_time(cluster_now(cluster.session))} E0101 00:00:00.000000 7 pod.go:1] {text}\n"
+        for text in texts
+    )
+    cluster.set_log(cluster.session.app_pods("kube-ovn-controller")[0].name, log)
+    (message,) = errors(cluster, "default/client")
+    assert (message.lines, message.doubtful) == (texts, texts[:1])

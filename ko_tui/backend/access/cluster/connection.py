@@ -78,6 +78,7 @@ ROWS_AGE = 10.0
 PODS_AGE = 15.0
 POD_STATE_AGE = 2.0
 FOLLOWED_AGE = 5.0  # less than the time between two refreshes
+LIVENESS_AGE = 15.0  # so with every second refresh; a hung server then fails after 5 s
 INVENTORY_AGE = 60.0
 NAMESPACE_AGE = 3600.0
 
@@ -468,8 +469,15 @@ class Cluster:
         return self.cache.peek(("replica", name))
 
     def follow_replica(self, name: DatabaseName) -> Replica | None:
-        """Return the copy for one refresh of a screen. After a failure, return None: the next reader gets the error."""
+        """Return the copy for one refresh of a screen. After a failure, return None: the next reader gets the error.
+
+        The file of a hung server is as silent as that of an idle one, so the leader is queried at least every
+        LIVENESS_AGE seconds. Its status also shows a follower that hangs.
+        """
         try:
+            if (known := self.cache.peek(("leader", name))) and known.age > LIVENESS_AGE:
+                self.cache.forget(("leader", name))
+                self.leader(name)
             return self.replica(name, max_age=FOLLOWED_AGE).value
         except KoError:
             self.cache.forget(("replica", name), ("leader", name))

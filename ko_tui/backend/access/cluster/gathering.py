@@ -24,10 +24,22 @@ class SmallRead(NamedTuple):
 
 
 class Deferred(BaseException):
-    """Ends a function that needs the result of ``read``. It is not an error, and only a Gatherer catches it."""
+    """Ends a function that needs the results of ``reads``. It is not an error, and only a Gatherer catches it."""
 
-    def __init__(self, read: SmallRead) -> None:
-        self.read = read
+    def __init__(self, *reads: SmallRead) -> None:
+        self.reads = reads
+
+
+def in_one_round(first: Callable[[], object], second: Callable[[], object]) -> None:
+    """Call ``first``. If it waits for a read, let the next read of ``second`` share that exec."""
+    try:
+        first()
+    except Deferred as waiting:
+        try:
+            second()
+        except Deferred as also_waiting:
+            raise Deferred(*waiting.reads, *also_waiting.reads) from None
+        raise
 
 
 class Gatherer[R](threading.local):
@@ -76,5 +88,5 @@ def _call_unfinished[T](
         except KoError as error:
             results[index] = error.detached()
         except Deferred as deferred:
-            needed.append(deferred.read)
+            needed += deferred.reads
     return list(dict.fromkeys(needed))

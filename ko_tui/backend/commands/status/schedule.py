@@ -25,7 +25,7 @@ CENTRAL_COMMANDS = 5  # in one exec, for each pod
 KEPT_SECONDS = 1800.0  # after which a node counts as not queried again
 SAMPLE_SECONDS = 60.0  # for which repeated commands take the same sample, so that they use the cache
 
-# The queries of nodes each minute. One takes three execs, or up to seven where commands cannot share an exec.
+# The queries of nodes each minute. One takes two execs, or up to seven where commands cannot share an exec.
 _SLOW_RATE = 4.6
 _MAX_RATE = 21.0  # including the repeated queries of nodes with a problem
 _REFRESHES = 6  # each minute

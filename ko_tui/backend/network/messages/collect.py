@@ -49,6 +49,7 @@ class ObjectMessage(Struct, frozen=True):
     """The ``lines`` of a condition, event or log entry. It occurred ``count`` times, last at ``time`` (RFC 3339).
 
     An entry ``is_by_address`` if it does not have the object's name: another VPC may use the same address.
+    ``doubtful`` are the lines that only precede those with the name: they may be about another object.
     """
 
     time: str
@@ -57,6 +58,7 @@ class ObjectMessage(Struct, frozen=True):
     is_error: bool
     count: int = 1
     is_by_address: bool = False
+    doubtful: Sequence[str] = ()
 
 
 class ReadSource(Struct, frozen=True):
@@ -190,6 +192,7 @@ def _log_messages(model: Model, daemon: str, pod: Pod, items: Sequence[TypedObje
     is_own_daemon = items[0].key == pod.key or (isinstance(items[0], Node) and daemon != CONTROLLER)
     entries = count_repeats(_entries_about(items, lines, is_own_daemon))
     names = [mention_pattern(item, by_address=False) for item in items]
+    mention = _mention_of(items)
     messages = [
         ObjectMessage(
             entry.last,
@@ -199,17 +202,22 @@ def _log_messages(model: Model, daemon: str, pod: Pod, items: Sequence[TypedObje
             entry.count,
             not (is_own_daemon or isinstance(items[0], Node))
             and not any(name.search(text) for name in names for text in entry.texts),
+            () if is_own_daemon else [text for text in entry.distinct if not mention.search(text)],
         )
         for entry in reversed(entries)
     ]
     return messages, ReadSource(pod.name, len(lines), lines[0].time if lines else None)
 
 
+def _mention_of(items: Sequence[TypedObject]) -> re.Pattern[str]:
+    return re.compile("|".join(mention_pattern(item).pattern for item in items))
+
+
 def _entries_about(
     items: Sequence[TypedObject], lines: Sequence[LogLine], is_own_daemon: bool
 ) -> Iterator[LogEntry]:
     """Yield the entries that name an object since its creation. All errors of its own daemon count."""
-    mention = re.compile("|".join(mention_pattern(item).pattern for item in items))
+    mention = _mention_of(items)
     created = min(item.metadata.creation_timestamp for item in items).rstrip("Z")
     for entry in log_entries(line for line in lines if (line.time or created) >= created):
         named = [index for index, text in enumerate(entry.texts) if mention.search(text)]

@@ -7,6 +7,7 @@ from functools import partial
 from typing import Self
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.gathering import in_one_round
 from ko_tui.backend.access.cluster.missed_reads import noting_missed
 from ko_tui.backend.access.cluster.pods import CNI, OVS_LABELS, ComponentNotFoundError, running_pod
 from ko_tui.backend.access.kinds.pods import Pod
@@ -158,7 +159,10 @@ def check_logs(model: Model, logs: NodeLogs) -> Sequence[Problem]:
 
 @fact(LOGS)
 def _logged(model: Model, node: str) -> Sequence[Problem]:
-    controller_status(model, node)  # raises if no command runs there, which saves a second timeout
+    status = partial(controller_status, model, node)  # raises if no command runs there, which saves a timeout
+    if model.cluster.runner.runs_batches:
+        in_one_round(status, partial(read_or, None, _grouped, model, node))
+    status()
     try:
         with reading(LOGS, node):
             messages, errors = _grouped(model, node)

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from itertools import chain
 from math import inf
 from sys import intern
@@ -41,6 +42,7 @@ _FOLLOWING_SECONDS = {  # where that takes longer, by the form of the fact and w
 _DERIVED_FORMS = ("node_acl", "overlay", "guard")
 _CONNECTION_OPTION = regex(r" --(?:db|timeout|wait|(?:no-)?leader-only)(?:=\S+)?")
 _ADDRESS_OR_NAME = regex(r"[\da-f:]*:[\da-f]*:[\da-f]+|\w[\w.-]*")
+_UP = re.compile(rb'"up": ?true')
 _COLUMNS_DECODER = json_decoder(dict[str, msgspec.Raw] | None)
 
 
@@ -110,6 +112,27 @@ class _Log:
                     times = self._port_events[old is None]
                     for identifier in _identifiers([port]):
                         times[identifier] = times.get(identifier, ()) + time
+
+    @cached_property
+    def possible_vips(self) -> set[str]:
+        """The paths of the pods with a deleted port that was never up. A Vip of type kube_host_vm_vip has that row too."""
+        deleted = _added_and_removed_pods(self.updates)[1]
+        if not deleted:
+            return set()
+        were_up = {
+            uuid
+            for transaction, _ in self.steps
+            for _, uuid, written in transaction.rows(only=("Logical_Switch_Port",))
+            if _UP.search(bytes(written))
+        }
+        return {
+            port.mapping("external_ids").get("pod", "")
+            for port in deleted
+            if port.uuid not in were_up
+            and not any(
+                version.text("up") == "True" for version in self.rows.by_prefix(port.table, port.uuid)
+            )
+        }
 
     def deltas(
         self, is_kept: Callable[[RowFact], bool], is_read: Callable[[NbRow], bool] = bool
@@ -221,7 +244,9 @@ def find_changes(
         if (transaction.number, _pod_port_name(update)) not in log.port_edits
     )
     quiet = sum(not updates for _, updates in log.steps)
-    return ChangeSet(_newest_first(map(_to_change, deltas)), len(added), len(removed), quiet)
+    return ChangeSet(
+        _newest_first(_to_change(delta, log) for delta in deltas), len(added), len(removed), quiet
+    )
 
 
 def find_changes_of(
@@ -245,7 +270,7 @@ def find_changes_of(
     for port, is_wanted in ports.items():
         about = _about_port((delta for delta in deltas if is_wanted(delta.object)), rows[port], log)
         selected |= {id(delta): delta for delta in about}
-    return _newest_first(map(_to_change, selected.values()))
+    return _newest_first(_to_change(delta, log) for delta in selected.values())
 
 
 def _newest_first[ChangeT: ObjectChange](changes: Iterable[ChangeT]) -> list[ChangeT]:
@@ -253,7 +278,7 @@ def _newest_first[ChangeT: ObjectChange](changes: Iterable[ChangeT]) -> list[Cha
     return sorted(listed, key=lambda change: (-change.number, change.object.kind, change.object.path))
 
 
-def _to_change(delta: Delta) -> ObjectChange:
+def _to_change(delta: Delta, log: _Log) -> ObjectChange:
     first = delta.transactions[0]
     last = delta.transactions[-1]
     commands = dict.fromkeys(filter(None, map(_nbctl_command, delta.transactions)))
@@ -264,11 +289,20 @@ def _to_change(delta: Delta) -> ObjectChange:
         delta.object,
         list(commands),
         frozenset(delta.rows if delta.balance else delta.detail_rows),
-        [*(change.describe() for change in delta.fact_changes()), *_deletion_note(delta)],
+        [
+            *(change.describe() for change in delta.fact_changes()),
+            *_deletion_note(delta),
+            *_vip_note(delta, log),
+        ],
         started=first.time,
         existence=existence(delta.balance),
         maybe_uncommitted=delta.maybe_uncommitted,
     )
+
+
+def _vip_note(delta: Delta, log: _Log) -> Iterator[str]:
+    if delta.object.kind == "Pod" and existence(delta.balance) and delta.object.path in log.possible_vips:
+        yield tr("may have been a Vip: its port was never up")
 
 
 def _deletion_note(delta: Delta) -> Iterator[str]:
