@@ -3,7 +3,7 @@ groups:
 - name: ko-tui
   rules:
   - alert: KubeOvnProblem
-    # Root causes only. The alert has the finding's severity.
+    # Root causes only, including a missing or outdated admission policy. The alert has the finding's severity.
     expr: ko_tui_findings{severity=~"critical|warning", caused_by=""} > 0
     for: 6m
     annotations:

@@ -6,6 +6,7 @@ import re
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from functools import partial
+from itertools import filterfalse
 from typing import Any
 
 import pytest
@@ -34,6 +35,7 @@ from tests.support.problem_examples import Example
 from tests.support.saved import uncached
 
 WAYS = ("refused", "failed", "unsaved")
+_ONLY_DETAILS = re.compile("past drops$")  # a snapshot has the rates of drops from it, which decide nothing
 _REASON = "The test withholds this."
 
 
@@ -116,7 +118,7 @@ def unnoticed_reads(cluster: Cluster, monkeypatch: pytest.MonkeyPatch, way: str,
     reads = RefusedReads(cluster, monkeypatch)
     before = reads.run(Status())
     ticks = []
-    for read in sorted(reads.results)[part]:
+    for read in sorted(filterfalse(_ONLY_DETAILS.search, reads.results))[part]:
         if status := reads.run(Status(), read, way):
             ticks += (f"{output}: {read[:90]} ({way})" for output in _status_ticks(status, before, way))
     return ticks
@@ -148,6 +150,8 @@ def false_ticks(cluster: ChangedCluster, monkeypatch: pytest.MonkeyPatch, exampl
 
 def _passes(reads: RefusedReads, query: Query[Any], read: str, way: str) -> bool:
     """Return whether a query passes. One on a snapshot may, if it names what the file lacks."""
+    if isinstance(query, TraceQuery) and way == "unsaved":
+        return False  # a trace on a snapshot rests on OVN's tables
     result = reads.run(query, read, way)
     notes = [*reads.notes, *(step.evidence for step in getattr(result, "checks", ()))]
     is_named = way == "unsaved" and any("Not in the snapshot" in note for note in notes)

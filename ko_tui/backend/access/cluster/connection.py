@@ -475,10 +475,11 @@ class Cluster:
         LIVENESS_AGE seconds. Its status also shows a follower that hangs.
         """
         try:
+            replica = self.replica(name, max_age=FOLLOWED_AGE).value
             if (known := self.cache.peek(("leader", name))) and known.age > LIVENESS_AGE:
                 self.cache.forget(("leader", name))
                 self.leader(name)
-            return self.replica(name, max_age=FOLLOWED_AGE).value
+            return replica
         except KoError:
             self.cache.forget(("replica", name), ("leader", name))
             return None

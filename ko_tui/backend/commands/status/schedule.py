@@ -19,7 +19,7 @@ from ko_tui.util.clock import now
 MAX_NODES = 16  # that one status queries
 MAX_SUSPECTS = 12  # of these; the rest is a sample of the others
 SMALL_CLUSTER = 10  # nodes, up to which each has its turn within TURN_SECONDS, and all pingers are read
-TURN_SECONDS = 40.0  # with the wait for the next refresh, a fault shows within a minute
+TURN_SECONDS = 48.0  # with the wait for the next refresh, a fault shows within a minute
 SAMPLED_PINGERS = 2  # that each status reads in a larger cluster; every pinger tests all nodes
 CENTRAL_COMMANDS = 5  # in one exec, for each pod
 KEPT_SECONDS = 1800.0  # after which a node counts as not queried again

@@ -10,7 +10,14 @@ from ko_tui.backend.access.source import NotInSnapshotError, SnapshotError, advi
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.central import query_daemons
-from ko_tui.backend.model.facts.nodes import NoResponse, bridge, controller_status, flow_count, unready_nodes
+from ko_tui.backend.model.facts.nodes import (
+    NoResponse,
+    bridge,
+    controller_status,
+    flow_count,
+    node_reads,
+    unready_nodes,
+)
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Capability, Cost, Layer, ObjectKey, Problem
@@ -100,6 +107,7 @@ def check_reached(model: Model, kubelets: Kubelets) -> Sequence[Problem]:
 def _node_errors(model: Model, only: str) -> Iterator[tuple[str, KoError]]:
     budget = model.budget or Budget()
     nodes = {only} if only else budget.nodes | budget.kept | budget.basic
+    model.read_ahead(read for node in budget.basic for read in node_reads(model, node))
     for node in nodes:
         try:
             controller_status(model, node)

@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
 from math import inf
 
 import msgspec
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import pod_endpoints, service_endpoint
+from ko_tui.backend.access.cluster.missed_reads import note_missed
 from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.services import EndpointSlice, Service
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.replicas.database_size import SMALL_MB
+from ko_tui.backend.access.source import NotInSnapshotError
 from ko_tui.backend.model.database_log.files import LargeLog, NoHistory
 from ko_tui.backend.model.database_log.log import read_database_log
 from ko_tui.backend.model.fact import fact
@@ -26,6 +27,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.shared_facts import history_fact
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.difference import last_change
 from ko_tui.backend.network.objects.subject import ObjectInCluster
 from ko_tui.backend.network.ports.subject import needs_port
@@ -160,12 +162,15 @@ def _backends_of(cluster: Cluster, service: Service) -> dict[str, float]:
 @history_fact
 def _read_backends(cluster: Cluster) -> _FormerBackends:
     former: dict[str, dict[str, float]] = {}
-    with suppress(LargeLog, NoHistory):
+    try:
         history = read_database_log(cluster, "nb", limit=SMALL_MB).history
         for time, vips in _written_vips(history.after(cluster_now(cluster) - RECENT_SECONDS)):
             for vip, backends in vips.items():
                 addresses = map(host_of, filter(None, backends.split(",")))
                 former.setdefault(host_of(vip), {}).update(dict.fromkeys(addresses, time))
+    except (LargeLog, NoHistory) as error:
+        if not cluster.live:
+            note_missed(UnreadError.of(NotInSnapshotError(error.what), N_("former endpoints of Services")))
     return former
 
 

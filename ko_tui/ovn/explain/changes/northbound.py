@@ -115,7 +115,7 @@ class _Log:
 
     @cached_property
     def possible_vips(self) -> set[str]:
-        """The paths of the pods with a deleted port that was never up. A Vip of type kube_host_vm_vip has that row too."""
+        """The pods with a deleted port that was never up. A Vip of type kube_host_vm_vip has such a row too."""
         deleted = _added_and_removed_pods(self.updates)[1]
         if not deleted:
             return set()
