@@ -14,6 +14,7 @@ from lint.limits import PACKAGE
 
 JUDGES = (
     "model/doubts.py",
+    "model/enforcement.py",
     "model/facts/",
     "network/",
     "commands/ko/diagnose/",

@@ -18,13 +18,13 @@ from ko_tui.backend.access.guard.rbac import rbac_objects
 from ko_tui.backend.access.kube.client import open_live
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import PODS, Cancel, ForbiddenError, PodRef, program_name
-from ko_tui.backend.commands.admin.enforcement import check_enforcement
 from ko_tui.backend.commands.ko.diagnose.checks import diagnose
 from ko_tui.backend.commands.ko.env_check import env_check
 from ko_tui.backend.commands.ko.log.archive import collect_logs as collect_logs
 from ko_tui.backend.commands.ko.tuning.query import tuning_check
 from ko_tui.backend.commands.snapshot.save import save_snapshot
 from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.model.enforcement import check_enforcement
 from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.backend.model.packets.capture import CaptureRequest, capture, script_argv
 from ko_tui.backend.model.packets.errors import CaptureFailed

@@ -10,8 +10,8 @@ from ko_tui.render.page import Block, Page, text_block
 from ko_tui.texts.i18n import tr
 
 if TYPE_CHECKING:
-    from ko_tui.backend.commands.admin.enforcement import Enforcement
     from ko_tui.backend.commands.admin.preflight import PermissionRow, Preflight, PreflightResult
+    from ko_tui.backend.model.enforcement import Enforcement
 
 _ALLOWED = {True: "yes", False: "no ", None: "?  "}
 

@@ -79,7 +79,7 @@ def _call_unfinished[T](
     functions: Sequence[Callable[[], T]], results: dict[int, T | KoError]
 ) -> list[SmallRead]:
     """Add the results of the functions that finish, by index, and return the reads that the others need."""
-    needed = []
+    needed: list[SmallRead] = []
     for index, function in enumerate(functions):
         if index in results:
             continue

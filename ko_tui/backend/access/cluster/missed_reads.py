@@ -5,7 +5,7 @@ The cache and the model keep these errors with each value, and note them again f
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Self
@@ -16,7 +16,7 @@ from ko_tui.errors import KoError, PolicyRefusal
 _current: ContextVar[MissedReads | None] = ContextVar("missed reads", default=None)
 
 
-class MissedReads(dict[Hashable, KoError]):
+class MissedReads(dict[tuple[str, str], KoError]):
     """Collects the distinct errors that are noted within its ``with`` block. An outer block does not get them."""
 
     def __enter__(self) -> Self:
@@ -34,7 +34,7 @@ def note_missed(*errors: KoError) -> None:
         return
     for error in errors:
         if _hides_result(getattr(error, "cause", error)):
-            missed.setdefault((type(error), error.what, getattr(error, "source", "")), error.detached())
+            missed.setdefault((error.what, getattr(error, "source", "")), error.detached())
 
 
 def _hides_result(error: KoError | None) -> bool:

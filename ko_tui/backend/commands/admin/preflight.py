@@ -15,8 +15,8 @@ from ko_tui.backend.access.cluster.pods import CNI, ComponentNotFoundError, rbac
 from ko_tui.backend.access.guard.permissions import PermissionCheck, check_permissions
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import PODS, Cancel
-from ko_tui.backend.commands.admin.enforcement import INSTALL, Enforcement, check_enforcement, policy_findings
 from ko_tui.backend.commands.query import Frontend, Query, Result, all_ok
+from ko_tui.backend.model.enforcement import INSTALL, Enforcement, check_enforcement, policy_findings
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model

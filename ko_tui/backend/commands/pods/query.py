@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Annotated, ClassVar, Literal
 
 from msgspec import Struct
@@ -189,16 +189,20 @@ class Pods(Query[PodsResult], frozen=True):
                 for key, row in states.items()
                 if row.state.key in _UNREAD
             }
-        if (connections := survey.traces.connections) and connections.checks and len(selected) > MAX_PODS:
-            frontend.note(
-                tr("{coverage}. To check inside a pod: ko-tui why POD", coverage=connections.coverage)
-            )
-        if omitted := omitted_finding(survey.checks.result.left_out):
-            frontend.note(join(". ", (tr("Not checked: {names}", names=omitted.title), omitted.evidence)))
+        for note in _coverage_notes(survey, len(selected)):
+            frontend.note(note)
         pairs = [(endpoint, states[endpoint.key]) for endpoint in selected if endpoint.key in states]
         if self.problems:
             pairs = [(endpoint, row) for endpoint, row in pairs if not _is_ok(row.state)]
         return sorted(pairs, key=lambda pair: (RANK[pair[1].state.severity], english(pair[1].state.title)))
+
+
+def _coverage_notes(survey: PodSurvey, count: int) -> Iterator[str]:
+    """Yield what was not checked for ``count`` endpoints."""
+    if (connections := survey.traces.connections) and connections.checks and count > MAX_PODS:
+        yield tr("{coverage}. To check inside a pod: ko-tui why POD", coverage=connections.coverage)
+    if omitted := omitted_finding(survey.checks.result.left_out):
+        yield join(". ", (tr("Not checked: {names}", names=omitted.title), omitted.evidence))
 
 
 def _is_ok(state: Finding) -> bool | None:

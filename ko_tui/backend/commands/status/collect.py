@@ -11,7 +11,6 @@ from ko_tui.backend.access.cluster.pods import CENTRAL
 from ko_tui.backend.access.cluster.question import question
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import Cancel, check_server
-from ko_tui.backend.commands.admin.enforcement import profile_findings
 from ko_tui.backend.commands.status.advice import with_own_advice
 from ko_tui.backend.commands.status.database_updates import raft_version, update_databases
 from ko_tui.backend.commands.status.gateway_checks import with_gateway_checks
@@ -54,6 +53,7 @@ from ko_tui.backend.model.crashes import (
 )
 from ko_tui.backend.model.current import whole_model
 from ko_tui.backend.model.doubts import doubts
+from ko_tui.backend.model.enforcement import profile_findings
 from ko_tui.backend.model.facts.drop_counters import drop_counters
 from ko_tui.backend.model.facts.nodes import all_node_names, unready_nodes
 from ko_tui.backend.model.facts.pods import entered_pods

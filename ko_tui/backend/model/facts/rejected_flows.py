@@ -36,8 +36,8 @@ def rejected_flow(cluster: Cluster, node: str) -> RejectedFlow | None:
     try:
         own, others = releases(cluster, node)
         container = tool_container(running_pod(cluster.app_pods(*OVS_LABELS), node))
-    except KoError as error:
-        note_missed(error)
+    except KoError as unread:
+        note_missed(unread)
         return None
     if not others:
         return None
