@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from ko_tui.render.page import Page
 
 MAX_RECORDED = 5
+MAX_OMITTED = 3  # parts that are named without -o wide
 _LEGEND = (
     ("LAG", N_("members: log entries not committed or applied yet")),
     ("", N_("nodes: configuration changes (nb_cfg) not applied yet")),
@@ -77,8 +78,10 @@ def _brief_lines(health: Health, width: int, *, cluster: str) -> list[Line]:
 def _not_checked(health: Health) -> Iterator[str]:
     if health.not_checked:
         yield tr("OVN rows of {kinds}", kinds=join(", ", (kinds for kinds, _ in health.not_checked)))
-    if omitted := health.omitted_note:
-        yield omitted.title
+    if len(health.omitted) > MAX_OMITTED:
+        yield tr("{count:,} parts that were not read", count=len(health.omitted))
+    else:
+        yield from map(tr, health.omitted)
     connections = health.connections
     if connections is not None and connections.not_checked and not connections.is_error:
         yield join(": ", (tr("Connections from pods"), connections.not_checked))
