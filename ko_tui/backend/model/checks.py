@@ -41,7 +41,7 @@ class CheckResult(Struct, dict=True):
     ``expected`` are the problems of subjects in transition: they affect packets, but are not faults. ``causes`` has the
     first cause of each consequence. A subject that is in ``unread`` may have further problems; its key is None if not
     all subjects are known. After a crash, any subject may. ``omitted`` are the reads that a snapshot or the mode leaves
-    out, and without which a check has found nothing.
+    out, and without which a check has found no fault.
     """
 
     problems: list[Problem] = []
@@ -198,7 +198,7 @@ def _check_group(model: Model, subjects: Sequence[Subject]) -> CheckResult:
 
 
 def _apply(model: Model, function: Check[Subject], subjects: Iterator[Subject], result: CheckResult) -> None:
-    """Run a check. If it finds nothing, each read that it went on without is a gap in the result."""
+    """Run a check. If it finds no fault, each read that it went on without is a gap in the result."""
     with MissedReads() as missed:
         for subject in subjects:
             count = len(result.problems)
@@ -209,7 +209,7 @@ def _apply(model: Model, function: Check[Subject], subjects: Iterator[Subject], 
             except KoError as error:  # also a field that does not decode
                 result.unread.setdefault(subject, []).append(UnreadError.of(error, subject.name))
                 missed.clear()
-            if missed and len(result.problems) == count:
+            if missed and all(problem.severity is Severity.INFO for problem in result.problems[count:]):
                 _add_missed(result, subject, missed.values())
             missed.clear()
 

@@ -103,7 +103,8 @@ def _node_figure(health: Health) -> Figure:
     elif all(chassis.node in working or chassis.unreached for chassis in health.chassis):
         figure = figure._replace(state="unknown")
     if partly := sum(not health.is_fully_checked(node) for node in working):
-        value = join(", ", (figure.value, tr("{count:,} partly checked", count=partly)))
+        note = tr("partly checked") if partly == len(known) else tr("{count:,} partly checked", count=partly)
+        value = join(", ", (figure.value, note))
         figure = Figure(figure.label, value, worst((figure.state, "info")))
     if others := len(health.chassis) - len(known):
         note = tr("{count:,} not queried", count=others)
