@@ -17,6 +17,8 @@ JUDGES = (
     "model/enforcement.py",
     "model/facts/",
     "network/",
+    "paths/",
+    "commands/follow/",
     "commands/ko/diagnose/",
     "commands/ko/env_check.py",
     "commands/ko/node_checks.py",

@@ -150,9 +150,9 @@ def false_ticks(cluster: ChangedCluster, monkeypatch: pytest.MonkeyPatch, exampl
 
 def _passes(reads: RefusedReads, query: Query[Any], read: str, way: str) -> bool:
     """Return whether a query passes. One on a snapshot may, if it names what the file lacks."""
-    if isinstance(query, TraceQuery) and way == "unsaved":
-        return False  # a trace on a snapshot rests on OVN's tables
     result = reads.run(query, read, way)
     notes = [*reads.notes, *(step.evidence for step in getattr(result, "checks", ()))]
     is_named = way == "unsaved" and any("Not in the snapshot" in note for note in notes)
+    if result and isinstance(query, TraceQuery):
+        is_named = way == "unsaved" and "Not saved: " in result.headline
     return bool(result and result.ok and not is_named)

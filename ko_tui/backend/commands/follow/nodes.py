@@ -11,6 +11,7 @@ from msgspec import Struct
 
 from ko_tui.backend.access.cluster.all_nodes import map_parallel
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.missed_reads import note_missed
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.drops.counters import read_drop_counters
@@ -132,7 +133,8 @@ def _tunnel_devices(cluster: Cluster, node: str, links: Sequence[Link]) -> list[
         return devices
     try:
         types = set() if in_userspace(current_model(cluster), node) else tunnel_types(cluster, node)
-    except KoError:  # the packets can be counted without the southbound database
+    except KoError as error:  # the packets can be counted without the southbound database
+        note_missed(error)
         return []
     return [name for kind, name in TUNNEL_DEVICES.items() if kind in types]
 

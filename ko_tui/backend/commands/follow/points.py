@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.missed_reads import note_missed
 from ko_tui.backend.commands.follow.conntrack import tracked_endpoints
 from ko_tui.backend.commands.follow.model import CapturePoint, PathCapture
 from ko_tui.backend.model.current import current_model
@@ -156,7 +157,8 @@ def _point_of(cluster: Cluster, endpoint: Endpoint) -> CapturePoint:
     """Return the point at an endpoint's port of br-int. Its interface is "" if it has none."""
     try:
         interface = switch_ports(cluster, endpoint.node).of(endpoint).name
-    except ClusterError:  # reported later: as a missing interface, or as a node that is not watched
+    except ClusterError as error:  # reported later: as a missing interface, or as a node that is not watched
+        note_missed(error)
         interface = ""
     if endpoint.kind == "node":
         return CapturePoint("node", endpoint.node, interface, interface)

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.missed_reads import note_missed
 from ko_tui.backend.access.source import NODES, PODS
 from ko_tui.backend.commands.follow.model import CapturePoint, cause
 from ko_tui.backend.commands.follow.traffic_control import TcDrops
@@ -39,7 +40,8 @@ def _check_port_settings(drops: TcDrops, point: CapturePoint) -> Finding | None:
         if drops.tc_filter is None:
             return _check_annotations(cluster, endpoint, _ANNOTATIONS.get(drops.qdisc.kind, ()), drops)
         return _check_policing(cluster, endpoint, drops) if drops.tc_filter.police_rate else None
-    except KoError:  # the qdisc or filter itself is named then
+    except KoError as error:  # the qdisc or filter itself is named then
+        note_missed(error)
         return None
 
 

@@ -76,7 +76,7 @@ def _allowed_headline(connection: ConnectionData, found: Diagnosis) -> str:
         sentences.append(tr("The link between the nodes was not tested."))
     if gateway := path.legs[-1].physical_gateway:
         sentences.append(tr("The gateway {address} was not read.", address=gateway))
-    hops = (*connection.shared, *path.hops, *(hop for each in connection.paths for hop in each.hops))
+    hops = (*path.hops, *(hop for each in connection.paths for hop in each.hops), *connection.shared)
     if unsaved := list(dict.fromkeys(hop.unsaved for hop in hops if hop.unsaved)):
         sentences.append(
             tr("Not saved: {parts}.", parts=abbreviate(unsaved, MAX_NAMED, text_for("join.list")))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from functools import partial
 from itertools import chain
 
@@ -20,6 +20,7 @@ from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.recording import checked_replay
 from ko_tui.backend.paths.connection.reentry import walk_reentry
 from ko_tui.backend.paths.connection.tracing import trace_reply, trace_whole_path
+from ko_tui.backend.paths.diagnosis.subject_rules import check_path
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.local import stage_texts
 from ko_tui.backend.paths.trace.model import TracePlan
@@ -53,10 +54,12 @@ def complete_connection(
     """Return the trace of a request with its reply, and with the kernels and the OpenFlow on its path."""
     if ovn_only or not (has_whole_path(cluster, trace.plan) or has_stacks(cluster)):
         trace = _with_reentry(trace_reply(cluster, trace, cancel=cancel))
-        return check_external_arp(cluster, trace if ovn_only else _without_hosts(trace))
+        trace = trace if ovn_only else _lacking(trace, [tr("the hosts' routes and firewalls")])
+        return _with_unsaved_checks(check_external_arp(cluster, trace))
     recording = recorded_connection(cluster, trace.plan)
     trace = read_whole_path(cluster, trace, cancel)
-    return check_external_arp(cluster, checked_replay(trace, recording) if recording else trace)
+    trace = checked_replay(trace, recording) if recording else trace
+    return _with_unsaved_checks(check_external_arp(cluster, trace))
 
 
 def read_whole_path(cluster: Cluster, trace: Connection, cancel: Cancel | None) -> Connection:
@@ -68,9 +71,17 @@ def read_whole_path(cluster: Cluster, trace: Connection, cancel: Cancel | None) 
     return walk_hosts(cluster, trace) if reads_kernels else _with_reentry(trace)
 
 
-def _without_hosts(trace: Connection) -> Connection:
-    hop = Hop(Part.ROUTE, "", basis=Basis.ASSUMED, unsaved=tr("the hosts' routes and firewalls"))
-    return trace.depending_on(hop)
+def _with_unsaved_checks(trace: Connection) -> Connection:
+    """Return a connection that passes with the reads that the checks of its ports and nodes lack in a snapshot."""
+    if trace.leg.model.cluster.live or not trace.works:
+        return trace
+    legs = (leg for path in trace.paths for leg in path.legs)
+    errors = (error for leg in legs for error in check_path(leg.traced, leg.model).left_out)
+    return _lacking(trace, sorted({tr(error.source) for error in errors if error.is_not_saved}))
+
+
+def _lacking(trace: Connection, names: Iterable[str]) -> Connection:
+    return trace.depending_on(*(Hop(Part.ROUTE, "", basis=Basis.ASSUMED, unsaved=name) for name in names))
 
 
 def _with_reentry(trace: Connection) -> Connection:

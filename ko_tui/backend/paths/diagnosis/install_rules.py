@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT
+from ko_tui.backend.access.cluster.missed_reads import note_missed
 from ko_tui.backend.model.facts.ports import known_receiver
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
@@ -103,7 +104,8 @@ def policy_not_checked(trace: TracedPacket, model: Model) -> Finding | None:
     try:
         egress = unchecked_policies(model.cluster, sender).egress
         policies = list(dict.fromkeys((*egress, *unchecked_policies(model.cluster, receiver).ingress)))
-    except ClusterError:
+    except ClusterError as error:
+        note_missed(error)
         return verdict_finding(
             "policies_unread",
             Effect.MAY_STOP,

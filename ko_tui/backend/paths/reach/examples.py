@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint
+from ko_tui.backend.access.cluster.missed_reads import note_missed
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.network.gateways.pods import treats_alike
 from ko_tui.backend.network.invalid_matches import InvalidMatch
@@ -168,7 +169,8 @@ class Examples:
             try:
                 selecting = rules_selecting(cluster, cause)
                 self._by_rules[key] = masks_by_key(map(selecting, self._roster.senders)) if selecting else {}
-            except ClusterError:
+            except ClusterError as error:
+                note_missed(error)
                 return self._roster.bit(end) or -1
         return self._same_side(end, self._by_rules[key].values())
 

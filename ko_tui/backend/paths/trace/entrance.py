@@ -16,6 +16,7 @@ from ko_tui.backend.access.cluster.endpoints import (
     pod_endpoints,
     service_endpoint,
 )
+from ko_tui.backend.access.cluster.missed_reads import note_missed
 from ko_tui.backend.access.kinds.nat_gateways import IptablesEIP
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.ovn_nat import OvnEip
@@ -291,7 +292,9 @@ class _EntranceSearch:
             return self.cluster.source.list(IptablesEIP.resource).items
         except ForbiddenError as error:
             self.forbidden = error  # a node may still be the entrance
-        except NotFoundError, NotInSnapshotError:
+        except NotInSnapshotError as error:
+            note_missed(error)
+        except NotFoundError:
             pass  # the cluster has no such kind
         return ()
 

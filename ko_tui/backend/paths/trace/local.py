@@ -12,6 +12,7 @@ from contextvars import ContextVar
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.missed_reads import note_missed
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.ports import known_bindings, vip_of_port
@@ -205,7 +206,8 @@ def simulate_like_ovn_trace(
     try:
         result = run_local(cluster, plan, cancel=cancel, real=real, model=model)
         real_text = real()
-    except KoError:
+    except KoError as error:
+        note_missed(error)
         return None  # the caller uses ovn-trace's own result, or reports its error
     if strip_flow_line(result.flows.trace.text) != strip_flow_line(real_text):
         return None

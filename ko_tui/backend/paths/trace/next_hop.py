@@ -14,6 +14,7 @@ from msgspec import Struct
 from ko_tui.backend.access.cluster.background import is_background_work
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.missed_reads import note_missed
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.kinds.subnets import Subnet
@@ -413,7 +414,8 @@ def _learned_mac(cluster: Cluster, address: str) -> str:
     """Return the MAC address that OVN has learned for an address, or ""."""
     try:
         rows = cluster.rows("sb", "MAC_Binding", ("ip", "mac"), where=(f'ip="{address}"',)).value
-    except NotInSnapshotError:
+    except NotInSnapshotError as error:
+        note_missed(error)
         return ""
     return str(rows[0]["mac"]) if rows else ""
 
