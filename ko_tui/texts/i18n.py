@@ -100,6 +100,12 @@ class Phrase(str):
         return Phrase, (self.template, self.values, self.context, None, self.language)
 
 
+class ShellCommand(Phrase):
+    """A command, which is the same in every language, but gets the options of the front end's cluster."""
+
+    __slots__ = ()
+
+
 def tr(template: str, /, **values: object) -> str:
     """Return an English text in the current language, with ``values`` in its placeholders.
 

@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable
 from msgspec.structs import replace
 
 from ko_tui.backend.model.finding import Finding
-from ko_tui.texts.i18n import Phrase, english, join
+from ko_tui.texts.i18n import Phrase, ShellCommand, english
 from ko_tui.util.regex import regex
 
 _SENTENCE = regex(r"(?s).+?(?:\. |。|$)")
@@ -20,7 +20,7 @@ _END = r"(?=$|[.,;)](?: |$)| ?[^\x00-\x7f]| (?:and|for|lists|shows|to) )"
 
 def shell_command(words: Iterable[str]) -> str:
     """Return a command of kubectl or ko-tui as a phrase, to which the front end adds the options of its cluster."""
-    return join("", [shlex.join(words)])
+    return ShellCommand("{part0}", {"part0": shlex.join(words)})
 
 
 def own_command(*words: str) -> str:

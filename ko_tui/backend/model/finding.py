@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.texts.i18n import Phrase, join, plural, tr
+from ko_tui.texts.i18n import Phrase, ShellCommand, join, plural, tr
 from ko_tui.util.escaping import utc_time
 
 
@@ -114,7 +114,9 @@ def _is_plain(value: object) -> bool:
     """Return whether a value can be written as JSON and is the same in every language."""
     if isinstance(value, (list, tuple)):
         return all(map(_is_plain, value))
-    return value is None or (isinstance(value, (str, int, float)) and not isinstance(value, Phrase))
+    if isinstance(value, Phrase):
+        return isinstance(value, ShellCommand)
+    return value is None or isinstance(value, (str, int, float))
 
 
 class Report(Struct):

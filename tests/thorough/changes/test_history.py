@@ -77,7 +77,10 @@ def test_pods_that_come_and_go_are_counted() -> None:
     found = find_changes(later, SERVICES)
     assert (found.pods_added, found.pods_removed) == (2, 1)
     listed = [line for line in told(later, everything=True) if "job-" in line]
-    assert listed[-2:] == ["Pod default/job-2: created", "Pod default/job-1: created"]
+    assert listed[-2:] == [
+        "Pod default/job-2: created",
+        "Pod default/job-1: created; may have been a Vip: its port was never up",
+    ]
 
 
 def test_a_file_that_is_being_written_or_was_cut_lacks_only_its_end() -> None:

@@ -122,7 +122,7 @@ def test_an_empty_selection_is_not_healthy(demo: Cluster, query: Pods) -> None:
     [
         ("server prod/api tcp 80", "TraceReport", False),
         ("client prod/api:80", "TraceReport", True),
-        ("client 10.96.9.9:80", "TraceReport", None),
+        ("client 10.96.9.9:80", "TraceReport", False),
         ("empty.default", "ServiceReport", False),
         ("prod/api tcp 80", "SourcesResult", False),
         ("10.16.0.13", "ObjectReport", True),
@@ -203,4 +203,4 @@ def test_pods_prints_names_for_other_commands(capsys: pytest.CaptureFixture[str]
 @pytest.mark.parametrize("destination", ["nowhere/pod", "default/servr"])
 def test_no_advice_follows_a_command(destination: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["--demo", "trace", "node/nox", destination]) == 2
-    assert capsys.readouterr().err.endswith("kubectl get nodes\n")
+    assert capsys.readouterr().err.endswith("kubectl --context LIVE_CLUSTER get nodes\n")

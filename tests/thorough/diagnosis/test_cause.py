@@ -67,7 +67,7 @@ def test_a_route_that_misleads_the_packet_is_the_headline(model: Cluster) -> Non
 def test_the_next_step_after_a_route_is_the_route(model: Cluster) -> None:
     explained = trace_request(model, parse_line("default/web-0 svc/kube-system/kube-dns udp 53")).explained
     assert re.match(
-        r"Show the row: ko-tui --snapshot \S+ nbctl list Logical_Router_Static_Route ",
+        r"Show the row: ko-tui nbctl list Logical_Router_Static_Route ",
         explained.next_steps[0],
     )
 

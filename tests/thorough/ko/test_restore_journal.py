@@ -26,7 +26,7 @@ from tests.support.restore_journals import at, journals
 @given(journals)
 def test_a_person_always_hears_how_to_go_on(journal: RestoreJournal) -> None:
     words = next_steps(at(journal, "state"))
-    assert "ko-tui --allow-write" in words and "nb restore --abort" in words
+    assert "--allow-write nb restore --abort" in words
     assert ("--resume" in words) != journal.begun(PUT_BACK)
 
 

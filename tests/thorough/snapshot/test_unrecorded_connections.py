@@ -80,10 +80,10 @@ def test_a_trace_is_never_greener_than_the_saved_facts(file: str, connection: Re
 @pytest.mark.parametrize(
     ("without", "named"),
     [
-        (("ofproto/trace",), "Not saved: the OpenFlow trace."),
+        (("ofproto/trace",), "Not saved: the OpenFlow trace"),
         (("default.server ",), "Not saved: the inside of default/server"),
         (("default.web-1 ss -Hlntu",), "the sockets of default/web-1"),
-        (("rule show",), "Not saved: the hosts' routes and firewalls."),
+        (("rule show",), "Not saved: the hosts' routes and firewalls"),
     ],
 )
 def test_the_verdict_names_what_the_file_lacks(without: tuple[str, ...], named: str) -> None:

@@ -57,7 +57,7 @@ def test_the_verdict_agrees_with_the_real_connection(saved: Callable[[Path], Clu
     path, live = CASES[name]
     outcome, headline = trace(saved(path), live.line)
     accepted = {"right"} if live.grade == "right" else {"right", "unknown"}
-    if headline.endswith("nodes was not tested."):  # recorded as delivered, which no snapshot can prove
+    if "nodes was not tested." in headline:  # recorded as delivered, which no snapshot can prove
         accepted.add("unknown")
     assert replace(live, outcome=outcome).grade in accepted, f"{live}: {headline}"
 

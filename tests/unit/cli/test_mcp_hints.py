@@ -33,7 +33,7 @@ def test_commands_flags_of_other_programs_and_manifests_stay() -> None:
 
 
 @pytest.mark.sample(cases=1)
-@pytest.mark.parametrize("destination", ["svc/default/web", "prod/api"])
+@pytest.mark.parametrize("destination", ["default/server", "prod/api"])
 def test_the_advice_of_a_trace_has_no_option(destination: str) -> None:
     arguments = {"source": "default/multi", "destination": destination, "port": 80, "most": 5000}
     data = call_tool("trace", arguments, SharedSession(SessionOptions(demo=True)), Cancel()).content["data"]

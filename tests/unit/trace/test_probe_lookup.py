@@ -70,7 +70,7 @@ def own(servers: list[str], *searches: str) -> dict[str, Any]:
     ],
 )
 def test_lookup(monkeypatch: pytest.MonkeyPatch, spec: dict[str, Any], name: str, verdict: Effect) -> None:
-    pod = Mock(kind="pod", namespace="default", containers=[])
+    pod = Mock(kind="pod", namespace="default", display_key="default/client", containers=[])
     pod.spec = msgspec.convert(spec, PodSpec)
     for function in ("whole_object", "Pod", "find_source", "named_sender", "running_pod"):
         monkeypatch.setattr(resolver, function, lambda *_: pod)

@@ -82,9 +82,7 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
             "replace names and addresses, but keep names that are common words; also works on a --snapshot"
         ),
     ] = False
-    no_redact: Annotated[bool, option("keep names and addresses; without either option, a terminal asks")] = (
-        False
-    )
+    no_redact: Annotated[bool, option("keep them; by default, a terminal asks")] = False
     nodes: Annotated[
         str,
         option("always save these nodes; others are added until there are 20", metavar="NODE,..."),

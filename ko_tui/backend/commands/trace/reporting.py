@@ -24,6 +24,7 @@ from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, without_idle_tiers
 from ko_tui.ovn.explain.to_json import stage_json, to_json
+from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import utc_time
 
 
@@ -110,7 +111,8 @@ def _hop(hop: Hop) -> HopRecord:
         hop.place,
         hop.effect,
         hop.basis,
-        hop.text or (hop.finding.title if hop.finding else ""),
+        hop.text
+        or (hop.finding.title if hop.finding else hop.unsaved and tr("not saved: {name}", name=hop.unsaved)),
         UNSET if hop.passes else hop.statement.key,
     )
     return replace(record, text=hop.stage.stage.name, flow=hop.stage.stage.uuid) if hop.stage else record

@@ -147,7 +147,8 @@ class ConnectionData(Struct, frozen=True, dict=True):
     @property
     def is_whole(self) -> bool:
         """Whether each path passes, and was read from socket to socket without an assumption."""
-        is_assumed = any(hop.basis is Basis.ASSUMED or not hop.passes for hop in self.shared)
+        shared = (hop for hop in self.shared if not hop.unsaved)  # those are checks beside the path
+        is_assumed = any(hop.basis is Basis.ASSUMED or not hop.passes for hop in shared)
         return not is_assumed and all(path.is_whole for path in self.paths)
 
     @property

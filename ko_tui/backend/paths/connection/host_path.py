@@ -9,7 +9,7 @@ from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.service import notes_for_any_endpoint
 from ko_tui.backend.paths.connection.walk import Walk
 from ko_tui.backend.paths.diagnosis.next_steps import next_step
-from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, NextStep, obstacle, with_texts
+from ko_tui.backend.paths.hops import PATH_UNREAD, PHYSICAL_ROUTE, Hop, NextStep, obstacle, with_texts
 from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.ovn.effects import Effect, Part
 from ko_tui.texts.i18n import tr
@@ -80,7 +80,9 @@ def _completed(path: Path, logical: Path, *, has_entered: bool) -> Path:
         )
         return replace(explained, skips_ovn=False)
     if logical.ends_in_reply:
-        reply = logical.reply if expected.is_loss else (*path.reply, expected)
+        # The databases name the route that sends it to the physical network.
+        read = (hop for hop in path.reply if hop.passes or hop.statement.key != PHYSICAL_ROUTE)
+        reply = logical.reply if expected.is_loss else (*read, expected)
         return replace(path, reply=reply, reply_leg=logical.reply_leg)
     if not has_entered:
         path = replace(path.followed_by(*logical.request), skips_ovn=path.skips_ovn and expected.passes)

@@ -81,7 +81,7 @@ def _with_unsaved_checks(trace: Connection) -> Connection:
 
 
 def _lacking(trace: Connection, names: Iterable[str]) -> Connection:
-    return trace.depending_on(*(Hop(Part.ROUTE, "", basis=Basis.ASSUMED, unsaved=name) for name in names))
+    return trace.depending_on(*(Hop(Part.RECORDING, "", basis=Basis.ASSUMED, unsaved=name) for name in names))
 
 
 def _with_reentry(trace: Connection) -> Connection:
