@@ -197,14 +197,19 @@ class _Unpacker:
             subfolders.sort()
             for path in sorted(folder / name for name in names):
                 member = str(path.relative_to(root))
-                if self._wants(member):
+                if path.is_symlink() and not self._selection.follows_links:
+                    link = tr(
+                        "{path} is a link, which is not followed in a folder. Name it by itself.", path=path
+                    )
+                    yield self._failed(member, InputError(link))
+                elif self._wants(member):
                     yield from self._unpack(self._in_folder(path, member))
         for error in errors:
             yield self._failed(os.path.relpath(error.filename, root), error)
 
     def _in_folder(self, path: Path, member: str) -> InputFile:
         """Return a file of a folder. One that is not regular, such as a socket, is empty."""
-        if not path.is_file(follow_symlinks=self._selection.follows_links):
+        if not path.is_file():
             return InputFile(self.origin, member, BytesIO())
         try:
             return self._open(path, member)
@@ -271,6 +276,9 @@ class _Unpacker:
                 if not entry.isdir() and self._wants(member):
                     stream = archive.extractfile(entry) if entry.isfile() else None
                     yield self._copy(member, stream or BytesIO(), lambda: file.size)
+            file.stream.seek(archive.offset)
+            if any(file.stream.read(tarfile.BLOCKSIZE)):  # tarfile takes a damaged header for the end
+                raise tarfile.ReadError(tr("the archive is damaged or truncated"))
 
     def _zip_files(self, file: InputFile) -> Iterator[InputFile]:
         with zipfile.ZipFile(file.stream) as archive:

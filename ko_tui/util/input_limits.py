@@ -25,7 +25,7 @@ MAX_RATIO = 400  # of compression; the text of OVN compresses by 10 to 30
 class InputError(UsageError):
     """An input is missing, damaged or too large."""
 
-    title = N_("The input cannot be read")
+    title = N_("Invalid input")
 
 
 class NoFileError(InputError):

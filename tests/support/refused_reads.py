@@ -154,5 +154,5 @@ def _passes(reads: RefusedReads, query: Query[Any], read: str, way: str) -> bool
     notes = [*reads.notes, *(step.evidence for step in getattr(result, "checks", ()))]
     is_named = way == "unsaved" and any("Not in the snapshot" in note for note in notes)
     if result and isinstance(query, TraceQuery):
-        is_named = way == "unsaved" and "Not saved: " in result.headline
+        is_named = way == "unsaved" and "Not in the snapshot: " in result.headline
     return bool(result and result.ok and not is_named)

@@ -21,7 +21,7 @@ from ko_tui.render.status.connections import connection_lines, connection_summar
 from ko_tui.render.status.databases import database_table, leader_table
 from ko_tui.render.status.summary import age_lines, headline_line, summary_line, with_version
 from ko_tui.render.status.table import FixedColumn, headings, problem_lines, row_cells
-from ko_tui.texts.i18n import N_, join, tr
+from ko_tui.texts.i18n import N_, abbreviate, join, tr
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
@@ -78,10 +78,8 @@ def _brief_lines(health: Health, width: int, *, cluster: str) -> list[Line]:
 def _not_checked(health: Health) -> Iterator[str]:
     if health.not_checked:
         yield tr("OVN rows of {kinds}", kinds=join(", ", (kinds for kinds, _ in health.not_checked)))
-    if len(health.omitted) > MAX_OMITTED:
-        yield tr("{count:,} parts that were not read", count=len(health.omitted))
-    else:
-        yield from map(tr, health.omitted)
+    if health.omitted:
+        yield abbreviate([*map(tr, health.omitted)], MAX_OMITTED)
     connections = health.connections
     if connections is not None and connections.not_checked and not connections.is_error:
         yield join(": ", (tr("Connections from pods"), connections.not_checked))

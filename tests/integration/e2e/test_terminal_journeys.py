@@ -31,7 +31,7 @@ def test_the_demo_needs_nothing(tmp_path: Path) -> None:
 
 def test_the_language_is_a_setting(tmp_path: Path) -> None:
     settings = tmp_path / "config.toml"
-    settings.write_text('lang = "zh"\nstart = "pipeline"\n')
+    settings.write_text('lang = "zh"\nstart = "flows"\n')
     with Terminal([*PROGRAM, "--demo", "--config", str(settings)], tmp_path) as terminal:
         terminal.wait("ovn-default")
         terminal.keys("Enter", "g")

@@ -15,6 +15,7 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.snapshot.archive import Archive
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.trace.reports import TraceReport
+from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.ovn import DEMO
 from tests.support.changed_rows import ChangedCluster
@@ -74,16 +75,16 @@ def test_a_trace_is_never_greener_than_the_saved_facts(file: str, connection: Re
     if recorded.ok is False and is_on_node:
         assert of_nodes.ok is False, of_nodes.headline
     for report in (unrecorded, of_nodes):
-        assert recorded.ok or not report.ok or "Not saved: " in report.headline, report.headline
+        assert recorded.ok or not report.ok or "Not in the snapshot: " in report.headline, report.headline
 
 
 @pytest.mark.parametrize(
     ("without", "named"),
     [
-        (("ofproto/trace",), "Not saved: the OpenFlow trace"),
-        (("default.server ",), "Not saved: the inside of default/server"),
-        (("default.web-1 ss -Hlntu",), "the sockets of default/web-1"),
-        (("rule show",), "Not saved: the hosts' routes and firewalls"),
+        (("ofproto/trace",), "Not in the snapshot: the OpenFlow trace"),
+        (("default.server ",), "Not in the snapshot: the sender's routes and firewall"),
+        (("default.web-1 ss -Hlntu",), "the receiver's sockets"),
+        (("rule show",), "Not in the snapshot: the hosts' routes and firewalls"),
     ],
 )
 def test_the_verdict_names_what_the_file_lacks(without: tuple[str, ...], named: str) -> None:
@@ -130,3 +131,14 @@ def test_a_packet_for_the_outside_names_the_gateway_of_its_underlay() -> None:
             "The gateway 192.168.100.1 was not read." in trace(cluster, "underlay 1.1.1.1 tcp 443").headline
         )
         assert "gateway" not in trace(cluster, "underlay 192.168.100.77 tcp 443").headline
+
+
+def test_an_underlay_behind_a_router_of_ovn_has_a_physical_gateway_too() -> None:
+    with opened(str(FIXTURES / "features/features.kosnap")) as cluster:
+        assert trace(cluster, "phys/u1 172.22.0.1 icmp").reason == "physical_route"
+        assert "The gateway 172.22.0.1 was not read." in trace(cluster, "phys/u1 1.1.1.1 tcp 443").headline
+
+
+def test_the_sources_of_a_port_are_sampled_on_the_saved_hosts() -> None:
+    with opened(str(DEMO)) as cluster:
+        assert [Why(f"web-1:{port}").run(cluster).ok is False for port in (8080, 9999)] == [False, True]

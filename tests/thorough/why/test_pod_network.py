@@ -129,8 +129,8 @@ def test_a_node_that_does_not_exist_is_the_cause() -> None:
 def test_an_assumed_path_is_only_allowed(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["--demo", "why", "default/client"]) == 0
     lines = capsys.readouterr().out.splitlines()
-    assert lines[0].startswith("▷ Allowed: ")
-    assert max(map(len, lines[: lines.index("Events and logs")])) < 78
+    assert lines[0].startswith("· Allowed: ")  # the demo lacks the conntrack tables
+    assert max(map(len, lines[: lines.index("")])) < 78
 
 
 @pytest.mark.parametrize("nat_outgoing", [True, False])

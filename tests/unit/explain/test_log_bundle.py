@@ -80,8 +80,19 @@ def test_links_are_not_followed(folder: Path, tmp_path: Path) -> None:
     links.mkdir()
     (links / "a.log").symlink_to(folder / "n1/ovn/ovn-controller.log")
     (links / "n1").symlink_to(folder / "n1")
-    assert not explain_path(links).ok
+    result = explain_path(links)
+    assert not result.ok and ["is a link" in each.title for each in result.findings] == [True, True]
     assert not explain_path(Path(shutil.make_archive(str(links), "tar", links))).ok
+
+
+def test_a_damaged_header_is_not_the_end_of_an_archive(folder: Path, tmp_path: Path) -> None:
+    archive = Path(shutil.make_archive(str(tmp_path / "logs"), "tar", folder))
+    with tarfile.open(archive) as listed:
+        offset = listed.getmembers()[-1].offset
+    content = archive.read_bytes()
+    for damaged in (content[:offset] + b"x" * 200 + content[offset + 200 :], content[: offset + 100]):
+        archive.write_bytes(damaged)
+        assert any("damaged or truncated" in each.title for each in explain_path(archive).findings)
 
 
 def test_a_text_that_names_a_folder_does_not_open_it(folder: Path) -> None:

@@ -6,6 +6,7 @@ import gzip
 import shutil
 import zipfile
 from pathlib import Path
+from zipfile import ZipFile
 
 import pytest
 
@@ -91,3 +92,10 @@ def test_an_empty_database_is_refused(folder: Path) -> None:
     (folder / "nb.db").write_text("")
     with pytest.raises(SnapshotError, match=r"nb\.db"):
         open_snapshot(folder)
+
+
+def test_an_unpacked_snapshot_is_not_taken_for_two_databases(tmp_path: Path) -> None:
+    with ZipFile(demo_path()) as archive:
+        archive.extractall(tmp_path, ["manifest.json", "db/nb.db", "db/sb.db"])
+    with pytest.raises(SnapshotError, match="was unpacked"):
+        open_snapshot(tmp_path)

@@ -7,7 +7,7 @@ from math import inf
 from pathlib import Path
 
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
-from ko_tui.backend.access.snapshot.archive import is_snapshot
+from ko_tui.backend.access.snapshot.archive import MANIFEST, is_snapshot
 from ko_tui.backend.access.source import SnapshotError
 from ko_tui.errors import reason_of
 from ko_tui.ovn.ovsdb.file import schema_name
@@ -110,6 +110,11 @@ class _Search:
         if file.error or (file.member and not file.size):
             if _SAVED_NAME.search(file.name) if file.error else file.name.endswith(".db"):
                 self._broken.append(file)
+        elif file.name == MANIFEST and b'"kosnap/' in file.head(100):  # only its databases would be used
+            raise SnapshotError(
+                tr("{path} is a snapshot that was unpacked.", path=self._path),
+                tr("Open the .kosnap file itself."),
+            )
         elif is_snapshot(file):
             self._rise_to(file)
             self._snapshots.append(file)

@@ -21,7 +21,7 @@ from ko_tui.ovn.output import ovn_trace
 from ko_tui.ovn.versions import OvnVersion
 from ko_tui.texts.i18n import tr
 from ko_tui.util.input_files import Selection, Source, input_file, input_files
-from ko_tui.util.input_limits import LOG_BYTES, TEXT_BYTES
+from ko_tui.util.input_limits import LOG_BYTES, TEXT_BYTES, check_size
 
 
 def explain_input(given: str | Source, explain: ExplainText, cancel: Cancel) -> ExplainResult:
@@ -39,7 +39,8 @@ def explain_input(given: str | Source, explain: ExplainText, cancel: Cancel) -> 
     parts = read_parts(file.whole(), cancel)
     first = next(parts, "")
     if not is_long_log(first):
-        return explain(file.text())
+        check_size(file, file.size, TEXT_BYTES)
+        return explain("".join(chain([first], parts)))
     result = ExplainResult(ok=True, sections=[ExplainedSection("state", explain_log(chain([first], parts)))])
     return with_destinations(result, first)
 

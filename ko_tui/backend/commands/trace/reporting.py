@@ -112,7 +112,11 @@ def _hop(hop: Hop) -> HopRecord:
         hop.effect,
         hop.basis,
         hop.text
-        or (hop.finding.title if hop.finding else hop.unsaved and tr("not saved: {name}", name=hop.unsaved)),
+        or (
+            hop.finding.title
+            if hop.finding
+            else hop.unsaved and tr("not in the snapshot: {name}", name=hop.unsaved)
+        ),
         UNSET if hop.passes else hop.statement.key,
     )
     return replace(record, text=hop.stage.stage.name, flow=hop.stage.stage.uuid) if hop.stage else record

@@ -32,7 +32,7 @@ from ko_tui.backend.paths.reach.later_packets import rules_for_later_packets, un
 from ko_tui.backend.paths.reach.policy_rows import failed_comparison
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.default_port import with_default_port
-from ko_tui.backend.paths.trace.recorded import recorded_connections
+from ko_tui.backend.paths.trace.recorded import has_stacks, recorded_connections
 from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest, check_request, parse_words
 from ko_tui.errors import KoError
 from ko_tui.ovn.packet import with_port
@@ -148,12 +148,12 @@ def _with_samples(
     """Return the rows, with one connection that OVN allows followed to its socket.
 
     If that does not work, a pod on another node is tried. If neither works, the other allowed sources are in doubt.
-    In a snapshot, only a recorded connection can be followed.
+    In a snapshot, a recorded connection is preferred.
     """
     recorded = _recorded_clients(cluster, request, destination)
     allowed = [row for row in rows if row.summary.works and not row.summary.reason]
-    pods = (row.source for row in reversed(allowed) if has_own_netns(row.source))
-    by_node = {pod.node: pod for pod in pods if cluster.live or pod.key in recorded}
+    pods = [row.source for row in reversed(allowed) if has_own_netns(row.source) and has_stacks(cluster)]
+    by_node = {pod.node: pod for pod in [pod for pod in pods if pod.key in recorded] or pods}
     followed: dict[str, ConnectionSummary] = {}
     for node in sorted(by_node)[:_MAX_SAMPLES]:
         own = replace(request, source=by_node[node].key)

@@ -78,9 +78,7 @@ def _allowed_headline(connection: ConnectionData, found: Diagnosis) -> str:
         sentences.append(tr("The gateway {address} was not read.", address=gateway))
     hops = (*path.hops, *(hop for each in connection.paths for hop in each.hops), *connection.shared)
     if unsaved := list(dict.fromkeys(hop.unsaved for hop in hops if hop.unsaved)):
-        sentences.append(
-            tr("Not saved: {parts}.", parts=abbreviate(unsaved, MAX_NAMED, text_for("join.list")))
-        )
+        sentences.append(tr("Not in the snapshot: {parts}.", parts=join(text_for("join.list"), unsaved)))
     return join(" ", sentences)
 
 

@@ -133,7 +133,12 @@ class Hosts:
         """Return False for a pod whose kernel a snapshot lacks. A node decides too much to be left out."""
         if nic.kind in ("node", "address") or nic.vm:
             return True
-        with self._record.if_saved(Part.SOCKET, name, tr("the inside of {pod}", pod=name)):
+        lacks = (
+            tr("the receiver's sockets and firewall")
+            if self._by_name
+            else tr("the sender's routes and firewall")
+        )
+        with self._record.if_saved(Part.SOCKET, name, lacks):
             if stack := stack_of(self._model, nic, self._packet.family):
                 stack.routing_rules()
             return True

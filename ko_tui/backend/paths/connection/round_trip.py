@@ -53,9 +53,12 @@ def complete_connection(
 ) -> Connection:
     """Return the trace of a request with its reply, and with the kernels and the OpenFlow on its path."""
     if ovn_only or not (has_whole_path(cluster, trace.plan) or has_stacks(cluster)):
-        trace = _with_reentry(trace_reply(cluster, trace, cancel=cancel))
-        trace = trace if ovn_only else _lacking(trace, [tr("the hosts' routes and firewalls")])
-        return _with_unsaved_checks(check_external_arp(cluster, trace))
+        trace = check_external_arp(cluster, _with_reentry(trace_reply(cluster, trace, cancel=cancel)))
+        return (
+            trace
+            if ovn_only
+            else _with_unsaved_checks(_lacking(trace, [tr("the hosts' routes and firewalls")]))
+        )
     recording = recorded_connection(cluster, trace.plan)
     trace = read_whole_path(cluster, trace, cancel)
     trace = checked_replay(trace, recording) if recording else trace
@@ -73,7 +76,8 @@ def read_whole_path(cluster: Cluster, trace: Connection, cancel: Cancel | None) 
 
 def _with_unsaved_checks(trace: Connection) -> Connection:
     """Return a connection that passes with the reads that the checks of its ports and nodes lack in a snapshot."""
-    if trace.leg.model.cluster.live or not trace.works:
+    cluster = trace.leg.model.cluster
+    if cluster.live or not (cluster.has_node_outputs and trace.works):
         return trace
     legs = (leg for path in trace.paths for leg in path.legs)
     errors = (error for leg in legs for error in check_path(leg.traced, leg.model).left_out)

@@ -290,7 +290,7 @@ def _pass_expected_nodes(leg: Leg, record: PathRecord) -> None:
         if leg.flows.is_underlay:
             record.add_wire()
             continue
-        with record.if_saved(Part.WIRE, "", tr("the tunnel's ends")):
+        with record.if_saved(Part.WIRE, "", tr("the tunnel's routes and firewalls")):
             for header in expected_headers(leg.model, sender, receiver):
                 _cross_tunnel(leg, header, sender, receiver, record)
     with _if_node_saved(nodes[-1], record):
@@ -298,7 +298,7 @@ def _pass_expected_nodes(leg: Leg, record: PathRecord) -> None:
 
 
 def _if_node_saved(node: str, record: PathRecord) -> AbstractContextManager[None]:
-    return record.if_saved(Part.DEVICE, f"node/{node}", tr("the devices of {node}", node=node))
+    return record.if_saved(Part.DEVICE, f"node/{node}", tr("the nodes' devices"))
 
 
 def _cross_tunnel(leg: Leg, header: OuterHeader, sender: str, receiver: str, record: PathRecord) -> None:

@@ -229,7 +229,7 @@ class Walk:
     def _accept(self, server: Host, request: KernelPacket) -> None:
         self.server = server.name
         if server.kernel is not None:
-            sockets = tr("the sockets of {host}", host=server.name)
+            sockets = tr("the receiver's sockets")
             with reading(Part.SOCKET, server.name), self.record.if_saved(Part.SOCKET, server.name, sockets):
                 self.record.add(Part.SOCKET, server.name, accept(server.kernel, request, self._plan.service))
 

@@ -12,11 +12,13 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.facts.services import load_balancer_backends
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import warning_note
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.services.proxy import ProxiedService
 from ko_tui.backend.paths.diagnosis.model import Diagnosis, flow_notes
 from ko_tui.backend.paths.diagnosis.places import visit_places
@@ -24,7 +26,7 @@ from ko_tui.backend.paths.diagnosis.traced_packet import NO_OBSERVATIONS, Observ
 from ko_tui.backend.paths.hops import Hop, last_described, obstacle
 from ko_tui.backend.paths.trace.request import Engine, TraceRequest
 from ko_tui.errors import ClusterError
-from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.addresses import in_networks, split_addresses
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.explain.trace.verdict import main_outcome, packet_at
@@ -200,13 +202,19 @@ class Leg(Struct, frozen=True, dict=True):
             return self.plan.proxied.addresses
         return self.balanced or load_balancer_backends(self.flows.trace)
 
-    @property
+    @cached_property
     def physical_gateway(self) -> str:
         """The gateway of the sender's underlay, if the packet leaves OVN for it or through it; otherwise ""."""
         source, target = self.plan.source, self.traced.last_address() or self.plan.packet.ip_dst
-        gateway = next((each for each in source.gateway.split(",") if (":" in each) == (":" in target)), "")
-        leaves = self.traced.goes_to_physical_network and self.traced.stays_on_switch
-        return gateway if leaves and (target == gateway or not in_networks(target, source.cidr)) else ""
+        last = self.traced.last_stage
+        if not (self.traced.goes_to_physical_network and last and last.datapath == source.switch):
+            return ""
+        # With u2oInterconnection, the pod's own gateway is a router of OVN.
+        subnet = read_or(None, self.model.object, Subnet, source.switch)
+        gateways = split_addresses(subnet.spec.gateway if subnet else source.gateway)
+        gateway = next((each for each in gateways if (":" in each) == (":" in target)), "")
+        is_used = target == gateway or not in_networks(target, source.cidr)
+        return gateway if source.gateway and is_used else ""
 
     def went_to(self, endpoint: str) -> bool:
         """Return whether the packet ends with ``ADDRESS:PORT`` as its destination."""
