@@ -102,7 +102,7 @@ def with_traffic(
         return result
     model = current_model(cluster)
     model.read_ahead(reads_for_traffic(cluster, plan))
-    is_for_one = own is None
+    needs_delivered = own is None  # with it, the caller lists only failures
     own = own or outgoing_traffic(model, plan.client, plan.dialled)
     seen, unread = _seen(model, result, own)
     result = result.noting(*(_unread_note(plan, error.what) for error in unread[:1]))
@@ -113,7 +113,7 @@ def with_traffic(
     if not any(each.backend for each in _to_target(result, own.connections)):
         # Without conntrack, a later attempt that failed has left no sign.
         seen = [each for each in seen if each.age < ONGOING_SECONDS]
-    return _with_successes(model, result, seen, own, cancel, needs_delivered=is_for_one)
+    return _with_successes(model, result, seen, own, cancel, needs_delivered=needs_delivered)
 
 
 def _with_successes(
@@ -147,10 +147,11 @@ def _with_successes(
         return result.noting(_some_endpoints_note(result, successes))
     if result.plan.packet.protocol is Protocol.UDP:  # its entry shows one request and the reply
         return replace(result, traffic=_success_hop(result, successes))
-    longest = MAX_WAIT_SECONDS if is_wire_doubt else MAX_CONFIRM_SECONDS if needs_delivered else 0
-    if (new := _next_successes(model, result, own, successes, longest, cancel)) and _cover_endpoints(
-        result, new
-    ):
+    longest = MAX_CONFIRM_SECONDS if needs_delivered else 0
+    if is_wire_doubt:
+        longest = MAX_WAIT_SECONDS
+    new = _next_successes(model, result, own, successes, longest, cancel)
+    if new and _cover_endpoints(result, new):
         return replace(result, traffic=_success_hop(result, new))
     text = tr(
         "A connection was closed normally {age} s ago. It may have been opened long before.",

@@ -205,7 +205,8 @@ class Leg(Struct, frozen=True, dict=True):
     @cached_property
     def physical_gateway(self) -> str:
         """The gateway of the sender's underlay, if the packet leaves OVN for it or through it; otherwise ""."""
-        source, target = self.plan.source, self.traced.last_address() or self.plan.packet.ip_dst
+        source = self.plan.source
+        target = self.traced.last_address() or self.plan.packet.ip_dst
         last = self.traced.last_stage
         if not (self.traced.goes_to_physical_network and last and last.datapath == source.switch):
             return ""
