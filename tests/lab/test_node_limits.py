@@ -133,7 +133,7 @@ def test_status_gives_no_tick_to_a_node_that_it_did_not_query(session: CountingS
     (queried,) = set(session.nodes_that_ran("dump-aggregate"))
     assert session.execs() <= 23  # with the copy of the southbound database, which its traces reuse
     assert not any(run.tool in ("ovn-nbctl", "ovn-sbctl") for run in session.runs)
-    assert (health.not_queried, health.exit_code, len(health.partial)) == (len(NODES) - 1, 0, 1)
+    assert (health.not_queried, health.exit_code, len(health.partial)) == (len(NODES) - 1, 3, 1)
     sections = health_sections(health, 120)
     ticked = [
         plain(line) for line in (*sections["summary"], *sections["nodes"]) if glyphs().ok in plain(line)

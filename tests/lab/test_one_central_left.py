@@ -141,7 +141,7 @@ def test_a_tool_that_gets_no_answer_says_why(
     done = line(left, *words)
     assert done.status == 3 and not done.out
     assert f"No server of {SCHEMA[words[0][:2]]} that responded reports itself as leader" in done.err
-    assert "even with --no-leader-only" in done.err and "ko-tui nb backup" in done.err
+    assert "even with --no-leader-only" in done.err and "--context admin nb backup" in done.err
 
 
 def test_a_write_says_that_nobody_leads(left: RunningLab, line: CommandLine) -> None:

@@ -293,7 +293,7 @@ def test_equal_priorities_are_no_fault_of_a_node(lab: RunningLab, engine: str, h
         ("multi-peer", "169.254.20.10", "dns", ["allowed"]),
         ("multi-peer", "198.51.100.53", "dns", ["allowed"]),
         ("multi-peer", "2001:db8::53", "dns", []),
-        ("underlay", "", "gateway", ["allowed"]),
+        ("underlay", "", "gateway", [None]),
     ],
 )
 def test_a_target_outside_the_cluster_is_not_delivered(

@@ -84,9 +84,9 @@ async def test_screens_have_the_notes_and_errors_of_their_commands(running: Runn
 async def test_the_trace_screen_has_the_dns_lookup(running: Running) -> None:
     async with running(open_session=open_demo, settings=Settings(start="console"), settle=False) as driven:
         await result_of(driven, "trace from default/web-0")
-        driven.app.screen.field("destination").value = "http://10-16-0-11.default.pod.cluster.local"
+        driven.app.screen.field("destination").value = "http://10-16-0-13.default.pod.cluster.local:8080"
         await driven.sees("cannot reach DNS")
-        screen = await driven.traced("node/kube-ovn-worker http://10-16-0-11.default.pod.cluster.local")
+        screen = await driven.traced("node/kube-ovn-worker http://10-16-0-13.default.pod.cluster.local:8080")
         await driven.until(lambda: tr(DNS_NOT_CHECKED) in screen.caveats)
 
 

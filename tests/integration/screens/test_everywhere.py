@@ -207,7 +207,7 @@ async def test_a_long_error_can_be_copied_and_a_short_one_is_a_line(running: Run
     async with running(open_session=open_model, settings=Settings(start="pods", clipboard="file")) as driven:
         driven.app.screen.notices.show_error(UsageError("Nothing [/foo] fits.", "Name another."))
         await driven.sees("Nothing [/foo] fits. Name another.", "NAMESPACE")
-        command = "kubectl exec " + "'[/foo]' " * 40
+        command = "ovs-vsctl list " + "'[/foo]' " * 40
         driven.app.screen.notices.show_error(UsageError("Nothing else fits.", command))
         await driven.sees("Nothing else fits.")
         await driven.press("G", "y")
@@ -234,7 +234,9 @@ async def test_s_offers_a_path_and_saves_all_that_the_list_holds(
         await driven.sees("Saved to ")
         (saved,) = home.glob("ko-tui-pods-*.txt")
         text = saved.read_text()
-        assert text.count("\n") == len(driven.app.screen.table.shown()) + 1
+        origin, heading, *rows = text.splitlines()
+        assert "taken 2026-12-23" in origin and heading.startswith("KIND")
+        assert len(rows) == len(driven.app.screen.table.shown())
         await driven.command(f"save {saved}")
         await driven.sees("File exists")
         assert saved.read_text() == text

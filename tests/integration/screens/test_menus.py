@@ -132,7 +132,7 @@ async def test_a_subnet_has_its_free_addresses_and_its_changes(running: Running)
 
 async def test_the_receiver_has_the_headers_that_reach_it(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
-        await driven.traced("client dhcp-pod tcp 80")
+        await driven.traced("client dhcp-pod icmp")
         await driven.press("end", "enter")
         await driven.sees("Receives", "ttl 63")
         await driven.press("escape")

@@ -573,4 +573,4 @@ async def test_the_stages_of_a_packet_that_bypasses_ovn_are_hypothetical(running
         open_session=lambda: open_session(options), settings=Settings(start="trace")
     ) as driven:
         driven.app.screen.run_line("trace node/node1 test/guarded tcp 8080")
-        await driven.sees("bypasses OVN", "stages if it entered OVN")
+        await driven.sees("on the physical network is unknown", "stages if it entered OVN")

@@ -72,7 +72,7 @@ class State(Enum):
     OTHER = auto()
 
 
-_ENDED = (State.COMPLETED, State.RESET, State.REFUSED)
+_NOT_OPEN = (State.CONNECTING, State.UNANSWERED, State.REFUSED, State.COMPLETED, State.RESET)
 
 
 class _Reading(NamedTuple):
@@ -124,7 +124,7 @@ class Traffic(NamedTuple):
     def has_all_open(self, to_target: Iterable[SeenConnection]) -> bool:
         """Return whether no open connection to a target can be missing. ``to_target`` are those that were seen."""
         alike, total = (
-            sum(each.state not in _ENDED for each in some) for some in (to_target, self.connections)
+            sum(each.state not in _NOT_OPEN for each in some) for some in (to_target, self.connections)
         )
         return not self.unread and alike < MAX_SOCKETS_OF_PEER and total < MAX_ALIKE_SOCKETS
 
