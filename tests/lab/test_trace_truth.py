@@ -108,7 +108,7 @@ def test_a_ping_does_what_the_trace_says_or_the_trace_says_why_not(
     [
         ("default/underlay svc/default/web tcp 80", "not_checked", "behind_nodes"),
         # OVN hands it to the physical network, whose gateway decides.
-        ("default/underlay node/kube-ovn-worker icmp", "allowed", "leaves_underlay"),
+        ("default/underlay node/kube-ovn-worker icmp", "not_checked", "physical_route"),
         ("default/client 203.0.113.10 tcp 8080", "not_checked", "physical_route"),  # a floating address
         ("default/dhcp-pod 203.0.113.10 tcp 8080", "fails", "reply_lost"),
         ("default/client 10.96.0.100 tcp 81", "fails", "not_served"),
@@ -116,7 +116,7 @@ def test_a_ping_does_what_the_trace_says_or_the_trace_says_why_not(
         ("node/kube-ovn-worker default/multi@net1 icmp", "not_checked", "nic_answers"),
     ],
 )
-def test_a_connection_that_fails_is_allowed_only_if_the_physical_network_loses_it(
+def test_a_connection_that_fails_is_not_allowed(
     running_lab: RunningLab, session: Cluster, line: str, outcome: str, reason: str
 ) -> None:
     source, name, *what = line.split()

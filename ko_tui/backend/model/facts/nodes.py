@@ -15,7 +15,7 @@ from math import inf
 from msgspec import Struct
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.missed_reads import noting_missed
+from ko_tui.backend.access.cluster.missed_reads import MissedReads, noting_missed
 from ko_tui.backend.access.cluster.pods import OVS_LABELS, ComponentNotFoundError
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.cluster.tool_errors import require_success
@@ -292,7 +292,8 @@ def ports_on_several_nodes(model: Model) -> Mapping[str, Sequence[str]]:
     budget = model.budget or Budget()
     model.read_ahead(read for node in budget.nodes for read in node_reads(model, node))
     for node in sorted(budget.nodes | budget.kept):
-        with suppress(UnreadError):  # the checks of that node report it
+        # The checks of that node report it. One lost node must not put the ports of all others in doubt.
+        with suppress(UnreadError), MissedReads():
             for port, interface in bridge(model, node).by_port.items():
                 if interface.works:
                     nodes_of.setdefault(port, []).append(node)
