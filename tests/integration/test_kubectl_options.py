@@ -81,7 +81,7 @@ def test_a_token_stays_with_its_context(lab: ApiOnlyLab) -> None:
 
 def test_advice_has_the_options_but_no_secret() -> None:
     given = options("--server", "https://me:secret@host", "--token", "secret", "--as-user-extra", "a=b")
-    assert given.command_line("status") == (
+    assert given.add_cluster_flags("ko-tui status") == (
         "ko-tui --as-user-extra a=b --server https://USER:PASSWORD@host --token TOKEN status"
     )
 

@@ -36,8 +36,14 @@ def run(language: str, encoding: str, folder: Path, *words: str) -> str:
 def test_the_output_is_readable_in_the_locale(
     language: str, encoding: str, start: str, tmp_path: Path
 ) -> None:
-    assert run(language, encoding, tmp_path, "why", "default/client").startswith(start)
+    assert run(language, encoding, tmp_path, "trace", "client", "server:8080", "--ovn-only").startswith(start)
 
 
 def test_an_argument_is_decoded_as_the_locale_says(tmp_path: Path) -> None:
     assert "'数据库'" in run("zh_CN", "GB18030", tmp_path, "whois", "数据库")
+
+
+def test_a_character_that_the_locale_lacks_is_escaped(tmp_path: Path) -> None:
+    settings = tmp_path / "config.toml"
+    settings.write_text('[aliases]\n"库" = "status"\n', encoding="utf-8")
+    assert "\\u5e93" in run("en_US", "ISO-8859-1", tmp_path, "--config", str(settings), "config")

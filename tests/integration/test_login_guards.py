@@ -100,7 +100,7 @@ def test_incomplete_credentials_lead_to_no_anonymous_request(
     [
         Case('token: "hunter2\\nX: y"'),
         Case("token: [hunter2]"),
-        Case(more_users="{name: null, user: {token: hunter2}}"),
+        Case(more_users="[{token: hunter2}]"),
     ],
     ids=["line break", "type", "entry"],
 )

@@ -110,7 +110,7 @@ def test_advice_has_the_namespace_of_kube_ovn(
 ) -> None:
     monkeypatch.setattr("ko_tui.backend.access.cluster.connection.Cluster.namespace", "kube-ovn")
     assert main(["--kubeconfig", str(lab.kubeconfig), "--context", "noexec", "preflight"]) == 1
-    assert "ko-tui rbac --read-only --kube-ovn-namespace kube-ovn" in capsys.readouterr().out
+    assert "noexec rbac --read-only --kube-ovn-namespace kube-ovn" in capsys.readouterr().out
 
 
 def test_preflight_shows_whether_the_policy_is_enforced(capsys: pytest.CaptureFixture[str]) -> None:

@@ -69,11 +69,9 @@ async def test_enter_opens_what_a_line_names_and_escape_returns(running: Running
 
 @drives("output.all")
 async def test_a_key_shows_what_the_option_all_would(running: Running) -> None:
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_demo, size=(80, 30)) as driven:
         await driven.command("diagnose")
-        await driven.sees("z unfold")
-        await driven.press("G")
-        await driven.sees("checks are listed (press z)")
+        await driven.sees("checks are listed (press z)", "z unfold")
         short = driven.app.screen
         await driven.press("z")
         await driven.until(lambda: driven.app.screen is not short and driven.app.screen.taken_at)
