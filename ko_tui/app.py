@@ -143,11 +143,11 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
         from ko_tui.screens.frame.prompt.advice import screen_advice  # the first paint must not wait for it
 
         session = self.session_holder.opened
-        return screen_advice(text, session.options if session else None)
+        return screen_advice(text, session.pinned_options if session else None)
 
     def _add_cluster_flags(self, text: str) -> str:
         session = self.session_holder.opened
-        return session.options.add_cluster_flags(text) if session else text
+        return session.pinned_options.add_cluster_flags(text) if session else text
 
     def on_mount(self) -> None:
         set_cluster_flags(self._add_cluster_flags)

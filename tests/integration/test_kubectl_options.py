@@ -86,6 +86,13 @@ def test_advice_has_the_options_but_no_secret() -> None:
     )
 
 
+def test_advice_on_a_screen_names_the_current_context() -> None:
+    with ApiOnlyLab() as lab, closing(open_session(SessionOptions(str(lab.kubeconfig)))) as session:
+        assert session.pinned_options.add_cluster_flags("kubectl get pods").endswith(
+            "--context admin get pods"
+        )
+
+
 def test_each_token_has_its_own_cache(tmp_path: Path) -> None:
     given = (options("--token", token, "--cache-dir", str(tmp_path)) for token in ("a", "b"))
     first, second = (cache_path(SourceInfo("live", "x"), each, "nb") for each in given)

@@ -304,7 +304,7 @@ def test_modules_of_old_releases_only(own_api: ApiOnlyLab, line: CommandLine) ->
     install = ("tuning", "install-fastpath", "centos7", "--allow-write")
     done = line(own_api, *install)
     assert done.status == 2 and "centos7-compile:v1.12.22" in done.out and "No changes were made" in done.err
-    copies = [text.strip() for text in done.out.splitlines() if "kubectl cp" in text]
+    copies = [text.strip() for text in done.out.splitlines() if "--context admin cp" in text]
     assert len(copies) == 3 and all("-n kube-system -c cni-server" in text for text in copies), done.out
     for text in copies:  # a shell would take them as they are
         bash = subprocess.run(["bash", "-n", "-c", text], capture_output=True)

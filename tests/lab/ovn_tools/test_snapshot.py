@@ -53,6 +53,9 @@ class LocalCluster:
         found = [p for p in self.pods if not selector or p.labels["app"] in selector]
         return Listing([p for p in found if options.get("namespace") in (None, p.namespace)])
 
+    def may(self, *_: object, **__: object) -> bool:
+        return True
+
     def exec(self, pod: PodRef, argv: Sequence[str], **options: Any) -> ExecResult:
         words = [w.replace("unix:/var/run/ovn/ovnsb_db.sock", self.ovn.remote("sb"))
                  .replace("unix:/var/run/ovn/ovnnb_db.sock", self.ovn.remote("nb"))

@@ -11,6 +11,8 @@ from math import inf
 from random import random
 from typing import Any, Unpack
 
+from msgspec.structs import replace
+
 from ko_tui.backend.access.cluster.cache import Cached, TtlCache
 from ko_tui.backend.access.cluster.context_pool import ContextPool
 from ko_tui.backend.access.cluster.discovery import discover
@@ -130,6 +132,15 @@ class Cluster:
     @property
     def info(self) -> SourceInfo:
         return self.source.info
+
+    @property
+    def pinned_options(self) -> SessionOptions:
+        """The options with the name of the context, for a text that is used after the current one has changed."""
+        return (
+            replace(self.options, context=self.options.context or self.info.label)
+            if self.live
+            else self.options
+        )
 
     @property
     def live(self) -> bool:
