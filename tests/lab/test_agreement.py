@@ -29,7 +29,7 @@ from tests.support.lab.cluster import Lab
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import WORKER
 
-pytestmark = [pytest.mark.lab, pytest.mark.taped]
+pytestmark = pytest.mark.lab
 
 POD = "default/server"
 TO_POD = ("default/web-1", "tcp", "8080")
@@ -134,6 +134,7 @@ def test_commands_agree_with_real_packets(
     assert key in [finding.key for finding in trace.findings]
 
 
+@pytest.mark.taped
 def test_a_removed_address_stops_both_directions_of_its_family(
     running_lab: RunningLab, line: CommandLine
 ) -> None:
@@ -160,6 +161,7 @@ def without_dns_servers(lab: Lab) -> Iterator[None]:
         ip("route", "replace", "default", "via", "10.16.0.1")
 
 
+@pytest.mark.taped
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize(
     "command", ["status", f"pods {POD}", f"why {POD}", f"trace {POD} svc/kube-system/kube-dns udp 53"]
@@ -178,6 +180,7 @@ def test_different_faults_of_both_dns_pods_are_an_outage(running_lab: RunningLab
         ]
 
 
+@pytest.mark.taped
 def test_pods_that_come_and_go_between_two_reads_have_no_problem(running_lab: RunningLab) -> None:
     leaving = BrokenPod(running_lab, "leaving")
     coming = BrokenPod(running_lab, "coming")
@@ -199,6 +202,7 @@ def test_pods_that_come_and_go_between_two_reads_have_no_problem(running_lab: Ru
     assert not result.errors
 
 
+@pytest.mark.taped
 def test_a_port_that_is_newer_than_the_northbound_copy_is_translated(
     running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -19,7 +19,7 @@ from tests.lab.sessions import opened_session
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 
-pytestmark = [pytest.mark.lab, pytest.mark.taped]
+pytestmark = pytest.mark.lab
 RULE = ("ovn-default", "to-lport", "1501", "ip4.dst == 192.0.2.77")
 
 
@@ -30,6 +30,7 @@ def admin(changed_lab: RunningLab) -> Iterator[Cluster]:
     changed_lab.cluster.nbctl("--wait=sb", "acl-del", *RULE)
 
 
+@pytest.mark.taped
 def test_the_history_ends_with_what_the_leader_serves(changed_lab: RunningLab, admin: Cluster) -> None:
     cluster = changed_lab.cluster
     cluster.nbctl("--wait=sb", "acl-add", *RULE, "drop")
@@ -42,6 +43,7 @@ def test_the_history_ends_with_what_the_leader_serves(changed_lab: RunningLab, a
     assert logged_rules == served_rules and any(row["match"] == RULE[-1] for row in logged_rules.values())
 
 
+@pytest.mark.taped
 def test_the_history_is_not_older_than_the_copy(changed_lab: RunningLab, admin: Cluster) -> None:
     before = read_database_log(admin, "nb")
     assert read_database_log(admin, "nb") is before
@@ -51,6 +53,7 @@ def test_the_history_is_not_older_than_the_copy(changed_lab: RunningLab, admin: 
     assert any("acl-add" in transaction.comment for transaction in added)
 
 
+@pytest.mark.taped
 def test_a_copy_in_doubt_gives_an_unverified_history(admin: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
         "ko_tui.backend.access.replicas.replicator.Replicator._doubt", lambda *_: "No leader."
@@ -58,6 +61,7 @@ def test_a_copy_in_doubt_gives_an_unverified_history(admin: Cluster, monkeypatch
     assert read_database_log(admin, "nb").unverified
 
 
+@pytest.mark.taped
 def test_changes_lists_no_pods_but_those_of_kube_ovn(changed_lab: RunningLab, line: CommandLine) -> None:
     count = len(changed_lab.audit)
     assert line(changed_lab, "changes").status == 1

@@ -40,7 +40,6 @@ def works(lab: RunningLab, command: str) -> bool | None:
     return {0: True, 1: False, 3: None}[answer.status]
 
 
-@pytest.mark.taped
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("command", ["why", "sources", "snapshot"])
 def test_paused_northd_makes_every_answer_unknown(command: str, line: CommandLine, tmp_path: Path) -> None:

@@ -15,7 +15,7 @@ from tests.support.audit_log import audited
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import WORKER
 
-pytestmark = [pytest.mark.lab, pytest.mark.taped]
+pytestmark = pytest.mark.lab
 KEYS = {"word": "hunter", "phrase": r'"hunter, \"hunter\"} x=hunter\\"'}
 READS = (
     "show",
@@ -43,6 +43,7 @@ def with_keys(running_lab: RunningLab) -> Iterator[RunningLab]:
         node.run("ovs-vsctl", "del-port", name)
 
 
+@pytest.mark.taped
 def test_a_pre_shared_key_is_not_shown(with_keys: RunningLab, line: CommandLine) -> None:
     for read in READS:
         shown = line(with_keys, "vsctl", WORKER, *read.split()).out

@@ -14,7 +14,7 @@ from tests.lab.command_line import CommandLine
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NAMESPACE
 
-pytestmark = [pytest.mark.lab, pytest.mark.taped]
+pytestmark = pytest.mark.lab
 
 
 def ready(status: str) -> Callable[[dict[str, Any]], None]:
@@ -25,6 +25,7 @@ def ready(status: str) -> Callable[[dict[str, Any]], None]:
     return change
 
 
+@pytest.mark.taped
 def test_one_sender_that_cannot_be_resolved_does_not_end_the_others(
     running_lab: RunningLab, line: CommandLine
 ) -> None:

@@ -54,7 +54,6 @@ def full_zone(lab: Lab) -> Iterator[None]:
         run("ovs-appctl", "dpctl/ct-del-limits", zone)
 
 
-@pytest.mark.taped
 def test_a_full_table_reaches_a_trace_and_is_saved(
     running_lab: RunningLab, line: CommandLine, tmp_path: Path
 ) -> None:

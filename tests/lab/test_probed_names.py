@@ -123,7 +123,6 @@ def test_pod_on_the_host_network_queries_from_its_node(lab: RunningLab) -> None:
     assert read_outcome(run_json(lab, "trace", "default/agent", "web.default:80").document) == "passes"
 
 
-@pytest.mark.taped
 def test_snapshot_replays_an_outside_name(lab: RunningLab, tmp_path: Path) -> None:
     file, line = str(tmp_path / "name.kosnap"), f"{CLIENT} example.com:7070"
     main(["--kubeconfig", str(lab.kubeconfig), "snapshot", "save", file, "--connection", line, "--probe"])

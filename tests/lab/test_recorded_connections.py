@@ -41,7 +41,6 @@ def replay(file: Path, **options: Any) -> Any:
         return TraceQuery((key.client, key.target, key.protocol), **options).run(saved)
 
 
-@pytest.mark.taped
 def test_the_rule_of_a_firewall_is_saved_and_redacted(
     changed_lab: RunningLab, line: CommandLine, tmp_path: Path
 ) -> None:

@@ -61,7 +61,6 @@ def sessions(session: Cluster, saved_file: Path) -> Iterator[tuple[Cluster, Clus
     saved.close()
 
 
-@pytest.mark.taped
 @pytest.mark.sample(cases=1)
 @pytest.mark.parametrize("line", REQUESTS)
 def test_a_saved_cluster_gives_the_live_clusters_trace(sessions: tuple[Cluster, Cluster], line: str) -> None:
@@ -73,13 +72,11 @@ def test_a_saved_cluster_gives_the_live_clusters_trace(sessions: tuple[Cluster, 
     assert [s.title for s in saved.stages] == [s.title for s in live.stages]
 
 
-@pytest.mark.taped
 def test_the_inventory_is_the_same(sessions: tuple[Cluster, Cluster]) -> None:
     live, saved = (session.inventory().endpoints for session in sessions)
     assert {e.key for e in saved} == {e.key for e in live}
 
 
-@pytest.mark.taped
 def test_the_logs_of_the_nodes_are_saved(sessions: tuple[Cluster, Cluster]) -> None:
     live, saved = (read_daemon_logs(session, "kube-ovn-worker2") for session in sessions)
     assert {"ovn-controller", "kube-ovn-cni"} == set(saved)
@@ -87,7 +84,6 @@ def test_the_logs_of_the_nodes_are_saved(sessions: tuple[Cluster, Cluster]) -> N
     assert len(live["kube-ovn-cni"]) == len(saved["kube-ovn-cni"]) > 0
 
 
-@pytest.mark.taped
 @pytest.mark.parametrize("database", ["nb", "sb"])
 def test_the_history_is_saved(sessions: tuple[Cluster, Cluster], database: DatabaseName) -> None:
     live, saved = (read_database_log(session, database).history for session in sessions)
@@ -96,7 +92,6 @@ def test_the_history_is_saved(sessions: tuple[Cluster, Cluster], database: Datab
     assert [each.time for each in saved.transactions] == times
 
 
-@pytest.mark.taped
 def test_nodes_beyond_the_limit_are_not_read_and_are_named(
     running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -112,7 +107,6 @@ def test_nodes_beyond_the_limit_are_not_read_and_are_named(
     ]
 
 
-@pytest.mark.taped
 def test_a_snapshot_is_saved_although_checks_crash(
     sessions: tuple[Cluster, Cluster], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -231,7 +231,6 @@ def test_a_fault_is_reported_until_it_ends(
     health_when(changed_lab, lambda h: not keys(h))
 
 
-@pytest.mark.taped
 @pytest.mark.lab
 def test_diagnose_and_a_snapshot_have_the_findings_of_status(tmp_path: Path) -> None:
     with RunningLab() as lab, opened_session(lab) as live:

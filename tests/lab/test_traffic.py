@@ -89,7 +89,6 @@ def failing_destinations(lab: PingedLab) -> list[tuple[str, int, str]]:
     return [(each["destination"], each["port"], each["reason"]) for each in facts]
 
 
-@pytest.mark.taped
 def test_the_verdict_follows_the_attempts_through_a_fault_and_its_repair(
     lab: PingedLab, line: CommandLine, tmp_path: Path
 ) -> None:

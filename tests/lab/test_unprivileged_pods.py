@@ -109,7 +109,6 @@ def test_an_invalid_filter_fails_without_tcpdump(running_lab: RunningLab, line: 
     assert result.status == 3 and "syntax error" in result.err
 
 
-@pytest.mark.taped
 def test_a_snapshot_replays_what_either_container_has_read(
     running_lab: RunningLab, line: CommandLine, tmp_path: Path
 ) -> None:
@@ -141,7 +140,6 @@ def test_follow_counts_on_the_one_node_that_can_capture(running_lab: RunningLab,
     assert set(path.unwatched) == {WORKER, WORKER2} - {node}
 
 
-@pytest.mark.taped
 def test_a_snapshot_names_a_connection_that_it_could_not_read(
     running_lab: RunningLab, line: CommandLine, tmp_path: Path
 ) -> None:

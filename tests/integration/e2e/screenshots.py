@@ -58,7 +58,7 @@ SCREENS = (
     Step("pods", ("2",), "no problem found"),
     Step("menu", ("Enter",), "ofport"),
     Step("", ("Escape", "3"), "From"),
-    Step("builder", ("default/client", "Enter", "kube-dns", "Enter"), "coredns-7d9c4"),
+    Step("builder", ("default/client", "Enter", "kube-dns", "Enter"), "2 of 2 endpoints"),
     Step("trace", ("Enter",), "Allowed"),
     Step("dropped", (":trace default/server prod/api tcp 80", "Enter"), "Blocked"),
     Step("why-not", ("w",), "try this rule"),

@@ -242,8 +242,6 @@ class _Saver(Struct):
         count = len(counters) + len(databases) + len(connections) + len(others)
         with step(N_("{done:,} of {count:,} parts saved"), count) as progress:
             self._run_jobs(databases, 1, progress)  # one at a time, since each takes much memory
-            for name in DATABASES:  # otherwise the order of the threads decides which rows need a query
-                read_or(None, self.recorded.database, name, cancel=self.cancel)
             self._save_connections(connections, progress)
             self._run_jobs(counters, PARALLEL, progress)
             self._run_jobs(others, PARALLEL, progress)
