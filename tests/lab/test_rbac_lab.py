@@ -106,16 +106,18 @@ def test_reading_works_and_stays_within_the_admission_policy(
     assert collected.files
     saved = save_snapshot(member, tmp_path / "saved.ko")
     assert not saved.failed, saved.failed
+    own = (request for request in running_lab.audit[earlier:] if request.user == "on-call")
+    # The test of the policy is meant to be refused.
+    requests = [request for request in own if "command=preflight" not in request.query]
     ran = [
         [value for key, value in parse_qsl(request.query, keep_blank_values=True) if key == "command"]
-        for request in running_lab.audit[earlier:]
-        if request.user == "on-call" and request.path.endswith("/exec")
+        for request in requests
+        if request.path.endswith("/exec")
     ]
     assert len(ran) > 30 and len({program_name(words) for words in ran}) > 8
     lines = [re.compile(line.expression) for line in read_only_patterns()]
     assert [w for w in ran if not any(e.search(SEPARATOR.join(w)) for e in lines)] == []
-    forbidden = [r for r in running_lab.audit[earlier:] if r.user == "on-call" and r.code == 403]
-    assert [(r.verb, r.path) for r in forbidden] == []
+    assert [(r.verb, r.path) for r in requests if r.code == 403] == []
 
 
 @pytest.mark.gate

@@ -71,7 +71,8 @@ def test_reading(role: str, lab: RunningLab, line: CommandLine, tmp_path: Path) 
         for check in checks
         if check["severity"] not in ("ok", "info", "skipped")
     ]
-    assert wrong == [("unreachable.dns", "default/web-0")]  # a source route of the lab misroutes it
+    unenforced = [] if role == "operator" else [("preflight.no_policy", "")]  # only the roles are installed
+    assert wrong == [*unenforced, ("unreachable.dns", "default/web-0")]  # a source route misroutes it
 
 
 def test_a_capture(lab: RunningLab, line: CommandLine) -> None:
