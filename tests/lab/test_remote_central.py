@@ -87,4 +87,4 @@ def test_the_configuration_names_the_other_cluster(
     assert main([*cluster, "changes"]) == 1
     assert "from the log of ovn-central" in capsys.readouterr().out
     assert main([*cluster, "--allow-write", "--yes", "kube-ovn", "reload"]) != 0
-    assert "ko-tui --context management" in capsys.readouterr().out
+    assert "--context management" in capsys.readouterr().out

@@ -32,7 +32,7 @@ from ko_tui.ovn.linux.packet import OwnerId, SocketOwner
 from ko_tui.texts.i18n import N_
 
 INSIDE_PODS = N_("addresses inside pods")
-_OUTSIDE = {4: "192.0.2.1", 6: "2001:db8::1"}  # only looked up: no packet is sent
+OUTSIDE_LOOKUPS = {4: "192.0.2.1", 6: "2001:db8::1"}  # only looked up: no packet is sent
 _MAX_PARENTS = 5  # of a virtual port, whose pods are read
 _DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container"
 _ROUTE_ANNOTATIONS = (".kubernetes.io/default_route", ".kubernetes.io/routes")
@@ -63,7 +63,9 @@ def has_route(model: Model, nic: Endpoint, address: str) -> bool:
 def lacks_default_route(model: Model, nic: Endpoint, family: int) -> bool:
     """Return whether a NIC is the first of its pod, and that has an address of an IP family but no route out."""
     with suppress(SkippedError):  # older snapshots have only the first family
-        return nic.kind == "pod" and bool(nic.ip(family)) and not has_route(model, nic, _OUTSIDE[family])
+        return (
+            nic.kind == "pod" and bool(nic.ip(family)) and not has_route(model, nic, OUTSIDE_LOOKUPS[family])
+        )
     return False
 
 

@@ -47,6 +47,7 @@ from ko_tui.backend.commands.snapshot.redaction.outputs import (
 )
 from ko_tui.backend.commands.snapshot.redaction.text import TextRedactor
 from ko_tui.backend.model.database_log.files import content_argv, size_argv
+from ko_tui.backend.model.facts.pods import OUTSIDE_LOOKUPS
 from ko_tui.errors import reason_of
 from ko_tui.ovn.ovsdb.database import DECODE_ERRORS
 from ko_tui.texts.i18n import N_, tr
@@ -55,6 +56,7 @@ from ko_tui.util.decoders import convert, json_decoder
 NOT_RECORDED = "the reason is not recorded in a redacted snapshot"
 _DATABASES: tuple[DatabaseName, ...] = ("nb", "sb")
 _SCRIPT_WORDS = frozenset({*FAULT_COUNTERS, *LIST_NFT_TABLES, *LIST_SOCKETS, *LIST_CONNTRACK})
+_FIXED_LOOKUPS = [("get", address) for address in OUTSIDE_LOOKUPS.values()]  # the same in every cluster
 _raw_objects = json_decoder(list[msgspec.Raw])
 _objects = json_decoder(list[KubeObject])
 
@@ -213,6 +215,8 @@ class _Copier:
     def _redact_run(self, run: SavedRun) -> SavedRun:
         text = self._redactor.text
         argv = tuple(word if word in _SCRIPT_WORDS else text(word) for word in run.argv)
+        if run.argv[-2:] in _FIXED_LOOKUPS:
+            argv = (*argv[:-1], run.argv[-1])
         return replace(
             run, namespace=text(run.namespace), pod=text(run.pod), container=text(run.container), argv=argv
         )
