@@ -20,6 +20,7 @@ from typing import Any
 
 from ko_tui.backend.access.snapshot.archive import Archive
 from ko_tui.backend.commands.snapshot.redaction.copy import redact_snapshot
+from ko_tui.backend.model.facts.pods import OUTSIDE_LOOKUPS
 from ko_tui.cli.entry import main
 
 PLANTED = "zqx"
@@ -71,6 +72,7 @@ def _private_spellings(text: str) -> Iterator[str]:
 
 def _ip_spellings(address: IPv4Address | IPv6Address) -> Iterator[str]:
     is_special = address.is_multicast or address.is_loopback or address.is_link_local or address.is_reserved
+    is_special |= str(address) in OUTSIDE_LOOKUPS.values()
     if is_special or not any(address.packed[1:]) or str(address).startswith(("0.", "8.8.8.")):
         return
     yield from (address.exploded, address.reverse_pointer, *_as_bytes(address.packed))

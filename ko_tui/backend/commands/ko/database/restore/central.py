@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import contextlib
 import zlib
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Container, Mapping, Sequence
+from itertools import count
 from typing import Any, Unpack
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -156,7 +157,7 @@ class Central:
             if running:
                 return ""
             if not alive:
-                self._create_helper(node, len(pods))
+                self._create_helper(node, {pod.name for pod in pods})
             state = start_problem(alive[0].raw) if alive else tr("it was not created")
             return tr(
                 "the pod {app} on {node} is not running: {state}", app=HELPER_APP, node=node, state=state
@@ -169,10 +170,11 @@ class Central:
         Waiter(self.cluster, START_SECONDS, self._cancel).until(pending, advice, poll=0.2)
         return PodRef(running[0].namespace, running[0].name, CONTAINER)
 
-    def _create_helper(self, node: str, number: int) -> None:
+    def _create_helper(self, node: str, taken: Container[str]) -> None:
         source = self.cluster.source
         namespace = self.cluster.namespace
-        name = f"{HELPER_APP}-{self._stamp}-{zlib.crc32(node.encode()):08x}-{number}"
+        names = (f"{HELPER_APP}-{self._stamp}-{zlib.crc32(node.encode()):08x}-{number}" for number in count())
+        name = next(name for name in names if name not in taken)  # earlier pods may still be terminating
         body = helper_manifest(source.get(DEPLOYMENTS, namespace, CENTRAL), node, name)
         self.cluster.create(
             PODS, namespace, with_run_metadata(body, self._stamp, "restore", time_from_now(LIFE_SECONDS))
