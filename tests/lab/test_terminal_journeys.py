@@ -24,7 +24,7 @@ def test_a_trace_of_a_live_cluster_by_keys_alone(running_lab: RunningLab, tmp_pa
     with Terminal(PROGRAM, tmp_path, environment=environment) as terminal:
         compose(terminal)
         terminal.keys(":shell", "Enter")
-        terminal.wait("kubectl exec -n kube-system ovn-central")
+        terminal.wait("kubectl --context admin exec -n kube-system ovn-central")
         terminal.keys("Escape")
         terminal.wait("Allowed: 2 of 2 endpoints")
         terminal.resize(160, 48)
