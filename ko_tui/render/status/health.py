@@ -79,7 +79,8 @@ def _not_checked(health: Health) -> Iterator[str]:
     if health.not_checked:
         yield tr("OVN rows of {kinds}", kinds=join(", ", (kinds for kinds, _ in health.not_checked)))
     if health.omitted:
-        yield abbreviate([*map(tr, health.omitted)], MAX_OMITTED)
+        named = MAX_OMITTED if len(health.omitted) <= MAX_OMITTED else 1  # to fit on one line
+        yield abbreviate([*map(tr, health.omitted)], named)
     connections = health.connections
     if connections is not None and connections.not_checked and not connections.is_error:
         yield join(": ", (tr("Connections from pods"), connections.not_checked))

@@ -126,7 +126,7 @@ async def test_the_output_is_saved_and_its_command_shown(running: Running, tmp_p
         shown = await driven.sees("1 line ", "switch [red]a")
         assert "\x1b" not in shown
         await driven.command("shell")
-        await driven.sees("kubectl exec -n kube-system ovn-central-", "ovn-nbctl")
+        await driven.sees("kubectl --context lab exec -n kube-system ovn-central-", "ovn-nbctl")
         await driven.press("escape")
         await driven.command("raw")
         await driven.sees("raw", "[red]a\\x1b[31m")

@@ -262,7 +262,10 @@ async def test_y_copies_the_finding_whole(running: Running) -> None:
     async with running((80, 24), open_session=looked.open) as driven:
         screen = await at_status(driven)
         await driven.press("j")
-        assert f"next: {command}\n" in screen.copy_text() and "number 1" in screen.copy_text()
+        assert (
+            f"next: {command.replace('kubectl', 'kubectl --context lab')}\n" in screen.copy_text()
+            and "number 1" in screen.copy_text()
+        )
 
 
 async def test_a_new_look_leaves_the_cursor_and_a_failed_one_all_that_is_there(running: Running) -> None:
