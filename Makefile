@@ -79,7 +79,8 @@ record-tapes: $(STAMP)
 		output=$$($(PYTEST) -n auto --tapes=replay -m taped --tb=no tests/lab) && { echo "All tapes are current."; exit; }; \
 		files=$$(echo "$$output" | sed -nE 's/^(FAILED|ERROR) ([^: ]+).*/\2/p' | sort -u); \
 		[ -n "$$files" ] || { echo "$$output"; exit 1; }; }; \
-	$(PYTEST) --tapes=record $$files && $(PYTEST) --tapes=replay -m taped $$files
+	$(PYTEST) --tapes=record $$files && \
+	for seed in '' 1 2 3; do $(PYTEST) -n auto --tapes=replay --shuffle-threads "$$seed" -m taped $$files || exit; done
 
 ## make record-flows: record what ovn-northd makes of the rows that tests change; needs root
 record-flows: $(STAMP)

@@ -23,6 +23,7 @@ from tests.support.folders import FIXTURES, ROOT
 from tests.support.tapes import handles
 from tests.support.tapes.handles import LabHandle
 from tests.support.tapes.tape import Entries, Recording, Replay, Tape, TapeFile
+from tests.support.tapes.thread_order import shuffled_threads
 
 FOLDER = FIXTURES / "tapes"
 _TESTS = ROOT / "tests/lab"
@@ -39,6 +40,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--tapes",
         choices=("replay", "record"),
         help="replay: start no lab, and run the tests that need none or have a tape; record: record the tapes",
+    )
+    parser.addoption(
+        "--shuffle-threads", metavar="SEED", help="replay the tapes with another order of threads"
     )
 
 
@@ -110,7 +114,11 @@ class Tapes:
         self._item = item if is_taped(item) else None
         if self._item is None:
             return (yield)
-        with _using(self._tape(item.name)), isolation.isolated() if self._is_replay else ExitStack():
+        with _using(self._tape(item.name)), ExitStack() as replay:
+            if self._is_replay:
+                replay.enter_context(isolation.isolated())
+                if seed := item.config.getoption("shuffle_threads"):
+                    replay.enter_context(shuffled_threads(f"{seed} {item.nodeid}"))
             result = yield
         if not self._is_replay and (nextitem is None or nextitem.path != item.path):
             self._save(item.path)

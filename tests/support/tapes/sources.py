@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from typing import Any, Unpack
 from urllib.parse import urlencode
 
@@ -47,6 +47,9 @@ from tests.support.tapes.tape import Replay, Tape
 
 _BYTES = "latin-1"  # one character for each byte
 _RANDOM_LIMIT = re.compile(r"(timeout -k \d+ \d+)\[?\.]?\d{6}")  # see long_running.py
+_POD_LIST = re.compile(
+    r"(?P<session>.+): list /api/v1(?:/namespaces/(?P<namespace>[\w-]+))?/pods {'labelSelector': '(?P<selector>[^']+)'}"
+)
 
 
 class TapedSource:
@@ -69,7 +72,7 @@ class TapedSource:
         selectors = (options.get("label_selector", ""), options.get("field_selector", ""))
         scope = ObjectScope(resource, options.get("namespace") or None, *selectors)
         self._log("list", *_list_request(scope))
-        items = self._listed(self._recorded_scope(scope) or scope, options.get("cancel")).select(scope).items
+        items = self._items(scope, options.get("cancel"))
         if items and (on_page := options.get("on_page")):
             on_page(items)
         return Listing([] if options.get("only_pages") else items, "1")
@@ -87,6 +90,27 @@ class TapedSource:
             "get", path, {}, lambda: msgspec.to_builtins(self._live.get(resource, namespace, name))
         )
         return read_object(msgspec.json.encode(body), "get")
+
+    def _items(self, scope: ObjectScope, cancel: Cancel | None) -> Sequence[KubeObject]:
+        recorded = self._recorded_scope(scope)
+        if recorded is None and (lists := self._lists_of_apps(scope)):
+            pods = {pod.key: pod for each in lists for pod in self._listed(each, cancel).listing.items}
+            everywhere = ObjectList(ObjectScope(PODS), Listing([pods[key] for key in sorted(pods)]))
+            return everywhere.select(scope).items
+        return self._listed(recorded or scope, cancel).select(scope).items
+
+    def _lists_of_apps(self, scope: ObjectScope) -> Collection[ObjectScope]:
+        """Return lists on the tape that together have the pods of a scope's apps, or none.
+
+        The thread that first needs Kube-OVN's namespace lists its own app in that request.
+        """
+        by_app: dict[str, ObjectScope] = {}
+        for key in self._tape.entries.requests:
+            if (found := _POD_LIST.fullmatch(key)) and found["session"] == self._name:
+                listed = ObjectScope(PODS, found["namespace"], found["selector"])
+                by_app |= dict.fromkeys(_apps(listed), listed)
+        apps = _apps(scope)
+        return {by_app[app] for app in apps} if by_app.keys() >= set(apps) else ()
 
     def _recorded_scope(self, scope: ObjectScope) -> ObjectScope | None:
         """Return a list on the tape that covers a scope. In the recording, it may have arrived before the request."""
@@ -210,6 +234,12 @@ class TapedSource:
     def _refuse(self, key: str) -> Any:
         self._tape.missed.append(f"{key}, which only a live test can do")
         raise NotInSnapshotError(f"Not on the tape: {key}")
+
+
+def _apps(scope: ObjectScope) -> list[str]:
+    """Return the labels of Kube-OVN's pods that a scope selects, as ``list_app`` asks for them."""
+    found = re.fullmatch(r"app(?:=| in \()([\w,-]+)\)?", scope.label_selector)
+    return found[1].split(",") if found and scope.resource == PODS and not scope.field_selector else []
 
 
 def _list_request(scope: ObjectScope) -> tuple[str, dict[str, str]]:
