@@ -30,7 +30,9 @@ class Meaning(Struct, frozen=True):
     set_by: str = ""
     read_by: str = ""
     # Of a stage.
-    summary: str = ""  # its purpose in one line
+    group: str = ""  # a verb that it shares with its neighbours in the pipeline, such as Route
+    summary: str = ""  # what it does, in one line
+    why: str = ""  # why it exists, in one sentence
     reads: str = ""
     sets: str = ""
     kube_ovn: str = ""

@@ -30,7 +30,7 @@ def test_every_stage_of_every_release_has_all_its_texts():
     for name in names:
         entry = read_texts("ovn/stages").get(name)
         assert entry, name
-        assert set(entry) - {"kube_ovn", "trouble"} == {"title", "summary", "reads", "sets"}, name
+        assert set(entry) - {"kube_ovn", "trouble"} == {"title", "group", "summary", "why", "reads", "sets"}
         for note in (entry.get("kube_ovn", ""), entry.get("trouble", "")):
             assert not note.startswith(("None", "No rows", "Rare.", "As for", "Same as")), (
                 f"{name}: omit {note!r}"
