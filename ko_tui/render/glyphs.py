@@ -31,6 +31,7 @@ class Glyphs(NamedTuple):
     down: str = "│"
     corner: str = "└"
     tee: str = "├"
+    right_tee: str = "┤"
     alike: str = "═"
     head: str = "▶"
     ellipsis: str = "…"
@@ -41,7 +42,7 @@ UNICODE = Glyphs()
 ASCII = Glyphs(
     diamond="#", allowed=">", blocked="/",
     ok="+", bad="X", warn="!", unknown="?", changed="*", dot="-", arrow="->", crumb=">", open="v", closed=">",
-    bullet="*", line="-", down="|", corner="`", tee="|",
+    bullet="*", line="-", down="|", corner="`", tee="|", right_tee="|",
     alike="=", left="<-", filled="@", dashed=":",
     head=">", ellipsis="..", spark="_.-=+*#@",
 )  # fmt: skip

@@ -34,7 +34,7 @@ class AppCommands:
     def action_pick_theme(self) -> None:
         names = sorted(self._screen.app.available_themes, key=lambda name: (not name.startswith("ko-"), name))
         actions = [Action(name, partial(self.take_pick_theme, name)) for name in names]
-        self._menus.open(lambda: Menu(tr("Choose a theme"), actions))
+        self._menus.open(lambda: Menu(tr("Choose a theme"), actions, is_list=True))
 
     def take_pick_theme(self, name: str) -> None:
         if name and self._screen.ko.choose_theme(name):

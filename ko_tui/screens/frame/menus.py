@@ -15,9 +15,10 @@ from ko_tui.render.folding import FRAME
 from ko_tui.render.lines import plain
 from ko_tui.screens.frame.content import ContentScreen
 from ko_tui.screens.registry import commands_here
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import join, tr
+from ko_tui.widgets.action_groups import split_actions
 from ko_tui.widgets.bars import KeyBar
-from ko_tui.widgets.menu import Action, Menu, MenuView
+from ko_tui.widgets.menu import Action, ActionGroup, Menu, MenuView
 from ko_tui.widgets.shortcuts import ROW_SHORTCUTS, Shortcut
 
 MIN_WIDTH = 80
@@ -54,6 +55,7 @@ class Menus:
         self._screen = screen
         self.view = MenuView(id="menu")
         self._levels: list[_Level] = []
+        self.unlisted: Sequence[Action] = ()  # of the open menu
 
     @property
     def is_open(self) -> bool:
@@ -92,9 +94,11 @@ class Menus:
 
         def with_more() -> Menu | None:
             menu = (source or self._screen.row_menu)()
-            more = Action(tr("More actions"), command="app.help")
-            screens = Action(tr("Go to another screen, or look up a name"), submenu=self.screens)
-            return menu and menu._replace(actions=[*menu.actions, more, *([] if is_dashboard else [screens])])
+            others = [Action(command="app.help", group=ActionGroup.OTHER, is_rare=True)]
+            if not is_dashboard:
+                text = tr("Go to another screen, or look up a name")
+                others.append(Action(text, submenu=self.screens, is_rare=True))
+            return menu and menu._replace(actions=[*menu.actions, *others])
 
         view = self._screen.list_view()
         self._levels = []
@@ -161,19 +165,37 @@ class Menus:
 
     def _show(self, menu: Menu) -> None:
         level = self._levels[-1]
-        actions = list(self.offered(menu.actions))
+        menu = menu._replace(actions=list(self.offered(menu.actions)))
         if level.filter is not None:
-            words = level.filter.lower().split()
-            actions = [action for action in actions if all(word in _search_text(action) for word in words)]
-            menu = Menu(f"{menu.title}  /{level.filter}", actions)
+            menu = _filtered(menu, level.filter)
+        elif not menu.is_list:
+            menu = self._first_actions(menu, level.source)
+        self.unlisted = menu.unlisted
         room = self._room()
         view = self.view
-        view.show(
-            menu._replace(actions=actions), room, max(level.top, room.y), partial(self._show_facts, menu)
-        )
+        view.show(menu, room, max(level.top, room.y), partial(self._show_facts, menu))
         texts = [action.text for action in view.actions]
-        first = len(texts) - len(actions)
+        first = len(texts) - len(menu.actions)
         view.lines_changed(cursor=texts.index(level.selected) if level.selected in texts else first)
+
+    def _first_actions(self, card: Menu, source: Callable[[], Menu | None]) -> Menu:
+        """Return a card with the actions that it starts with, and a last one that leads to the others."""
+        first, others = split_actions(card.actions)
+        if others:
+            groups = dict.fromkeys(each.group for each in others if each.group is not ActionGroup.OTHER)
+            note = join(", ", (tr(group.value) for group in groups if group))
+            submenu = partial(self._other_actions, source)
+            first.append(
+                Action(tr("More actions"), note=[(note, "dim")], submenu=submenu, group=ActionGroup.OTHER)
+            )
+        return card._replace(actions=first, unlisted=others)
+
+    def _other_actions(self, source: Callable[[], Menu | None]) -> Menu | None:
+        card = source()
+        if card is None:
+            return None
+        first, others = split_actions(self.offered(card.actions))
+        return Menu(card.title, others, subject=card.subject, is_list=True, unlisted=first)
 
     def _room(self) -> Region:
         """Return the part of the screen that a menu may cover: the body's height, and the width of the list's panel."""
@@ -220,7 +242,8 @@ class Menus:
     async def _use_shortcut(self, shortcut: Shortcut | None) -> bool:
         """Move in the menu, or run an action. Any other shortcut closes it, and is left to the screen."""
         view = self.view
-        listed = next((each for each in view.actions if shortcut and each.shortcut is shortcut), None)
+        actions = (*view.actions, *self.unlisted)
+        listed = next((each for each in actions if shortcut and each.shortcut is shortcut), None)
         if shortcut in _MOVES:
             _MOVES[shortcut](view)
             self._levels[-1].selected = view.current.text if view.current else ""
@@ -303,6 +326,16 @@ class Menus:
         for node, command in commands_here(screen):
             if command.id == action.command:
                 await screen.app.run_action(command.does, default_namespace=node)
+
+
+def _filtered(menu: Menu, text: str) -> Menu:
+    """Return the list of those actions of a menu that have all words of a text."""
+    words = text.lower().split()
+    actions = (*menu.actions, *menu.unlisted)
+    found = [
+        each._replace(group=None) for each in actions if all(word in _search_text(each) for word in words)
+    ]
+    return Menu(f"{menu.title}  /{text}", found)
 
 
 def _search_text(action: Action) -> str:

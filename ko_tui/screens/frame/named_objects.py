@@ -14,7 +14,7 @@ from ko_tui.screens.frame.prompt.advice import advised_command
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
-from ko_tui.widgets.menu import Action, Menu
+from ko_tui.widgets.menu import Action, ActionGroup, Menu
 
 _STAGE = regex(r"\bl[sr]_(?:in|out)_\w+")
 
@@ -50,9 +50,8 @@ def _with_objects(screen: BaseScreen, objects: Sequence[Action]) -> Menu | None:
     menu = menu._replace(actions=[*_table_actions(screen), *menu.actions])
     if advised := advised_command(screen.copy_text()):
         prompt = partial(open_command_prompt, screen, advised)
-        objects = [Action(tr("Type :{command}", command=advised), prompt)]
-    elif len(objects) == 1 and objects[0].submenu:
-        only = objects[0].submenu()
+        objects = [Action(tr("Type :{command}", command=advised), prompt, group=ActionGroup.CHECK)]
+    elif len(objects) == 1 and objects[0].submenu and (only := objects[0].submenu()):
         return Menu(
             only.title,
             [*only.actions, *menu.actions],
@@ -66,7 +65,11 @@ def _table_actions(screen: BaseScreen) -> list[Action]:
     """Return an action for each of OVN's tables that the line names."""
     stages = dict.fromkeys(_STAGE.findall(screen.copy_text()))
     return [
-        Action(tr("Explain the table {name}", name=stage), partial(screen.inspector.take_explain, stage))
+        Action(
+            tr("Explain the table {name}", name=stage),
+            partial(screen.inspector.take_explain, stage),
+            group=ActionGroup.INSPECT,
+        )
         for stage in stages
         if meaning_of("stages", stage)
     ]

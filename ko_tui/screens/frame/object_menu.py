@@ -11,7 +11,7 @@ from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, text_lines
 from ko_tui.screens.registry import make_screen
 from ko_tui.texts.i18n import tr
-from ko_tui.widgets.menu import Action, Menu
+from ko_tui.widgets.menu import Action, ActionGroup, Menu
 from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
@@ -76,7 +76,9 @@ class ObjectMenu:
 def object_row(screen: BaseScreen, ref: ObjectRef, note: str = "") -> Action:
     """Return an action that leads to an :class:`ObjectMenu`."""
     beside: Line = [(note, "dim")] if note else ()
-    return Action(object_title(ref), note=beside, submenu=ObjectMenu(screen, ref, note))
+    return Action(
+        object_title(ref), note=beside, submenu=ObjectMenu(screen, ref, note), group=ActionGroup.RELATED
+    )
 
 
 def open_object_menu(screen: BaseScreen, find: Callable[[Cluster], ObjectRef | None]) -> None:
@@ -116,9 +118,8 @@ def object_actions(screen: BaseScreen, ref: ObjectRef, endpoint: str = "") -> It
 
 def changes_action(screen: BaseScreen, text: str, ref: ObjectRef) -> Action:
     """Return an action that lists the changes of a Kubernetes object."""
-    return Action(
-        text, partial(screen.navigator.begin_visit, "changes", shlex.quote(f"{ref.kind}/{ref.path}"))
-    )
+    show = partial(screen.navigator.begin_visit, "changes", shlex.quote(f"{ref.kind}/{ref.path}"))
+    return Action(text, show, group=ActionGroup.INSPECT)
 
 
 def _jumps(screen: BaseScreen, ref: ObjectRef, endpoint: str) -> Iterator[Action]:
@@ -129,7 +130,7 @@ def _jumps(screen: BaseScreen, ref: ObjectRef, endpoint: str) -> Iterator[Action
         yield Action(tr("Trace to it"), partial(jump, "trace", f"to {endpoint}"), Shortcut.TRACE_TO)
     if rows := rows_of(ref.kind, ref.path):
         text = tr("Show it in Pods") if ref.kind in ("Pod", "Service") else tr("List its pods")
-        yield Action(text, partial(screen.navigator.open_above, "pods", rows))
+        yield Action(text, partial(screen.navigator.open_above, "pods", rows), group=ActionGroup.INSPECT)
     if endpoint or ref.kind in ("Subnet", "Vpc"):
         flows = partial(_open_flows, screen, endpoint) if endpoint else partial(jump, "flows", ref.name)
         yield Action(tr("Show its logical flows"), flows, Shortcut.LOGICAL_FLOWS)

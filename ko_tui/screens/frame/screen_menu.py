@@ -49,7 +49,7 @@ def screen_menu(screen: ContentScreen) -> Menu:
         *_query_actions(screen),
         *command_actions(*(name for name in _LAST if name in others)),
     ]
-    return Menu(tr("All actions"), actions, partial(_help_lines, screen))
+    return Menu(tr("All actions"), actions, partial(_help_lines, screen), is_list=True)
 
 
 def places_menu(screen: ContentScreen) -> Menu:
@@ -64,7 +64,7 @@ def places_menu(screen: ContentScreen) -> Menu:
         *command_actions("app.explain", *others),
         *(action for action in queries if action.key not in _LOOKUPS),
     ]
-    return Menu(tr("Screens and commands"), actions)
+    return Menu(tr("Screens and commands"), actions, is_list=True)
 
 
 def _query_actions(screen: ContentScreen) -> Iterator[Action]:

@@ -18,7 +18,7 @@ from ko_tui.screens.frame.object_menu import object_actions, object_row, rows_of
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.screens.pods.rows import group_lines
 from ko_tui.texts.i18n import N_, tr
-from ko_tui.widgets.menu import Action, Menu, command_actions
+from ko_tui.widgets.menu import Action, ActionGroup, Menu, command_actions
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.endpoints import Endpoint
@@ -44,7 +44,7 @@ def endpoint_menu(
         *_source_actions(screen, end),
         *(_target_actions(screen, end, state) if state and state.cells else ()),
         *_related_actions(screen, end, state, details),
-        *command_actions(*_inspecting_commands(end)),
+        *_inspecting_actions(end),
     ]
     return Menu(
         endpoint_title(end), actions, partial(details.lines, end, state, is_menu=True), (end.kind, end.key)
@@ -74,7 +74,9 @@ def _target_actions(screen: BaseScreen, end: Endpoint, state: PodCells) -> Itera
         if cell.outcome and (request := cell.request(end)):
             trace = partial(open_trace, screen, request, partial(screen.run_line, f"why {end.key}"))
             note: Line = () if cell.is_pending else [outcome_piece(cell.outcome)]
-            yield Action(tr(text), trace, note=note)
+            yield Action(
+                tr(text), trace, note=note, is_rare=cell.is_pending or cell.outcome.works is not False
+            )
 
 
 def _related_actions(
@@ -89,26 +91,33 @@ def _related_actions(
         words = related.get((kind, path), "")
         if kind == "Backend":
             show = partial(screen.navigator.open_above, "pods", rows_of(kind, path))
-            yield Action(tr("Backend {address}", address=path), show, note=[(words, "dim")])
+            yield Action(
+                tr("Backend {address}", address=path),
+                show,
+                note=[(words, "dim")],
+                group=ActionGroup.RELATED,
+                is_rare=True,
+            )
         elif path or (kind, path) in policies:
-            yield object_row(screen, policies.get((kind, path)) or object_at(kind, path), words)
+            row = object_row(screen, policies.get((kind, path)) or object_at(kind, path), words)
+            yield row._replace(is_rare=(kind, path) not in policies)
     if end.kind == "node":
-        yield Action(
-            tr("List its pods"), partial(screen.navigator.open_above, "pods", rows_of("Node", end.name))
-        )
+        show = partial(screen.navigator.open_above, "pods", rows_of("Node", end.name))
+        yield Action(tr("List its pods"), show, group=ActionGroup.RELATED)
 
 
-def _inspecting_commands(end: Endpoint) -> Iterator[str]:
+def _inspecting_actions(end: Endpoint) -> Iterator[Action]:
     has_port = not end.host_network and any(nic.lsp for nic in (end, *end.attached))
     if has_port or end.kind == "service":
-        yield "pods.logical"
+        yield Action(command="pods.logical")
     if has_port and end.node:
-        yield "pods.openflow"
+        yield Action(command="pods.openflow", is_rare=True)
     if end.node:
-        yield "pods.logs"
-    yield from ("pods.object", "pods.since")
+        yield Action(command="pods.logs")
+    yield Action(command="pods.object")
+    yield Action(command="pods.since", is_rare=True)
     if end.kind != "service":
-        yield "pods.capture"
+        yield Action(command="pods.capture", is_rare=True)
 
 
 def group_menu(screen: BaseScreen, group: PodGroup) -> Menu:

@@ -20,7 +20,7 @@ from ko_tui.screens.frame.table import DetailsScreen, filter_command, pane_comma
 from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.line_table import LineTable
-from ko_tui.widgets.menu import Action, Menu
+from ko_tui.widgets.menu import Action, ActionGroup, Menu
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
@@ -111,7 +111,7 @@ class PoliciesScreen(DetailsScreen["Owner"]):
                 len(pods), "List the pod that it selects", "List the {count:,} pods that it selects"
             )
             listed = partial(_pod_menu, self, row, pods)
-            actions.insert(1, Action(text, submenu=listed))
+            actions.insert(1, Action(text, submenu=listed, group=ActionGroup.RELATED))
         return Menu(object_title(row.ref), actions, lambda _: _policy_lines(row))
 
     async def action_back(self) -> None:
@@ -135,4 +135,4 @@ def _policy_lines(policy: Owner) -> list[Line]:
 
 def _pod_menu(screen: PoliciesScreen, policy: Owner, pods: Sequence[str]) -> Menu:
     actions = [object_row(screen, object_at("Pod", pod)) for pod in pods]
-    return Menu(tr("Pods of {name}", name=policy.name), actions)
+    return Menu(tr("Pods of {name}", name=policy.name), actions, is_list=True)

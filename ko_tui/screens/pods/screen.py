@@ -335,7 +335,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
 
     def action_groups(self) -> None:
         actions = [Action(tr(title), partial(self._group_by, by)) for by, title in HEADINGS.items()]
-        self.menus.open(lambda: Menu(tr("Group the list"), [*actions[1:], actions[0]]))
+        self.menus.open(lambda: Menu(tr("Group the list"), [*actions[1:], actions[0]], is_list=True))
 
     def take_groups(self, by: str) -> None:
         if by in (*HEADINGS, "none"):

@@ -30,7 +30,7 @@ from ko_tui.screens.frame.prompt.advice import advised_command
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.screens.registry import make_screen
 from ko_tui.texts.i18n import N_, tr
-from ko_tui.widgets.menu import Action, Menu, command_actions
+from ko_tui.widgets.menu import Action, ActionGroup, Menu, command_actions
 from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
@@ -82,7 +82,7 @@ def _list_action(screen: BaseScreen, section: str) -> Action:
 
 
 def _line_action(screen: BaseScreen, text: str, line: str) -> Action:
-    return Action(text, partial(screen.run_line, line), key=f":{line}")
+    return Action(text, partial(screen.run_line, line), key=f":{line}", group=ActionGroup.INSPECT)
 
 
 def _tables_action(screen: BaseScreen) -> Action:
@@ -95,9 +95,8 @@ def _problem_menu(screen: BaseScreen, problem: ListedProblem) -> Menu:
     if opening := _OPENING.get(problem.command.partition(" ")[0]):
         actions = [Action(tr(opening[0]), partial(screen.run_line, problem.command), opening[1])]
     if (advised := advised_command(finding.next_step)) and advised.split()[:1] != problem.command.split()[:1]:
-        actions.append(
-            Action(tr("Type :{command}", command=advised), partial(open_command_prompt, screen, advised))
-        )
+        prompt = partial(open_command_prompt, screen, advised)
+        actions.append(Action(tr("Type :{command}", command=advised), prompt, group=ActionGroup.CHECK))
     if cause := finding.cause:
         actions.append(object_row(screen, cause))
         if cause.kind in KINDS:
@@ -150,15 +149,16 @@ def _component_rows(screen: BaseScreen, health: Health, *, has_ticks: bool) -> I
     for component in health.plane.components:
         note = cluster_rows.component_note(component)
         ref = ObjectRef(component.kind, component.name, namespace=_namespace_of(component.name, health))
-        yield Action(
-            component.name, note=note[not has_ticks :], submenu=partial(_component_menu, screen, ref, note)
-        )
+        submenu = partial(_component_menu, screen, ref, note)
+        yield Action(component.name, note=note[not has_ticks :], submenu=submenu, group=ActionGroup.RELATED)
 
 
 def _node_rows(screen: BaseScreen, health: Health, *, has_ticks: bool) -> Iterator[Action]:
     for node, mark, facts in cluster_rows.node_notes(health):
         submenu = ObjectMenu(screen, ObjectRef("Node", node), facts)
-        yield Action(node, note=[mark, (facts, "dim")][not has_ticks :], submenu=submenu)
+        yield Action(
+            node, note=[mark, (facts, "dim")][not has_ticks :], submenu=submenu, group=ActionGroup.RELATED
+        )
 
 
 def _namespace_of(component: str, health: Health) -> str:

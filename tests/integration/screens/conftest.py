@@ -209,9 +209,9 @@ class Driven:
         await self.press("enter")
 
     def actions(self) -> list[str]:
-        """Return the texts of the open menu's actions; none if it is closed."""
+        """Return the texts of the open menu's actions, also of those that are one step away; none if it is closed."""
         menus = self.app.screen.menus
-        return [action.text for action in menus.view.actions] if menus.is_open else []
+        return [action.text for action in (*menus.view.actions, *menus.unlisted)] if menus.is_open else []
 
     async def run(self, *texts: str) -> None:
         """Run the first action with each text, by the arrows and Enter. Enter opens the row first, if needed."""
@@ -222,6 +222,8 @@ class Driven:
                 lambda text=text: any(text in each for each in self.actions()), f"the action {text}"
             )
             view = self.app.screen.menus.view
+            if not any(text in action.text for action in view.actions):
+                await self.run(view.actions[-1].text)  # More actions
             while text not in view.current.text:
                 await self.press("down")
             await self.press("enter")

@@ -98,6 +98,31 @@ async def test_a_click_runs_an_action_and_one_outside_closes_the_menu(running: R
         await driven.until(lambda: driven.app.current_mode == "trace")
 
 
+async def test_a_pod_starts_with_seven_actions_and_the_others_are_one_step_away(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        menu = driven.app.screen.menus.view
+        await driven.press("enter")
+        await driven.sees("Check", "Inspect", "More actions")
+        first = [action.text for action in menu.actions if action.group]
+        assert (first[0], len(first), first[-1]) == ("Trace from it", 8, "More actions")
+        await driven.run("More actions")
+        await driven.sees("Related", "Subnet ovn-default")
+        assert not {action.text for action in menu.actions} & set(first)
+        await driven.press("escape")
+        assert menu.current.text == "More actions"
+
+
+async def test_the_filter_and_the_keys_of_a_card_find_its_other_actions(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.press("enter", "slash", *"subnet ovn")
+        assert driven.actions() == ["Subnet ovn-default"]
+        await driven.press("escape", "escape")
+        await driven.run("Node kube-ovn-worker", "More actions")
+        await driven.press("T")  # of the node's first actions, and not of the selected pod
+        await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen))
+        await driven.until(lambda: driven.app.screen.field("destination").value == "node/kube-ovn-worker")
+
+
 def test_a_key_has_one_name() -> None:
     """These keys have a second job, with its own name."""
     labels = defaultdict(set)

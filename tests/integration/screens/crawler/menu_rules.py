@@ -5,12 +5,14 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing
+from itertools import groupby
 
 from ko_tui.backend.access.session import open_session
 from ko_tui.screens.frame.base import BaseScreen
+from ko_tui.widgets.action_groups import FIRST_ACTIONS
 from ko_tui.widgets.commands import EVERYWHERE, Command
 from ko_tui.widgets.line_view import MOVES
-from ko_tui.widgets.menu import Action
+from ko_tui.widgets.menu import Action, MenuView
 from tests.integration.screens.crawler.program import Program, started
 from tests.integration.screens.crawler.report import Report
 from tests.integration.screens.crawler.screen_rules import check_view
@@ -64,6 +66,18 @@ def unlisted(commands: Iterable[Command], listed: Sequence[Action], screen: str)
         )
         if not is_listed and command not in MOVES and command.id not in _BACK:
             yield Finding("menus", "an action is in the list of no row", screen, command.id)
+
+
+def card_findings(card: MenuView, after: View) -> Iterator[Finding]:
+    """Yield a finding if a card starts with too many actions, splits a group, or has no line below its facts."""
+    groups = [group for group, _ in groupby(action.group for action in card.actions if action.group)]
+    title = str(card.border_title)
+    if sum(bool(action.group) for action in card.actions) not in range(1, FIRST_ACTIONS + 2):
+        yield Finding("menus", "a card starts with too many actions", after.screen, title)
+    if len(groups) != len(set(groups)):
+        yield Finding("menus", "a group of actions is split", after.screen, title)
+    if card.facts and "──┤" not in after.text:
+        yield Finding("menus", "no line separates facts from actions", after.screen, title)
 
 
 class MenuCrawler:
@@ -122,6 +136,7 @@ class MenuCrawler:
         if screen.menus.is_open:
             self._report.states[1] += 1
             self._note((*route, key), check_view(program.view))
+            self._note((*route, key), card_findings(screen.menus.view, program.view))
             self._collect(screen, screen.menus.view.actions, (*route, key), (before.screen,))
             await program.do("escape")
         return route
