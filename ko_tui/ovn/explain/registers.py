@@ -34,6 +34,8 @@ class RegisterField(Struct, frozen=True):
     kind: str  # how its values are shown: see values.describe_value
     releases: str  # see versions.is_within
     stages: tuple[str, ...] = ()  # prefixes of the stages in which it has this meaning; empty for all
+    read_in: tuple[str, ...] = ()  # the actions that read it without naming it
+    set_in: tuple[str, ...] = ()
 
     def holds_in(self, version: OvnVersion) -> bool:
         """Return whether a release keeps the value at this location."""
@@ -88,10 +90,10 @@ def all_fields() -> tuple[RegisterField, ...]:
     """Return every field at each of its locations, in the order of the data file."""
     fields = []
     for key, entry in read_data("registers").items():
-        stages = tuple(entry.get("stages", ()))
+        lists = [tuple(entry.get(name, ())) for name in ("stages", "read_in", "set_in")]
         for position in entry["at"]:
             location, _, releases = position.partition("@")
-            fields.append(RegisterField(key, location, entry["scope"], entry["kind"], releases, stages))
+            fields.append(RegisterField(key, location, entry["scope"], entry["kind"], releases, *lists))
     return tuple(fields)
 
 

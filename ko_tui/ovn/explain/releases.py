@@ -10,6 +10,7 @@ from msgspec import Struct
 
 from ko_tui.ovn.explain.catalogue import read_data
 from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion
+from ko_tui.texts.i18n import N_, tr
 
 _PIPELINES = {
     "ls_in_": "switch_ingress",
@@ -17,6 +18,13 @@ _PIPELINES = {
     "lr_in_": "router_ingress",
     "lr_out_": "router_egress",
 }
+_TITLES = {
+    "switch_ingress": N_("Switch ingress"),
+    "switch_egress": N_("Switch egress"),
+    "router_ingress": N_("Router ingress"),
+    "router_egress": N_("Router egress"),
+}
+PIPELINES = tuple(_TITLES)
 
 
 class Release(Struct, frozen=True):
@@ -48,6 +56,11 @@ def releases() -> tuple[Release, ...]:
 def pipeline_of(stage: str) -> str:
     """Return the pipeline of a stage, such as ``switch_ingress``; "" if its name has no known prefix."""
     return next((pipeline for prefix, pipeline in _PIPELINES.items() if stage.startswith(prefix)), "")
+
+
+def pipeline_title(pipeline: str) -> str:
+    """Return ``Switch ingress`` for ``switch_ingress``, in the current language."""
+    return tr(_TITLES[pipeline])
 
 
 def stages_at(version: OvnVersion, pipeline: str, table: int) -> tuple[str, ...]:
