@@ -7,6 +7,8 @@ from collections.abc import Iterable, Iterator
 from itertools import groupby
 
 from ko_tui.ovn.explain.catalogue import meaning_of, purpose_parts, section_text
+from ko_tui.ovn.explain.demo_flows import demo_survey
+from ko_tui.ovn.explain.derived_terms import register_users
 from ko_tui.ovn.explain.registers import RegisterField, all_fields
 from ko_tui.ovn.explain.releases import Release, releases
 from ko_tui.ovn.versions import KNOWN
@@ -19,6 +21,8 @@ _PIPELINES = {
     "router_egress": "Router, egress",
 }
 _SCOPES = {"switch": "On a switch", "router": "On a router", "both": "On both"}
+_REGISTERS = """The last two columns come from the flows of the demo (OVN {version}), and are empty for other releases.
+`ko-tui explain registers` shows them for your cluster."""
 _INTRO = """# OVN tables and registers
 
 This page describes every table, register, field and action of OVN's logical flows, for the releases that Kube-OVN ships
@@ -46,7 +50,7 @@ def document() -> str:
     for pipeline, title in _PIPELINES.items():
         lines += [f"### {title}", ""]
         lines += _stages(pipeline)
-    lines += ["## Registers", ""]
+    lines += ["## Registers", "", _REGISTERS.format(version=demo_survey().version), ""]
     for scope, title in _SCOPES.items():
         lines += [f"### {title}", ""]
         lines += _registers(scope)
@@ -116,8 +120,18 @@ def _registers(scope: str) -> Iterator[str]:
         if fields[0].scope != scope or text is None:
             continue
         where = ", ".join(f"`{field.location}`{_span(field)}" for field in fields)
-        rows.append((where, text.title, text.meaning, text.set_by, text.read_by))
+        rows.append((where, text.title, text.meaning, *_users(fields)))
     return _table(("Where", "Name", "Meaning", "Set by", "Read by"), rows)
+
+
+def _users(fields: list[RegisterField]) -> tuple[str, str]:
+    """Return the tables that set and read a register in the demo; "" if its release lacks the register."""
+    survey = demo_survey()
+    for field in fields:
+        if field.holds_in(survey.version):
+            users = register_users(field, survey.registers)
+            return ", ".join(users.set_by), ", ".join(users.read_by)
+    return "", ""
 
 
 def _span(field: RegisterField) -> str:

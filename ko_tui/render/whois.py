@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from ko_tui.backend.commands.whois.interfaces import Interface, Interfaces
 from ko_tui.backend.commands.whois.query import kinds_to_list
 from ko_tui.backend.model.advice import own_command
+from ko_tui.render.explain.named_sets import sets_lines
 from ko_tui.render.lines import Line, table_lines, text_lines
 from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.escaping import one_line
@@ -88,6 +89,8 @@ def _next_steps(result: WhoisResult) -> Iterator[Line]:
 
 def whois_lines(result: WhoisResult) -> list[Line]:
     """Return each owner with its details below it; without an owner, where the address is."""
+    if result.sets:
+        return sets_lines(result.sets)
     if result.owners:
         return [line for owner in result.owners for line in _owner_lines(owner)]
     return [

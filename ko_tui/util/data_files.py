@@ -1,17 +1,29 @@
-"""Read the TOML files of the package, with a cache on disk."""
+"""Read the data files of the package, with a cache on disk."""
 
 from __future__ import annotations
 
 import marshal
 import os
 import sys
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 
 def load_toml(path: Path) -> dict[str, Any]:
-    """Return a TOML file of the package.
+    """Return a TOML file of the package."""
+    return load_cached(path, _parse_toml)
+
+
+def _parse_toml(path: Path) -> dict[str, Any]:
+    import tomllib  # slow to import, and not needed with a cache
+
+    return tomllib.loads(path.read_text(encoding="utf-8"))
+
+
+def load_cached(path: Path, parse: Callable[[Path], dict[str, Any]]) -> dict[str, Any]:
+    """Return the plain data that ``parse`` reads from a file of the package.
 
     The parsed content is cached in ``__pycache__``, as compiled modules are: parsing would take longer than the rest
     of a short command.
@@ -23,9 +35,7 @@ def load_toml(path: Path) -> dict[str, Any]:
         cached_stamp, content = marshal.loads(cached.read_bytes())
         if cached_stamp == stamp:
             return dict(content)
-    import tomllib  # slow to import, and not needed with a cache
-
-    content = tomllib.loads(path.read_text(encoding="utf-8"))
+    content = parse(path)
     if not sys.dont_write_bytecode:
         with suppress(OSError):
             cached.parent.mkdir(exist_ok=True)

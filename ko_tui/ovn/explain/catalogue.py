@@ -24,17 +24,15 @@ class Meaning(Struct, frozen=True):
     title: str
     meaning: str = ""
     # Of a one-bit field or register: what it means if the bit is set, and if it is clear.
+    # For a number, ``no`` is what 0 means.
     yes: str = ""
     no: str = ""
     # Of a register.
-    set_by: str = ""
-    read_by: str = ""
+    cleared: str = ""  # what setting it to 0 does, if that says more than ``no``
     # Of a stage.
     group: str = ""  # a verb that it shares with its neighbours in the pipeline, such as Route
     summary: str = ""  # what it does, in one line
     why: str = ""  # why it exists, in one sentence
-    reads: str = ""
-    sets: str = ""
     kube_ovn: str = ""
     trouble: str = ""
 
@@ -59,10 +57,9 @@ def register_family(name: str) -> str:
 
 
 def purpose_parts(stage: Meaning) -> list[tuple[str, str]]:
-    """Return what a stage reads and sets, its use in Kube-OVN, and its pitfall: those that it has, after labels."""
+    """Return why a stage exists, its use in Kube-OVN, and its pitfall: those that it has, after labels."""
     parts = [
-        (tr("Reads: "), stage.reads),
-        (tr("Sets: "), stage.sets),
+        (tr("Why: "), stage.why),
         (tr("Kube-OVN: "), stage.kube_ovn),
         (tr("Pitfall: "), stage.trouble),
     ]

@@ -24,10 +24,16 @@ from ko_tui.texts.i18n import tr
 
 
 def explain_flow(
-    stage: str, match: str, actions: str, *, priority: int | None = None, version: OvnVersion = DEFAULT
+    stage: str,
+    match: str,
+    actions: str,
+    *,
+    priority: int | None = None,
+    version: OvnVersion = DEFAULT,
+    names: ObjectNames | None = None,
 ) -> ExplainedFlow:
     """Explain a logical flow: its table, match, actions and the registers that it reads or writes."""
-    context = MatchContext(version, stage, ObjectNames().for_match(match))
+    context = MatchContext(version, stage, (names or ObjectNames()).for_match(match))
     meaning = meaning_of("stages", stage)
     tree = parse_or_none(match, version)
     return ExplainedFlow(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache
-from typing import Literal
+from typing import ClassVar, Literal
 
 from msgspec import Struct
 
@@ -12,7 +12,7 @@ from ko_tui.ovn.explain.catalogue import meaning_of, section_text
 from ko_tui.ovn.explain.dataflow import share_bits
 from ko_tui.ovn.explain.openflow.tables import table_numbers
 from ko_tui.ovn.explain.registers import RegisterField, all_fields, canonical_location
-from ko_tui.ovn.explain.releases import stage_position
+from ko_tui.ovn.explain.releases import PIPELINES, stage_position
 from ko_tui.ovn.language import symbols
 from ko_tui.ovn.packet import openflow_name
 from ko_tui.ovn.versions import KNOWN, OvnVersion
@@ -20,6 +20,9 @@ from ko_tui.texts.catalog import read_texts
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
+REGISTERS = "registers"
+TOPICS = (REGISTERS, *(pipeline.replace("_", " ") for pipeline in PIPELINES))
+"""What is explained as a whole: the register map, and each pipeline."""
 _SPELLINGS = {"<->": "exchange", "=": "assignment"}
 _OPENFLOW_ONLY = {"nw_tos": "ip.dscp", "tp_src": "tcp.src", "tp_dst": "tcp.dst"}
 _UNNUMBERED_TABLES = {"ls_in_after_lb": "22.03"}  # of builds whose other tables are not recorded
@@ -32,7 +35,7 @@ _OPERAND = regex(r"(?<=[\w\]])\s*(?:\(\))?;$|\(\)$|(?<=[\w\]])\s*==?\s*[\w.:]+;?
 class Term(Struct, frozen=True):
     """One meaning of a name in the OVN release ``version``.
 
-    ``place`` is where it has this meaning, or "". ``facts`` are further texts by key, such as ``set_by``.
+    ``place`` is where it has this meaning, or "". ``facts`` are further texts by key, such as ``why``.
     """
 
     name: str
@@ -42,6 +45,21 @@ class Term(Struct, frozen=True):
     meaning: str
     place: str = ""
     facts: Mapping[str, str] = {}
+    register: RegisterField | None = None
+    is_stage: bool = False  # a logical table, and not one of OpenFlow
+
+    not_in_json: ClassVar[tuple[str, ...]] = ("register", "is_stage")
+
+    @property
+    def is_in_flows(self) -> bool:
+        """Whether logical flows can show how it is used."""
+        return self.is_stage or self.register is not None
+
+
+def topic_of(text: str) -> str:
+    """Return the one of TOPICS that a text names, or ""."""
+    words = " ".join(text.lower().replace("_", " ").split())
+    return words if words in TOPICS else ""
 
 
 def look_up(text: str, version: OvnVersion) -> list[Term]:
@@ -121,26 +139,28 @@ def _has_valid_bits(name: str) -> bool:
     return symbol is not None and int(bits[2]) <= int(bits[3] or bits[2]) < symbol.width
 
 
+def table_place(stage: str, position: tuple[str, int] | None) -> str:
+    """Return ``switch, ingress table 7`` for the pipeline and number of a stage; without them, only its datapath."""
+    datapath = tr("router") if stage.startswith("lr_") else tr("switch")
+    if position is None:
+        return datapath
+    return tr(
+        "{datapath}, {pipeline} table {number}", datapath=datapath, pipeline=position[0], number=position[1]
+    )
+
+
 def _tables(name: str, version: OvnVersion) -> Iterator[Term]:
     meaning = meaning_of("stages", name)
     position = stage_position(version, name)
     if meaning and (position or _UNNUMBERED_TABLES.get(name) == version):
-        place = tr("router") if name.startswith("lr_") else tr("switch")
-        if position:
-            place = tr(
-                "{datapath}, {pipeline} table {number}",
-                datapath=place,
-                pipeline=position[0],
-                number=position[1],
-            )
+        place = table_place(name, position)
         facts = _given(
-            reads=meaning.reads,
-            sets=meaning.sets,
+            why=meaning.why,
             kube_ovn=meaning.kube_ovn,
             pitfall=meaning.trouble,
             releases=_span(release for release in KNOWN if stage_position(release, name)),
         )
-        yield Term(name, "table", version, meaning.title, meaning.summary, place, facts)
+        yield Term(name, "table", version, meaning.title, meaning.summary, place, facts, is_stage=True)
     purpose = section_text("oftables", name)
     if purpose and name in table_numbers(version):
         yield Term(
@@ -181,12 +201,17 @@ def _registers(name: str, version: OvnVersion) -> Iterator[Term]:
             facts = _given(
                 if_set=meaning.yes,
                 if_clear=meaning.no,
-                set_by=meaning.set_by,
-                read_by=meaning.read_by,
                 releases=_span(filter(field.holds_in, KNOWN)),
             )
             yield Term(
-                field.location, "register", version, meaning.title, meaning.meaning, _scope(field), facts
+                field.location,
+                "register",
+                version,
+                meaning.title,
+                meaning.meaning,
+                _scope(field),
+                facts,
+                field,
             )
 
 

@@ -20,6 +20,8 @@ from ko_tui.ovn.output.lflow_list import StageFlows
 from ko_tui.ovn.versions import OvnVersion
 
 _FLAG_BITS = "flags["
+REGISTER_MARKS = ("reg", _FLAG_BITS)
+"""The map needs only the flows that contain one of these."""
 
 
 class RegisterUse(Struct, frozen=True):
@@ -37,6 +39,7 @@ class RegisterUse(Struct, frozen=True):
     read_by: Sequence[TableRef]
     cleared_by: Sequence[TableRef] = ()
     overlaps: Sequence[str] = ()
+    of_controller: bool = False  # the flows of ovn-controller itself set it
 
     also_in_json: ClassVar[tuple[str, ...]] = ("holds",)
 
@@ -55,11 +58,11 @@ class _Users(Struct):
     reads: set[TableRef] = field(default_factory=set)
     sets: set[TableRef] = field(default_factory=set)
     zeroes: set[TableRef] = field(default_factory=set)
-    wipes: set[TableRef] = field(default_factory=set)  # they set a wider register to 0
 
     def add(self, use: TableUse, name: str) -> None:
-        zeroes = self.zeroes if name == self.name else self.wipes
-        for tables, names in ((self.reads, use.reads), (self.sets, use.sets), (zeroes, use.zeroes)):
+        # A wider register is set to 0 only for a new packet, such as the reply to a rejected one.
+        zeroes = use.zeroes if name == self.name else ()
+        for tables, names in ((self.reads, use.reads), (self.sets, use.sets), (self.zeroes, zeroes)):
             if name in names:
                 tables.add(use.table)
 
@@ -70,16 +73,15 @@ class _Users(Struct):
             self.sets.add(use.table)
 
 
-def names_registers(flow: str) -> bool:
-    """Return whether the text of a flow may name a register. The map needs no other flows."""
-    return "reg" in flow or _FLAG_BITS in flow
+def _has_mark(flow: str) -> bool:
+    return any(map(flow.__contains__, REGISTER_MARKS))
 
 
 def datapath_registers(stages: Iterable[StageFlows], version: OvnVersion) -> list[RegisterUse]:
     """Return the register map of the tables of ``lflow-list``. This scans all their flows, so keep the result."""
     uses = []
     for stage in stages:
-        flows = filter(names_registers, (line.decode(errors="replace") for line in stage.lines))
+        flows = filter(_has_mark, (line.decode(errors="replace") for line in stage.lines))
         uses.append(scan_table(TableRef(stage.pipeline, stage.table, stage.stage), flows))
     return register_map(uses, version)
 
@@ -110,7 +112,7 @@ def _pipeline_registers(pipeline: str, uses: Sequence[TableUse], version: OvnVer
     for register_users in users:
         for use in uses:
             register_users.add_implicit(use)
-    users.sort(key=lambda each: (_name_order(each.name), min(each.reads | each.sets | each.zeroes)))
+    users.sort(key=lambda each: (name_order(each.name), min(each.reads | each.sets | each.zeroes)))
     return [_register_use(pipeline, each, users) for each in users]
 
 
@@ -137,8 +139,9 @@ def _register_use(pipeline: str, users: _Users, all_users: Iterable[_Users]) -> 
         users.register.key if users.register else "",
         set_by=sorted(setters),
         read_by=sorted(users.reads),
-        cleared_by=sorted((users.zeroes | users.wipes) - setters),
+        cleared_by=sorted(users.zeroes - setters),
         overlaps=[name for name in dict.fromkeys(overlaps) if name != users.name],
+        of_controller=bool(users.register and users.register.of_controller),
     )
 
 
@@ -165,8 +168,8 @@ def _is_register(name: str) -> bool:
     return name.startswith(_FLAG_BITS) or bool(register_bits(name))
 
 
-def _name_order(name: str) -> tuple[int, int, int, str]:
-    """Sort by the first 32-bit register that a name covers, then by width and bit. Flags come last."""
+def name_order(name: str) -> tuple[int, int, int, str]:
+    """Sort by the first 32-bit register that a name covers, then by width and bit. Other names come last."""
     bits = register_bits(name)
     lowest = (bits & -bits).bit_length()
     return -((bits.bit_length() + 31) // 32), name.count("x"), lowest, name

@@ -36,6 +36,7 @@ class RegisterField(Struct, frozen=True):
     stages: tuple[str, ...] = ()  # prefixes of the stages in which it has this meaning; empty for all
     read_in: tuple[str, ...] = ()  # the actions that read it without naming it
     set_in: tuple[str, ...] = ()
+    of_controller: bool = False  # the flows of ovn-controller itself set it
 
     def holds_in(self, version: OvnVersion) -> bool:
         """Return whether a release keeps the value at this location."""
@@ -93,7 +94,8 @@ def all_fields() -> tuple[RegisterField, ...]:
         lists = [tuple(entry.get(name, ())) for name in ("stages", "read_in", "set_in")]
         for position in entry["at"]:
             location, _, releases = position.partition("@")
-            fields.append(RegisterField(key, location, entry["scope"], entry["kind"], releases, *lists))
+            field = RegisterField(key, location, entry["scope"], entry["kind"], releases, *lists)
+            fields.append(replace(field, of_controller="of_controller" in entry))
     return tuple(fields)
 
 

@@ -58,6 +58,11 @@ def pipeline_of(stage: str) -> str:
     return next((pipeline for prefix, pipeline in _PIPELINES.items() if stage.startswith(prefix)), "")
 
 
+def stage_prefix(pipeline: str) -> str:
+    """Return ``ls_in_`` for ``switch_ingress``."""
+    return next(prefix for prefix, name in _PIPELINES.items() if name == pipeline)
+
+
 def pipeline_title(pipeline: str) -> str:
     """Return ``Switch ingress`` for ``switch_ingress``, in the current language."""
     return tr(_TITLES[pipeline])

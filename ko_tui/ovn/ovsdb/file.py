@@ -22,8 +22,6 @@ from ko_tui.util.decoders import json_decoder
 from ko_tui.util.input_limits import DATABASE_BYTES, InputError, NoFileError
 from ko_tui.util.regex import regex
 
-DEMO = Path(__file__).parents[2] / "demo" / "demo.kosnap"
-"""The demo snapshot that ships with ko-tui."""
 _SOUTHBOUND = regex(r"(?:sb(?:_db)?\.db(?:\.\w+)?|\.kosnap)$")
 
 

@@ -19,8 +19,8 @@ from ko_tui.texts.i18n import tr
 
 def render_explain(result: ExplainResult, query: Explain, page: Page) -> Iterator[Block]:
     """Yield the explanation, with notes about what could not be read."""
-    if result.terms is not UNSET:
-        yield from term_lines(result)
+    if result.is_of_term:
+        yield from term_lines(result, page.width)
     elif result.sentences is not UNSET:
         yield from clause_lines(result.sentences)
         if len(result.sentences) == 1 and not result.sentences[0].is_recognized:

@@ -52,13 +52,17 @@ def table_label(table: TableRef, pipeline: str) -> str:
     return f"{table.number} {one_line(name)}"
 
 
-def _labels(tables: Sequence[TableRef], pipeline: str) -> list[str]:
-    return [table_label(table, pipeline) for table in tables] or [tr("no table")]
+def _users(register: RegisterUse) -> list[list[str]]:
+    """Return the labels of the tables that set a register, and of those that read it."""
+    setters = [table_label(table, register.pipeline) for table in register.set_by]
+    readers = [table_label(table, register.pipeline) for table in register.read_by]
+    if register.of_controller:
+        setters.insert(0, "ovn-controller")
+    return [labels or [tr("no table")] for labels in (setters, readers)]
 
 
 def _cells(register: RegisterUse) -> list[str]:
-    users = (", ".join(_labels(tables, register.pipeline)) for tables in (register.set_by, register.read_by))
-    return [register.name, register.holds or tr("unknown"), *users]
+    return [register.name, register.holds or tr("unknown"), *map(", ".join, _users(register))]
 
 
 def _in_columns(cells: Sequence[str], widths: Sequence[int], tones: Sequence[Tone]) -> Line:
@@ -72,20 +76,20 @@ def _in_columns(cells: Sequence[str], widths: Sequence[int], tones: Sequence[Ton
 def _user_lines(register: RegisterUse, indent: int, width: int) -> list[Line]:
     """Return "set by" and "read by" with their tables: on one line if they fit, else each on its own lines."""
     setters, readers = (
-        _listed(label, tables, register.pipeline, width - indent)
-        for label, tables in ((tr("set by"), register.set_by), (tr("read by"), register.read_by))
+        _listed(label, tables, width - indent)
+        for label, tables in zip((tr("set by"), tr("read by")), _users(register), strict=True)
     )
     joined: Line = [*setters[0], (" " * _GAP, ""), *readers[0]]
     fits = len(setters) == len(readers) == 1 and indent + cell_len(plain(joined)) <= width
     return [[(" " * indent, ""), *line] for line in ([joined] if fits else [*setters, *readers])]
 
 
-def _listed(label: str, tables: Sequence[TableRef], pipeline: str, width: int) -> list[Line]:
+def _listed(label: str, tables: Sequence[str], width: int) -> list[Line]:
     """Return a label and its tables, with line breaks only between tables."""
-    *others, last = _labels(tables, pipeline)
+    *others, last = tables
     lines: list[list[Piece]] = [[(label, "dim")]]
     for item in (*(f" {other}," for other in others), f" {last}"):
         if len(lines[-1]) > 1 and cell_len(plain(lines[-1]) + item) > width:
             lines.append([(" " * cell_len(label), "")])
-        lines[-1].append((item, "name" if tables else "dim"))
+        lines[-1].append((item, "dim" if last == tr("no table") else "name"))
     return [*lines]

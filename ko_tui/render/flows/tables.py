@@ -97,7 +97,7 @@ def table_card(stage: str, *, with_pitfall: bool = True) -> Card:
     notes = [f"{label}{text}" for label, text in parts]
     return {
         tr("Table"): text_lines(meaning.summary),
-        "": text_lines(*notes[2:], " ".join(notes[:2]), tone="dim"),
+        "": text_lines(*notes, tone="dim"),
     }
 
 

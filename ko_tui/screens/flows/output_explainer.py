@@ -9,7 +9,7 @@ from msgspec import UNSET
 
 from ko_tui.backend.commands.explain.cluster_names import explain_with_names
 from ko_tui.backend.commands.explain.inputs import explain_input
-from ko_tui.backend.commands.explain.terms import existing_path, explain_term
+from ko_tui.backend.commands.explain.terms import existing_path, explain_bare_name, explain_term
 from ko_tui.backend.model.facts.northd import ovn_version
 from ko_tui.ovn.versions import DEFAULT
 from ko_tui.render.explain.sections import explanation_lines, section_lines
@@ -45,6 +45,8 @@ def explain_file(session: Cluster, name: str, width: int, cancel: Cancel) -> Exp
         texts.append(text)
         return explain_with_names(session, text)
 
+    if sets := explain_bare_name(name, session):
+        return name, term_lines(sets, width), {}
     path = existing_path(name, tr("Specify a term such as reg0[2], or a file."))
     result = explain_input(path, explain, cancel)
     lines = explanation_lines(result, width)
@@ -53,6 +55,6 @@ def explain_file(session: Cluster, name: str, width: int, cancel: Cancel) -> Exp
     return "\n".join(texts), lines, result.objects
 
 
-def explain_term_in(session: Cluster | None, term: str) -> list[Line]:
-    """Return the meanings of a term in the release of a cluster; without one, in the default release."""
-    return term_lines(explain_term(term, ovn_version(session) if session else DEFAULT))
+def explain_term_in(session: Cluster | None, term: str, width: int) -> list[Line]:
+    """Return the meanings of a term in a cluster; without one, in the default release and the demo's flows."""
+    return term_lines(explain_term(term, ovn_version(session) if session else DEFAULT, session), width)

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING
 
+from ko_tui.ovn.explain.set_names import is_set_reference
 from ko_tui.render.folding import FRAME
 from ko_tui.render.lines import Line
 from ko_tui.screens.frame.content import ContentScreen
@@ -68,19 +69,30 @@ class Inspector:
         from ko_tui.backend.commands.explain.terms import is_term
 
         if is_term(term):
-            self._screen.run_task(
-                "explain",
-                partial(_term_lines, term),
-                lambda lines: self._screen.show_text(term, lines=lines),
-                on_error=lambda _error: self._screen.show_text(term, lines=_term_lines(term, None, None)),
-                opens_screen=True,
-            )
+            self._explain_term(term)
             return
         path = expand_home(term)
         if is_literal(path):
             self.explain(term)
         else:
             self._run_explanation(partial(_explain_file, path))
+
+    def _explain_term(self, term: str) -> None:
+        """Explain a term. Only a set needs the cluster: any other term is explained without it, if it fails."""
+        screen = self._screen
+        term_lines = partial(_term_lines, term, screen.size.width - FRAME)
+
+        def show(lines: list[Line]) -> None:
+            screen.show_text(term, lines=lines)
+
+        screen.run_task(
+            "explain",
+            term_lines,
+            show,
+            label=tr("explaining"),
+            on_error=None if is_set_reference(term) else lambda _error: show(term_lines(None, None)),
+            opens_screen=True,
+        )
 
     def explain(self, text: str) -> None:
         """Explain output of OVN, Open vSwitch or a node, with the names of this cluster."""
@@ -124,7 +136,7 @@ def _explain_file(name: str, width: int, session: Cluster, cancel: Cancel) -> Ex
     return explain_file(session, name, width, cancel)
 
 
-def _term_lines(term: str, session: Cluster | None, _cancel: Cancel | None) -> list[Line]:
+def _term_lines(term: str, width: int, session: Cluster | None, _cancel: Cancel | None) -> list[Line]:
     from ko_tui.screens.flows.output_explainer import explain_term_in  # as above
 
-    return explain_term_in(session, term)
+    return explain_term_in(session, term, width)

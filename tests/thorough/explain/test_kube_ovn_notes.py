@@ -247,7 +247,6 @@ def services() -> Statements:
         flow["actions"] for flow in flows("ls_in_pre_lb", f"ip4.dst == {specs['under-net']['cidrBlock']}")
     ] == ["next;"]
     yield f"With {option}, Kube-OVN's patched OVN skips traffic within an underlay subnet", "ls_in_pre_lb"
-    yield "the destination IP in Kube-OVN's builds", "ls_in_pre_lb.reads"
     assert len(flows("ls_in_pre_stateful", "reg2[0..15] =")) == len(flows("ls_in_lb", "ct.new")) > 0
     yield "One flow per Service IP and port", "ls_in_pre_stateful"
     assert added("slr-created", "Load_Balancer", "vips") == [{"10.50.0.250:80": ["10.50.0.2:8080"]}]

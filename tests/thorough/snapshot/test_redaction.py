@@ -29,8 +29,8 @@ from ko_tui.backend.access.snapshot.source import open_snapshot
 from ko_tui.backend.commands.snapshot.save import SAVED_KINDS
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.cli.entry import main
+from ko_tui.ovn.demo import DEMO
 from ko_tui.ovn.linux.netlink import parse_dormant_tables, parse_nft_tables, with_only_names
-from ko_tui.ovn.ovsdb.file import DEMO
 from ko_tui.ovn.ovsdb.records import records
 from ko_tui.ovn.ovsdb.writer import file_record, standalone_file
 from ko_tui.util.files import state_path

@@ -30,7 +30,7 @@ def test_every_stage_of_every_release_has_all_its_texts():
     for name in names:
         entry = read_texts("ovn/stages").get(name)
         assert entry, name
-        assert set(entry) - {"kube_ovn", "trouble"} == {"title", "group", "summary", "why", "reads", "sets"}
+        assert set(entry) - {"kube_ovn", "trouble"} == {"title", "group", "summary", "why"}
         for note in (entry.get("kube_ovn", ""), entry.get("trouble", "")):
             assert not note.startswith(("None", "No rows", "Rare.", "As for", "Same as")), (
                 f"{name}: omit {note!r}"
@@ -89,7 +89,7 @@ def test_every_register_is_found_where_its_release_keeps_it():
             register = find_register(found[0], version=version, scope=scope, stage=stage)
             assert register is not None, (row[0], build, place)
             text = meaning_of("registers", row[0])
-            assert text and text.title and text.meaning and text.set_by and text.read_by
+            assert text and text.title and text.meaning
             checked += 1
     assert checked > 500
 

@@ -43,9 +43,10 @@ from ko_tui.backend.access.source import (
     WatchEvent,
 )
 from ko_tui.errors import UsageError
+from ko_tui.ovn.demo import DEMO
 from ko_tui.ovn.output.dump_flows import parse_dump
 from ko_tui.ovn.ovsdb.database import Database
-from ko_tui.ovn.ovsdb.file import DEMO, read
+from ko_tui.ovn.ovsdb.file import read
 from ko_tui.ovn.ovsdb.query import normalize_name
 from ko_tui.texts.i18n import tr
 from ko_tui.util.decoders import json_decoder

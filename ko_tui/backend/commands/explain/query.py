@@ -13,6 +13,7 @@ from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.backend.commands.query import Frontend, Query, argument, option
 from ko_tui.errors import ConflictingOptionsError, UsageError
+from ko_tui.ovn.explain.set_names import is_set_name, is_set_reference
 from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion, known_release
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.input_limits import LINE_BYTES
@@ -37,10 +38,14 @@ class Explain(Query[ExplainResult], frozen=True):
     file: Annotated[
         str,
         argument(
-            "a term such as reg0[2], a match or action, a log, a log folder or archive, a saved trace or flows, "
-            "or a quoted message (default: standard input)",
+            "a term such as reg0[2], registers, an address set or port group, a match or action, a log, "
+            "a log folder or archive, a saved trace or flows, or a quoted message (default: standard input)",
             metavar="FILE|TERM",
         ),
+    ] = ""
+    pipeline: Annotated[
+        str,
+        argument("ingress or egress, after switch or router: list its tables in order", metavar="PIPELINE"),
     ] = ""
     text: Annotated[
         str | None, option("explain this text instead of a file", metavar="TEXT", hidden=True)
@@ -114,14 +119,23 @@ class Explain(Query[ExplainResult], frozen=True):
                 tr("Unknown OVN release: {version}.", version=self.ovn_version),
                 tr("Supported: {versions}.", versions=", ".join(KNOWN)),
             )
+        if self.pipeline and not self._term:
+            from ko_tui.backend.commands.explain.terms import unknown_term  # loads the catalogues
+
+            raise unknown_term(
+                f"{self.file} {self.pipeline}", tr("Specify one file, or put the text in quotes.")
+            )
         if self.compare and self._term:
             raise ConflictingOptionsError("--compare", repr(self.file or self.text))
 
     def uses_cluster(self, options: SessionOptions) -> bool:
         """Return whether a cluster was given that can name the objects in the text, or the release."""
         has_cluster = bool(self.has_cluster or options.demo or options.snapshot)
+        is_given = bool(has_cluster or options.context or options.kubeconfig)
         if self._term:
-            return not self.version and bool(has_cluster or options.context or options.kubeconfig)
+            return is_given and (not self.version or is_set_reference(self._term))
+        if is_set_name(self.file) and not os.path.lexists(self.file):
+            return is_given
         if self.expression is not None:
             return has_cluster and not self.version
         return has_cluster and not (self.stage or self.compare)
@@ -131,11 +145,16 @@ class Explain(Query[ExplainResult], frozen=True):
             explain_with_names,
         )  # loads the code for clusters
         from ko_tui.backend.commands.explain.inputs import explain_input
+        from ko_tui.backend.commands.explain.terms import explain_bare_name, explain_term
         from ko_tui.backend.model.facts.northd import ovn_version
 
+        if self._term and not self.stage:
+            return explain_term(self._term, ovn_version(cluster), cluster)
         if self._term or self.expression is not None:
             query = replace(self, ovn_version=ovn_version(cluster))
             return query.execute_offline(cluster.options, cancel, frontend)
+        if sets := explain_bare_name(self.file, cluster):
+            return sets
         explain = partial(explain_with_names, cluster, version=self.version)
         return explain_input(self._input(frontend), explain, cancel)
 
@@ -191,6 +210,8 @@ class Explain(Query[ExplainResult], frozen=True):
         from ko_tui.backend.commands.explain.terms import is_term  # loads the catalogues
 
         text = self.text or ("" if os.path.lexists(self.file) else self.file)
+        if self.pipeline:
+            text = f"{self.file} {self.pipeline}"
         return text if is_term(text) else ""
 
     def _input(self, frontend: Frontend) -> str | Source:

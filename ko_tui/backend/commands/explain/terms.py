@@ -1,34 +1,79 @@
-"""``explain TERM``."""
+"""``explain TERM``: a name of OVN, the register map, a pipeline, an address set or a port group."""
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.errors import UsageError
-from ko_tui.ovn.explain.glossary import look_up, term_names
+from ko_tui.ovn.explain.glossary import TOPICS, look_up, term_names, topic_of
+from ko_tui.ovn.explain.set_names import is_set_reference
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.texts.i18n import tr
 from ko_tui.util.input_limits import read_error
 from ko_tui.util.suggestions import did_you_mean, most_similar
 
+if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.connection import Cluster
+
 MAX_TERM = 80  # characters
 
 
 def is_term(text: str) -> bool:
-    """Return whether a text is a term of any OVN release."""
+    """Return whether a text is a term of any OVN release, a topic, or a reference to a set."""
+    if is_set_reference(text) or topic_of(text):
+        return True
     return 1 <= len(text) <= MAX_TERM and text != "-" and bool(look_up(text, DEFAULT))
 
 
-def explain_term(text: str, version: OvnVersion) -> ExplainResult:
-    """Return the meanings of a text that passes :func:`is_term`, with a finding if they are of another release."""
-    terms = look_up(text, version)
+def explain_term(text: str, version: OvnVersion, cluster: Cluster | None = None) -> ExplainResult:
+    """Explain a text that passes :func:`is_term`. Without a cluster, the demo's flows stand in for its own.
+
+    A finding notes a meaning of another release. Raises UsageError for a set that is not found.
+    """
+    if is_set_reference(text):
+        return _explain_reference(text, cluster)
+    terms = [] if topic_of(text) else look_up(text, version)
     findings = []
-    if terms[0].version != version:
+    if terms and terms[0].version != version:
         title = tr("OVN {version} does not have {name}.", version=version, name=terms[0].name)
         findings.append(Finding(key="explain.other_release", severity=Severity.INFO, title=title))
-    return ExplainResult(terms=terms, ok=True, findings=findings)
+    if terms and not any(term.is_in_flows for term in terms):
+        return ExplainResult(terms=terms, ok=True, findings=findings)
+    from ko_tui.backend.commands.explain import surveyed  # loads the code for flows
+
+    if terms:
+        return surveyed.explain_terms(terms, findings, cluster)
+    return surveyed.explain_topic(topic_of(text), version, cluster)
+
+
+def _explain_reference(text: str, cluster: Cluster | None) -> ExplainResult:
+    if cluster is None:
+        raise UsageError(
+            tr("The members of {name} are read from a cluster.", name=text),
+            tr("Add --context or --snapshot, or run: {command}", command=f"ko-tui whois '{text}'"),
+        )
+    from ko_tui.backend.model.flows.named_sets import find_sets, set_references  # loads the code for clusters
+
+    if sets := find_sets(cluster, text):
+        return ExplainResult(sets=sets, ok=True)
+    is_group = text.startswith("@")
+    raise UsageError(
+        tr("Unknown port group: {name}." if is_group else "Unknown address set: {name}.", name=text),
+        did_you_mean(most_similar(text, set_references(cluster))),
+    )
+
+
+def explain_bare_name(name: str, cluster: Cluster) -> ExplainResult | None:
+    """Explain the sets with a name that is not a file; return None if there are none, or if they cannot be read."""
+    from ko_tui.backend.model.flows.named_sets import find_sets  # loads the code for clusters
+    from ko_tui.backend.model.unread import read_or
+
+    sets = None if os.path.lexists(name) else read_or(None, find_sets, cluster, name)
+    return ExplainResult(sets=sets, ok=True) if sets else None
 
 
 def existing_path(name: str, advice: str) -> Path:
@@ -38,6 +83,11 @@ def existing_path(name: str, advice: str) -> Path:
     except OSError as error:
         if "/" in name or not isinstance(error, FileNotFoundError):
             raise UsageError(read_error(name, error).what, advice) from error
-        suggestion = did_you_mean(most_similar(name, term_names()))
-        raise UsageError(tr("Unknown term or file: {name}.", name=name), suggestion or advice) from error
+        raise unknown_term(name, advice) from error
     return Path(name)
+
+
+def unknown_term(name: str, advice: str) -> UsageError:
+    """Return the error for an argument that is neither a term nor a file, with a similar term or the ``advice``."""
+    suggestion = did_you_mean(most_similar(name, [*term_names(), *TOPICS]))
+    return UsageError(tr("Unknown term or file: {name}.", name=name), suggestion or advice)

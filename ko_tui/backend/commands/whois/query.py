@@ -33,6 +33,7 @@ from ko_tui.backend.commands.whois.owners import (
 from ko_tui.backend.commands.workloads import choose_pod
 from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.flows.named_sets import NamedSet, find_sets
 from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.model.names.lookup import find_subject
 from ko_tui.backend.model.names.syntax import (
@@ -47,6 +48,7 @@ from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.model.vms.stopped import find_stopped_vm
 from ko_tui.errors import KoError, UsageError
 from ko_tui.ovn.addresses import in_networks, in_ranges, parse_networks, split_addresses
+from ko_tui.ovn.explain.set_names import is_set_reference
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.ovn.packet import MAC
 from ko_tui.texts.i18n import join, tr
@@ -85,13 +87,14 @@ class WhoisResult(Result, frozen=True):
     problems: Sequence[str] = ()  # what could not be read
     service_cidrs: Sequence[str] = ()
     interfaces: Interfaces | UnsetType = UNSET  # with --interfaces, in place of the owners
+    sets: Sequence[NamedSet] | UnsetType = UNSET  # address sets and port groups, in place of the owners
 
     also_in_json: ClassVar = ("state",)
 
     @property
     def state(self) -> str:
         """A stable key: found, free, excluded, outside, no_match, or unknown if not all objects could be read."""
-        if self.owners or self.interfaces:
+        if self.owners or self.interfaces or self.sets:
             return "found"
         if self.problems:
             return "unknown"
@@ -108,7 +111,13 @@ class Whois(Query[WhoisResult], frozen=True):
     search by name, or list a kind, such as subnets, vpcs, eips or netpol. Exit status 0: found; 1: no owner;
     3: not all objects could be read."""
 
-    text: Annotated[str, argument("an IPv4, IPv6 or MAC address, a name, or KIND[/NAME]", metavar="ADDRESS")]
+    text: Annotated[
+        str,
+        argument(
+            "an IPv4, IPv6 or MAC address, a name, KIND[/NAME], $ADDRESS_SET or @PORT_GROUP",
+            metavar="ADDRESS",
+        ),
+    ]
     interfaces: Annotated[
         bool, option("list the network devices of a pod, VM or node, with their counters and peers")
     ] = False
@@ -126,11 +135,7 @@ class Whois(Query[WhoisResult], frozen=True):
                 found = list_interfaces(cluster, text, frontend)
             return WhoisResult(text, (), interfaces=found, ok=True)
         with cancellable(cancel):
-            result = _objects_of_kind(cluster, text, cancel) or whois(cluster, text, cancel=cancel)
-            if result.state == "no_match" and (key := _endpoint_key(cluster, text, frontend)):
-                result = whois(cluster, key, cancel=cancel)
-            if result.state == "no_match" and (vm := find_stopped_vm(cluster, text)):
-                result = _result(text, [object_owner(ip, {}) for ip in vm.ips], ())
+            result = _search(cluster, text, cancel, frontend)
         if result.state == "no_match":
             _refuse_unlisted_kind(text)
         for problem in result.problems:
@@ -141,6 +146,24 @@ class Whois(Query[WhoisResult], frozen=True):
                 result, owners=[replace(owner, underlay=read_or("", _underlay_of, cluster, owner))]
             )
         return result
+
+
+def _search(cluster: Cluster, text: str, cancel: Cancel, frontend: Frontend) -> WhoisResult:
+    """Return the first result of: a reference to a set, a kind, an address or name, an endpoint, a VM, a bare set."""
+    if is_set_reference(text):
+        return _sets_result(text, find_sets(cluster, text)) or _result(text, (), ())
+    result = _objects_of_kind(cluster, text, cancel) or whois(cluster, text, cancel=cancel)
+    if result.state == "no_match" and (key := _endpoint_key(cluster, text, frontend)):
+        result = whois(cluster, key, cancel=cancel)
+    if result.state != "no_match":
+        return result
+    if vm := find_stopped_vm(cluster, text):
+        return _result(text, [object_owner(ip, {}) for ip in vm.ips], ())
+    return _sets_result(text, read_or((), find_sets, cluster, text)) or result
+
+
+def _sets_result(text: str, sets: Sequence[NamedSet]) -> WhoisResult | None:
+    return WhoisResult(text, (), sets=sets, ok=True) if sets else None
 
 
 def _underlay_of(cluster: Cluster, owner: Owner) -> str:

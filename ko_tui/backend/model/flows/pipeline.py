@@ -153,6 +153,13 @@ def cached_endpoints(cluster: Cluster) -> Sequence[Endpoint]:
         return ()
 
 
+def datapath_names(cluster: Cluster, datapath: str) -> ObjectNames:
+    """Return the names for the flows of one switch or router, without a request to the cluster."""
+    endpoints = cached_endpoints(cluster)
+    names = names_in_flows(endpoints, {})
+    return names_by_datapath(endpoints, names).get(datapath, names)
+
+
 def names_in_flows(endpoints: Sequence[Endpoint], policies: Mapping[str, ObjectRef]) -> ObjectNames:
     """Return the names of ports and IP addresses, and also of MAC addresses and of the policies' port groups."""
     names = trace_names(endpoints)

@@ -5,7 +5,7 @@ The first rule of ``_RULES`` that fits decides. The priorities of northd's own A
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -34,6 +34,9 @@ _ACL_STAGE = regex(r"ls_(?:in|out)_acl(?:_after_lb)?(?:_eval)?")
 _ROUTE = regex(r"\bip[46]\.(src|dst) == ([\da-f.:]+/\d+)")
 _CALL = regex(r"(\w+) ?[({;]")
 _CONNTRACK = ("ct_next", "ct_lb", "ct_dnat", "ct_snat")
+# Without an address, these actions apply the NAT of the connection. For a reply they change the other end.
+_RESTORES_SOURCE = {"ct_lb;": "lb", "ct_lb_mark;": "lb", "ct_dnat;": "dnat", "ct_dnat_in_czone;": "dnat"}
+_RESTORES_DESTINATION = {"ct_snat;": "snat", "ct_snat_in_czone;": "snat"}
 _ACL_VERDICTS = {"reg8[16] = 1;": "allowed", "reg8[17] = 1;": "denied", "reg8[18] = 1;": "rejected"}
 _POLICY_KINDS = ("NetworkPolicy", "SecurityGroup")
 
@@ -130,11 +133,19 @@ def _translation(visit: _Visit) -> StageEffect | None:
     after = RunningPacket(visit.explained.packet)
     if before.endpoint("dst") != after.endpoint("dst"):
         target = named_endpoint(after.endpoint("dst"), visit.names)
-        return _rewrite("new_destination", Weight.MAJOR, before=before.endpoint("dst"), after=target)
+        effect = _rewrite("new_destination", Weight.MAJOR, before=before.endpoint("dst"), after=target)
+        return _as_reversal(effect, visit, _RESTORES_DESTINATION, target)
     if before.endpoint("src") != after.endpoint("src"):
         addresses = [split_port(packet.endpoint("src"))[0] for packet in (before, after)]
-        return _rewrite("new_source", Weight.MAJOR, before=addresses[0], after=addresses[1])
+        effect = _rewrite("new_source", Weight.MAJOR, before=addresses[0], after=addresses[1])
+        return _as_reversal(effect, visit, _RESTORES_SOURCE, addresses[1])
     return None
+
+
+def _as_reversal(effect: StageEffect, visit: _Visit, undone: Mapping[str, str], address: str) -> StageEffect:
+    """Return a rewrite in the words for a reply, if one of the ``undone`` actions caused it."""
+    key = next((key for action, key in undone.items() if visit.runs(action)), "")
+    return replace(effect, text=text_for(f"effect.undone.{key}", address=address)) if key else effect
 
 
 def named_endpoint(endpoint: str, names: ObjectNames) -> str:

@@ -204,5 +204,16 @@ def register_value(name: str, value: str, context: MatchContext) -> RegisterValu
         meaning=meaning.meaning if meaning else "",
         value=value,
         shown=describe_value(context.kind(name), value),
-        fact=context.fact(name, value == "1") if value in ("0", "1") else "",
+        fact=_describe_state(name, value, context),
     )
+
+
+def _describe_state(name: str, value: str, context: MatchContext) -> str:
+    """Return what the value of a bit means, or the 0 of a number; "" if the title and the value say it all."""
+    if value != "0":
+        return context.fact(name, is_set=True) if value == "1" else ""
+    register = context.register(name)
+    meaning = meaning_of("registers", register.key) if register else None
+    if meaning and meaning.cleared and not context.is_read:
+        return meaning.cleared
+    return context.fact(name, is_set=False) or (tr("{title}: none", title=meaning.title) if meaning else "")

@@ -12,7 +12,7 @@ from ko_tui.backend.paths.trace.request import SETTINGS
 from ko_tui.command_line.global_options import COMMON_OPTIONS
 from ko_tui.command_line.queries import QUERIES
 from ko_tui.command_line.query_parser import CommandLineParser
-from ko_tui.ovn.explain.glossary import term_names
+from ko_tui.ovn.explain.glossary import TOPICS, term_names
 from ko_tui.screens.console.completion import Suggestion, complete_tool_call
 from ko_tui.screens.frame.prompt.advice import needs_shell
 from ko_tui.screens.frame.prompt.command_routes import query_name
@@ -100,7 +100,7 @@ def _terms(command: Command, typed: str) -> list[str]:
     """Return the terms of OVN that complete the argument of ``:explain``."""
     if "explain" not in command.colon or not typed:
         return []
-    return [term for term in term_names() if term.startswith(typed)]
+    return [term for term in (*term_names(), *TOPICS) if term.startswith(typed)]
 
 
 def _files(command: Command, args: str, suffixes: Sequence[str]) -> list[str]:
