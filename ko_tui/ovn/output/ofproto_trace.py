@@ -78,7 +78,10 @@ class OfRule(Struct):
     depth: int = 0
     no_match: bool = False
     bridge: str = ""
-    lines: list[str] = field(default_factory=list)  # actions, and notes about them (``-> ...``)
+    lines: list[str] = field(default_factory=list)  # below it: actions, and notes about them (``-> ...``)
+    own_lines: list[str] = field(
+        default_factory=list
+    )  # those of its own flow, before and after nested lookups
 
     @property
     def actions(self) -> list[str]:
@@ -147,6 +150,7 @@ class _Builder:
     def __init__(self, trace: OfTrace) -> None:
         self._trace = trace
         self._rule: OfRule | None = None
+        self._open_rules: list[OfRule] = []  # the last lookup, and those that it is nested in
         self._block: OfBlock | None = None
         self._slow = False
         self._bridge = ""
@@ -165,6 +169,15 @@ class _Builder:
             self._rule = None
         if self._rule is not None:
             self._rule.lines.append(stripped)
+            self._add_own_line(line)
+
+    def _add_own_line(self, line: str) -> None:
+        """Add a line to the innermost lookup that it is indented below."""
+        depth = (len(line) - len(line.lstrip())) // 4
+        while len(self._open_rules) > 1 and line.strip() and self._open_rules[-1].depth >= depth:
+            self._open_rules.pop()
+        if line.strip():
+            self._open_rules[-1].own_lines.append(line.strip())
 
     def _take_note(self, text: str) -> None:
         """Take a line that names a bridge, a recirculation, or a reason for the slow path."""
@@ -218,6 +231,9 @@ class _Builder:
             rule.priority = int(groups["priority"])
             rule.cookie = (groups.get("cookie") or "0x0")[2:].zfill(8)
         self._rule = rule
+        while self._open_rules and self._open_rules[-1].depth >= depth:
+            self._open_rules.pop()
+        self._open_rules.append(rule)
         self._current_block().rules.append(rule)
 
 

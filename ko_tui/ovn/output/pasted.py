@@ -10,6 +10,7 @@ import json
 import re
 from textwrap import dedent
 
+from ko_tui.ovn.output.ofproto_indent import with_indentation
 from ko_tui.ovn.output.sections import FORMS, LINE_END
 from ko_tui.ovn.output.wrapped_lines import unwrap
 from ko_tui.util.input_text import without_colours
@@ -45,7 +46,7 @@ def as_printed(text: str) -> str:
         text = _STRING.sub(_lines_within, text)
     lines = _without_margin(_join_framed(text.translate(_TYPOGRAPHY).split("\n")))
     lines = _without_gaps([line.expandtabs(4).rstrip() for line in lines])
-    return "\n".join(unwrap(_without_indent(lines)))
+    return "\n".join(unwrap(with_indentation(_without_indent(lines))))
 
 
 def _lines_within(string: re.Match[str]) -> str:

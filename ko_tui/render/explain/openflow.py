@@ -1,4 +1,4 @@
-"""Explained outputs of Open vSwitch: ``dump-flows``, ``ofproto/trace`` and ``dpctl/dump-flows``."""
+"""Explained outputs of Open vSwitch: ``dump-flows`` and ``dpctl/dump-flows``."""
 
 from __future__ import annotations
 
@@ -7,13 +7,10 @@ from collections.abc import Iterator
 from ko_tui.backend.commands.explain.openflow import (
     ExplainedDatapathDump,
     ExplainedDump,
-    ExplainedSwitchTrace,
-    SwitchPass,
 )
 from ko_tui.ovn.explain.openflow.explain import ExplainedOpenFlow
-from ko_tui.ovn.output.ofproto_trace import OfVerdict
 from ko_tui.ovn.versions import KNOWN, OvnVersion
-from ko_tui.render.lines import BLANK, Line, points, text_lines, warnings
+from ko_tui.render.lines import Line, points, text_lines
 from ko_tui.texts.i18n import join, tr
 from ko_tui.util.escaping import visible
 
@@ -24,38 +21,7 @@ def dump_lines(dump: ExplainedDump) -> Iterator[Line]:
     for flow in dump.flows:
         yield from _flow_lines(flow)
     if not dump.headline:
-        yield _release_line(dump.version)
-
-
-def switch_verdict_line(trace: ExplainedSwitchTrace) -> Line:
-    """Return what the switch does with the packet."""
-    has_failed = trace.verdict in (OfVerdict.DROPPED, OfVerdict.UNKNOWN)
-    return [(visible(trace.headline), "bad" if has_failed else "good")]
-
-
-def switch_trace_lines(trace: ExplainedSwitchTrace, *, everything: bool) -> Iterator[Line]:
-    """Yield the verdict, then each pass with its lookups. ``everything`` adds the actions of each lookup."""
-    yield switch_verdict_line(trace)
-    yield from text_lines(trace.next_step, indent="  ")
-    yield from warnings(trace.slow_path, "  ")
-    for switch_pass in trace.passes:
-        yield BLANK
-        yield from _pass_lines(switch_pass, everything=everything)
-    yield BLANK
-    yield _release_line(trace.version)
-
-
-def _pass_lines(switch_pass: SwitchPass, *, everything: bool) -> Iterator[Line]:
-    if switch_pass.recirculation:
-        yield [(visible(f"recirc({switch_pass.recirculation}) {switch_pass.resumed_because}"), "dim")]
-    for lookup in switch_pass.flows:
-        match = tr("{match}, priority {priority}", match=lookup.matches, priority=lookup.priority)
-        yield _table_line(lookup)
-        yield from text_lines(tr("no flow matches") if lookup.no_match else match, indent="   ")
-        if everything:
-            yield from text_lines(*lookup.does, tone="dim", indent="      ")
-    yield [(tr("in the datapath"), "head")]
-    yield from points(switch_pass.words, "   ")
+        yield release_line(dump.version)
 
 
 def datapath_dump_lines(dump: ExplainedDatapathDump) -> Iterator[Line]:
@@ -69,7 +35,8 @@ def datapath_dump_lines(dump: ExplainedDatapathDump) -> Iterator[Line]:
         yield from points(flow.words, "   ")
 
 
-def _table_line(flow: ExplainedOpenFlow) -> Line:
+def table_line(flow: ExplainedOpenFlow) -> Line:
+    """Return the number and purpose of a flow's table, and the row that the flow was made from."""
     origin = tr("created from southbound row {cookie}...", cookie=flow.cookie)
     return [
         (tr("OpenFlow table {table}", table=flow.table), "strong"),
@@ -79,7 +46,7 @@ def _table_line(flow: ExplainedOpenFlow) -> Line:
 
 
 def _flow_lines(flow: ExplainedOpenFlow) -> Iterator[Line]:
-    yield _table_line(flow)
+    yield table_line(flow)
     yield [(f"   {tr('if')} ", "dim"), (visible(flow.matches), "")]
     yield [(f"   {tr('then')} ", "dim"), (visible(join("; ", flow.does)), "")]
     if flow.packets is not None:
@@ -91,7 +58,8 @@ def _describe_packets(count: int) -> str:
     return tr("packets seen: {count}", count=f"{count:,}")
 
 
-def _release_line(version: OvnVersion | None) -> Line:
+def release_line(version: OvnVersion | None) -> Line:
+    """Return which release names the tables, or that it is unknown."""
     if version is None:
         text = tr(
             "Unknown OVN release: its tables are not named. Set --ovn-version to one of {versions}.",

@@ -9,10 +9,10 @@ from ko_tui.backend.commands.explain.destinations import DESTINATION
 from ko_tui.backend.commands.explain.openflow import (
     ExplainedDatapathDump,
     ExplainedDump,
-    ExplainedSwitchTrace,
 )
 from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.backend.commands.explain.sections import ExplainedSection
+from ko_tui.backend.commands.explain.switch_trace import ExplainedSwitchTrace
 from ko_tui.backend.commands.explain.text import DISAGREEMENT, SKIPPED
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.objects import object_tokens, owner_label
@@ -22,10 +22,9 @@ from ko_tui.ovn.ovs_flow import summarize_flow
 from ko_tui.render.explain.openflow import (
     datapath_dump_lines,
     dump_lines,
-    switch_trace_lines,
-    switch_verdict_line,
 )
 from ko_tui.render.explain.state import state_lines
+from ko_tui.render.explain.switch_trace import switch_trace_lines, switch_verdict_line
 from ko_tui.render.flows.logical import clause_lines, flow_lines
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, plain, text_lines, warnings

@@ -18,7 +18,7 @@ def test_the_demo_needs_nothing(tmp_path: Path) -> None:
         terminal.wait("Dropping now", "snapshot", "Tour 1/7")
         compose(terminal)
         terminal.keys("j", "j")  # the router, then its first stage
-        terminal.wait("lr_in_ip_routing", "the longest prefix wins")
+        terminal.wait("lr_in_ip_routing", "by the longest prefix")
         terminal.keys(":raw", "Enter")
         terminal.wait('ingress(dp="ovn-default"')
         terminal.keys("Escape")

@@ -10,7 +10,7 @@ from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.explain.logs.messages import parse_messages
 from ko_tui.ovn.output.ofproto_trace import OfVerdict
 from ko_tui.ovn.verdict import Verdict
-from ko_tui.render.explain.openflow import switch_trace_lines
+from ko_tui.render.explain.switch_trace import switch_trace_lines
 from ko_tui.render.lines import plain
 from ko_tui.render.openflow import lookup_match, step_lines
 from tests.support.folders import FIXTURES
@@ -68,7 +68,7 @@ def test_a_trace_that_skipped_a_template_for_its_packet_has_no_verdict(name: str
 def test_the_lookups_of_a_switch_trace_have_the_registers_of_ovn() -> None:
     explained = explain_text(recorded("vip")).sections[0].content
     rule = explained.trace.blocks[0].rules[-1]
-    lookup = TableLookup(rule, "br-int", 0, "ls_in_pre_stateful", release=explained.version)
+    lookup = TableLookup(rule, "br-int", 0, "ls_in_pre_stateful", release=explained.releases[0])
     card = step_lines(DatapathTrace(()), NodePass("node", 1, "pod", "", ""), lookup)
     assert "reg0[2] == 1" in lookup_match(lookup)
     for lines in (card, switch_trace_lines(explained, everything=True)):

@@ -23,7 +23,7 @@ def test_the_zero_of_every_register_has_its_own_words() -> None:
 
 
 def test_every_zero_in_a_routed_trace_has_its_own_words() -> None:
-    stages = explain_trace(parse(traces("25.03.3")["pod-external-snat"])).stages
+    stages = explain_trace(parse(traces("25.03.3")["trace-pod-external-snat"])).stages
     zeroes = {each.name: each.fact for stage in stages for each in registers_set(stage) if each.value == "0"}
     assert all(zeroes.values())
     assert [zeroes[name] for name in ("reg8[0..15]", "reg8[16]", "reg9[4]")] == [

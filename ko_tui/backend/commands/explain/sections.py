@@ -9,8 +9,8 @@ from msgspec import UNSET, Struct, UnsetType
 from ko_tui.backend.commands.explain.openflow import (
     ExplainedDatapathDump,
     ExplainedDump,
-    ExplainedSwitchTrace,
 )
+from ko_tui.backend.commands.explain.switch_trace import ExplainedSwitchTrace
 from ko_tui.ovn.explain.model import ExplainedFlow, ExplainedTrace
 from ko_tui.ovn.explain.outputs.model import ExplainedState
 from ko_tui.ovn.explain.to_json import flow_json, to_json

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from ko_tui.backend.commands.explain import openflow
+from ko_tui.backend.commands.explain import openflow, switch_trace
 from ko_tui.backend.commands.explain.expressions import explain_if_expression
 from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.backend.commands.explain.sections import ExplainedSection, OutputKind, SectionContent
@@ -19,7 +19,7 @@ from ko_tui.ovn.explain.flow import explain_lines
 from ko_tui.ovn.explain.flow_records import TruncatedJsonError, holds_records
 from ko_tui.ovn.explain.model import ExplainedFlow, ExplainedTrace
 from ko_tui.ovn.explain.objects import ObjectNames
-from ko_tui.ovn.explain.openflow.release import guess_release
+from ko_tui.ovn.explain.openflow.trace_tables import fitting_releases
 from ko_tui.ovn.explain.outputs.explain import explain_state, kind_of_free_text, quotes_message
 from ko_tui.ovn.explain.outputs.fragments import explain_fragment
 from ko_tui.ovn.explain.trace.explain import explain_trace
@@ -162,8 +162,8 @@ def _kind_of_switch_output(section: Section) -> OutputKind | None:
 def _common_release(outputs: Sequence[tuple[OutputKind | None, Section]]) -> OvnVersion | None:
     """Return the release of both sides of a diff, each of which may have too few tables to identify it."""
     both = ofproto_trace.parse("\n".join(section.text for kind, section in outputs if kind == "ofproto"))
-    lookups = openflow.lookups_of(both)
-    return guess_release(lookups) if lookups else None
+    releases = fitting_releases(switch_trace.lookups_of(both))
+    return releases[0] if len(releases) == 1 else None
 
 
 def _explain_output(
@@ -179,7 +179,7 @@ def _explain_output(
         case "openflow":
             return openflow.explain_dump(section, context.version)
         case "ofproto":
-            return openflow.explain_switch_trace(section, context.version)
+            return switch_trace.explain_switch_trace(section, context.version)
         case "datapath":
             return openflow.explain_datapath_dump(section)
     return None
@@ -225,7 +225,7 @@ def _trace_disagreements(explained: Sequence[ExplainedSection]) -> Iterator[str]
     for section in explained:
         if isinstance(section.content, ExplainedTrace):
             logical = section.content
-        elif isinstance(section.content, openflow.ExplainedSwitchTrace) and logical is not None:
+        elif isinstance(section.content, switch_trace.ExplainedSwitchTrace) and logical is not None:
             if _have_same_addresses(logical.trace.flow, section.packet):
                 yield from _compare_verdicts(logical, section.content.trace)
             logical = None
@@ -235,7 +235,7 @@ def _compare_verdicts(logical: ExplainedTrace, switch: OfTrace) -> Iterator[str]
     if logical.effect is Effect.PASSES and switch.verdict is OfVerdict.DROPPED:
         yield tr(
             "OVN delivers the packet, but Open vSwitch on the sender's node drops it: {reason}.",
-            reason=openflow.describe_drop(switch),
+            reason=switch_trace.describe_drop(switch),
         )
     is_forwarded = switch.verdict in (OfVerdict.OUTPUT, OfVerdict.TUNNEL)
     if logical.effect is Effect.STOPS and is_forwarded and not _is_dropped_on_other_node(logical, switch):
@@ -248,7 +248,7 @@ def _compare_verdicts(logical: ExplainedTrace, switch: OfTrace) -> Iterator[str]
 def _is_dropped_on_other_node(logical: ExplainedTrace, switch: OfTrace) -> bool:
     """Return whether the drop is in an egress pipeline that runs behind a tunnel, or behind an underlay's bridge."""
     ends_in_egress = any(outcome.stage and "_out_" in outcome.stage.name for outcome in logical.outcomes)
-    bridges = {lookup.bridge for lookup in openflow.lookups_of(switch)}
+    bridges = {lookup.bridge for lookup in switch_trace.lookups_of(switch)}
     return ends_in_egress and (switch.verdict is OfVerdict.TUNNEL or len(bridges) > 1)
 
 

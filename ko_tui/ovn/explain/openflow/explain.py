@@ -13,7 +13,6 @@ from ko_tui.ovn.explain.openflow.release import (
     FlowOrLookup,
     find_landmarks,
     has_cookie,
-    is_on_integration_bridge,
 )
 from ko_tui.ovn.explain.openflow.syntax import describe_actions, describe_match, describe_traced
 from ko_tui.ovn.explain.openflow.tables import (
@@ -76,27 +75,24 @@ def describe_other_bridge(bridge: str) -> str:
 def explain_other_bridge(flows: Iterable[OpenFlow]) -> Iterator[ExplainedOpenFlow]:
     """Explain the flows of a bridge that OVN does not program. Its tables have no fixed purpose."""
     for flow in flows:
-        yield _explain_flow(flow, OpenFlowTable(flow.table or 0, ""), OpenFlowContext(is_ovn=False))
+        yield explain_in_table(flow, OpenFlowTable(flow.table or 0, ""), OpenFlowContext(is_ovn=False))
 
 
 def explain_openflow(
-    flows: Iterable[FlowOrLookup], version: OvnVersion | None = DEFAULT
+    flows: Iterable[OpenFlow], version: OvnVersion | None = DEFAULT
 ) -> Iterator[ExplainedOpenFlow]:
     """Explain each flow that has a table. ``version`` is None for an unknown release."""
     flows = [flow for flow in flows if flow.table is not None]
     is_router = _classify_datapaths(flows, version) if version is not None else {}
     for flow in flows:
-        if isinstance(flow, OfRule) and not is_on_integration_bridge(flow):
-            table = OpenFlowTable(flow.table, describe_other_bridge(flow.bridge))
-            yield _explain_flow(flow, table, OpenFlowContext(is_ovn=False))
-        else:
-            table = openflow_table(flow.table or 0, version, is_router.get(_datapath_key(flow)))
-            yield _explain_flow(
-                flow, table, OpenFlowContext(version or DEFAULT, stages=table.stages or (table.key,))
-            )
+        table = openflow_table(flow.table or 0, version, is_router.get(_datapath_key(flow)))
+        yield explain_in_table(
+            flow, table, OpenFlowContext(version or DEFAULT, stages=table.stages or (table.key,))
+        )
 
 
-def _explain_flow(flow: FlowOrLookup, table: OpenFlowTable, context: OpenFlowContext) -> ExplainedOpenFlow:
+def explain_in_table(flow: FlowOrLookup, table: OpenFlowTable, context: OpenFlowContext) -> ExplainedOpenFlow:
+    """Explain a flow or lookup whose table is known."""
     matches, does = _describe(flow, context)
     return ExplainedOpenFlow(
         table.number,
@@ -120,7 +116,7 @@ def _describe(flow: FlowOrLookup, context: OpenFlowContext) -> tuple[str, list[s
         ]
     context = replace(context, protocol=matched_protocol(flow.match))
     does = (
-        describe_traced(flow.lines, context)
+        describe_traced(flow.own_lines, context)
         if isinstance(flow, OfRule)
         else describe_actions(flow.actions, context)
     )
@@ -131,7 +127,7 @@ def _datapath_key(flow: FlowOrLookup) -> str:
     return match_fields(flow.match).get("metadata", "")
 
 
-def _classify_datapaths(flows: Sequence[FlowOrLookup], version: OvnVersion) -> dict[str, bool | None]:
+def _classify_datapaths(flows: Sequence[OpenFlow], version: OvnVersion) -> dict[str, bool | None]:
     """Return whether each datapath is a router, by its tables and actions; None if they fit a switch too."""
     tables: dict[str, set[int]] = defaultdict(set)
     for flow in flows:

@@ -44,15 +44,15 @@ class Landmark(NamedTuple):
     name: str
 
 
-def guess_release(lookups: Iterable[FlowOrLookup]) -> OvnVersion | None:
+def guess_release(dump: Iterable[OpenFlow]) -> OvnVersion | None:
     """Return the release that the flows identify, else the likeliest one that fits; None if none fits."""
-    flows = [flow for flow in lookups if flow.table is not None]
+    flows = [flow for flow in dump if flow.table is not None]
     return release_by_exits(flows) or _release_by_landmarks(flows) or _release_by_used_tables(flows)
 
 
-def is_on_integration_bridge(flow: FlowOrLookup) -> bool:
-    """Return whether a flow is on br-int. That is assumed where no bridge is named."""
-    return not isinstance(flow, OfRule) or flow.bridge in ("", INTEGRATION_BRIDGE)
+def is_on_integration_bridge(lookup: OfRule) -> bool:
+    """Return whether a lookup is on br-int. That is assumed where no bridge is named."""
+    return lookup.bridge in ("", INTEGRATION_BRIDGE)
 
 
 def has_cookie(flow: FlowOrLookup) -> bool:
@@ -116,12 +116,10 @@ def _is_named(number: int, name_part: str, version: OvnVersion) -> bool:
     return any(name_part in name for name in (table.key, *table.stages))
 
 
-def _release_by_used_tables(flows: Sequence[FlowOrLookup]) -> OvnVersion | None:
-    tables = [flow.table or 0 for flow in flows if is_on_integration_bridge(flow)]
+def _release_by_used_tables(flows: Sequence[OpenFlow]) -> OvnVersion | None:
+    tables = [flow.table or 0 for flow in flows]
     logical_tables = {
-        flow.table or 0
-        for flow in flows
-        if isinstance(flow, OpenFlow) and has_cookie(flow) and flow.priority > _MAX_CONTROLLER_PRIORITY
+        flow.table or 0 for flow in flows if has_cookie(flow) and flow.priority > _MAX_CONTROLLER_PRIORITY
     }
     return release_by_tables(tables, logical_tables)
 

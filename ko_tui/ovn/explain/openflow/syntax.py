@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator
 from ko_tui.ovn.explain.actions import describe_assignment
 from ko_tui.ovn.explain.match import explain_clauses
 from ko_tui.ovn.explain.openflow.fields import (
+    FieldValues,
     OpenFlowContext,
     assigned_values,
     logical_field,
@@ -105,6 +106,15 @@ def describe_traced(lines: Iterable[str], context: OpenFlowContext) -> Iterator[
             yield from (f"-> {field} = {value}" for field, value in values.items())
         else:
             yield from [line] if " " in line else describe_actions(line, context)
+
+
+def traced_values(lines: Iterable[str], context: OpenFlowContext) -> FieldValues:
+    """Return the last value that the lines below a lookup give to each field, also by a copy whose result they show."""
+    values: FieldValues = {}
+    for line in lines:
+        result = _NEW_VALUE.fullmatch(line)
+        values |= assigned_values(f"load:{result[2]}->{result[1]}" if result else line, context)
+    return values
 
 
 def _describe_simple_action(action: str, context: OpenFlowContext) -> str:

@@ -42,7 +42,7 @@ def openflow_table(
     if key is not None and key not in ("ingress", "egress"):
         return OpenFlowTable(number, section_text("oftables", key) or key, key=key)
     if stages := _logical_stages(number, version, router):
-        return OpenFlowTable(number, _stage_titles(stages), stages)
+        return OpenFlowTable(number, stage_titles(stages), stages)
     return OpenFlowTable(number, tr("unknown table"), known=False)
 
 
@@ -55,7 +55,8 @@ def _logical_stages(number: int, version: OvnVersion, router: bool | None) -> tu
     return ()
 
 
-def _stage_titles(stages: tuple[str, ...]) -> str:
+def stage_titles(stages: tuple[str, ...]) -> str:
+    """Return the names and titles of the stages that a table may implement."""
     titles = []
     for stage in stages:
         meaning = meaning_of("stages", stage)
