@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from bisect import bisect_right
 from collections.abc import Callable, Mapping, Sequence
 from itertools import chain
 from typing import TYPE_CHECKING, ClassVar
@@ -13,6 +12,7 @@ from textual import events
 from textual.message import Message
 from textual.strip import Strip
 
+from ko_tui.backend.paths.connection.fitting import fitting_rows
 from ko_tui.ovn.effects import Part
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.trace.rail import RailRow
@@ -34,7 +34,6 @@ if TYPE_CHECKING:
 
 _SIDEWAYS = ("list.left", "list.right")
 _KEYS = tuple(move for move in MOVES if move.id not in _SIDEWAYS)
-RIVAL_ROWS = 5  # of a card
 
 
 class RailView(LineView, inherit_bindings=False):
@@ -101,14 +100,14 @@ class RailView(LineView, inherit_bindings=False):
         """Whether the card of the selected row is below that row, and not in a panel."""
         return not self.screen.has_class("-wide")
 
-    def show_card(self, card: Sequence[Line]) -> None:
-        """Show lines below the row under the cursor.
+    def show_card(self, card: Sequence[Line], awaited: int = 0) -> None:
+        """Show lines below the row under the cursor. The ``awaited`` number of further lines will follow.
 
         The folded rows leave room for the first card. If a later one is shorter, more stages fill that room, and stay.
         """
-        rows = len(card) if self._card_rows is None else min(len(card), self._card_rows)
-        if card and self.current_number == self._first and self.rail.is_decided_by_rule(self._first):
-            rows = self._card_rows or len(card) + RIVAL_ROWS  # they come later
+        rows = len(card) + awaited
+        if self._card_rows is not None:
+            rows = min(rows, self._card_rows)
         if self.opens_rows and self.size and rows != self._card_rows:
             self._card_rows = rows
             self._refit(self.current_row)
@@ -276,10 +275,10 @@ class RailView(LineView, inherit_bindings=False):
             )
         )
 
-    def select_deciding_row(self) -> None:
-        """Move the cursor to what decides the trace."""
+    def select(self, row: RailRow) -> None:
+        """Move the cursor to a row, which may be a folded stage."""
         self.is_on_verdict = False
-        self._refit(self.rail.deciding_row())
+        self._refit(row)
 
     def toggle_folding(self) -> None:
         self.is_unfolded = not self.is_unfolded
@@ -319,21 +318,14 @@ class RailView(LineView, inherit_bindings=False):
 
     def _fitting_rows(self, needed: set[int], wanted: RailRow) -> list[RailRow]:
         """Return all rows, or else the ``needed`` stages and the ``wanted`` one, and the weightiest that fit."""
-        rail = self.rail
+        if self.is_unfolded or self.filter.text:
+            return self.rail.rows(Weight.IDLE, is_unfolded=True)
         room = self.page - len(self._fork) - (self._card_rows or 0) * self.opens_rows
-        rows = rail.rows(Weight.IDLE, is_unfolded=True)
-        if self.is_unfolded or self.filter.text or len(rows) <= room:
-            return rows
-        least = next((weight for weight in Weight if len(rail.rows(weight, needed)) <= room), Weight.CRUCIAL)
-        others = rail.by_weight()
-        count = bisect_right(
-            range(len(others)), room, key=lambda last: len(rail.rows(least, {*needed, *others[: last + 1]}))
-        )
-        return rail.rows(
-            least, {*needed, *others[:count], *([wanted.stage] if wanted.kind == "stage" else ())}
-        )
+        return fitting_rows(self.rail, room, {*needed, *([wanted.stage] if wanted.kind == "stage" else ())})
 
 
 def _is_same_row(row: RailRow, other: RailRow) -> bool:
     """Return whether two rows show the same. A step stays the same if it is merged with others, or moves."""
-    return (row.step, row.table) == (other.step, other.table) if row.step else row == other
+    if row.step:
+        return (row.step, row.table) == (other.step, other.table)
+    return (row.kind, row.stage, row.point) == (other.kind, other.stage, other.point)

@@ -27,13 +27,15 @@ from ko_tui.render.trace.stage_card import (
 from ko_tui.render.trace.whole_path import path_title, row_card
 from ko_tui.texts.i18n import tr
 from ko_tui.widgets.panel import Group, Panel
-from ko_tui.widgets.rail_view import RIVAL_ROWS, RailView
+from ko_tui.widgets.path_strip import PathStrip
+from ko_tui.widgets.rail_view import RailView
 from ko_tui.widgets.sized_text import SizedText
 
 if TYPE_CHECKING:
     from ko_tui.backend.paths.connection.rows import WholePath
     from ko_tui.render.trace.rivals import ShownRivals
 
+RIVAL_ROWS = 5  # of a card
 STATE_FROM = 30  # rows from which the packet and the registers have a panel of their own
 
 
@@ -44,6 +46,8 @@ class TraceView(Group):
         super().__init__(classes="panes")
         self.rail_view = RailView(rail, self._step_rival, id="stages")
         self.rivals: ShownRivals | None = None
+        self.awaits_rivals = False
+        self.strip = PathStrip(self.rail_view)
         self._card = SizedText(self._card_lines, id="card")
         self._state = SizedText(self._state_lines, id="state")
         self._path_panel = Panel(self.rail_view, id="path-panel")
@@ -58,12 +62,14 @@ class TraceView(Group):
         """Show the row under the cursor."""
         view = self.rail_view
         self._path_panel.set_titles(path_title(view.rail, view.rows))
+        self.strip.follow_cursor()
         if view.opens_rows:
             size = Size(view.size.width - CARD_INDENT - 1, view.page - 1)
             view.show_card(
                 indented(self._card_lines(size))
                 if view.size and (view.selected_stage or view.current_step)
-                else ()
+                else (),
+                RIVAL_ROWS if self.awaits_rivals else 0,
             )
             return
         view.show_card(())

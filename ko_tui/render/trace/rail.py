@@ -12,7 +12,7 @@ from ko_tui.ovn.effects import PASSING, STOPPING, Effect, Part
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import earlier_stages, values_first
 from ko_tui.ovn.explain.labels import port_label
-from ko_tui.ovn.explain.model import PathStep, Symptom, Weight, without_idle_tiers
+from ko_tui.ovn.explain.model import PathStep, Symptom, Weight
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace.symbolic_packet import RunningPacket
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
@@ -42,11 +42,11 @@ def row_line(rail: Rail, row: RailRow, width: int, margin: int = 0, *, registers
         return _stage_line(rail, row.stage, width, margin, registers=registers)
     if row.step is not None:
         return step_line(row.step, width, margin)
-    left, right = _LANDMARKS[row.kind](rail, row.stage)
+    left, right = _LANDMARKS[row.kind](rail, row)
     return spread(left, right, width - margin)
 
 
-def _tier_note(rail: Rail, index: int) -> str:
+def tier_note(rail: Rail, index: int) -> str:
     """Return how many tiers were tried, for the last turn of a loop in which no rule matches."""
     stages = rail.stages
     idle = takewhile(lambda earlier: stages[earlier].is_idle_tier, earlier_stages(stages, index))
@@ -99,7 +99,7 @@ def _name_cell(name: str, width: int) -> str:
 def _stage_line(rail: Rail, index: int, width: int, margin: int = 0, *, registers: bool) -> Line:
     stage = rail.stages[index]
     name = stage.stage.name if width >= NAMES_FROM else table_name(stage.stage.name)
-    sign, tone = _stage_sign(rail, index)
+    sign, tone = stage_sign(rail, index)
     lead: Line = [
         (sign, tone),
         (f" {stage.stage.number:>2} ", "dim"),
@@ -107,7 +107,7 @@ def _stage_line(rail: Rail, index: int, width: int, margin: int = 0, *, register
     ]
     room = width - margin - cell_len(plain(lead))
     effect = _effect_text(stage)
-    note = _tier_note(rail, index)
+    note = tier_note(rail, index)
     spare = room - cell_len(effect + note) - 2
     sets = _sets_column(stage, spare, may_cut=not margin) if registers else ""
     room = max(0, room - cell_len(sets))
@@ -124,7 +124,7 @@ def step_line(step: PathStep, width: int, margin: int = 0) -> Line:
     )
 
 
-def _stage_sign(rail: Rail, index: int) -> Piece:
+def stage_sign(rail: Rail, index: int) -> Piece:
     """Return the sign of a stage. Only the one that decides a loss has that of the verdict."""
     stage = rail.stages[index]
     if index == rail.culprit:
@@ -160,7 +160,9 @@ def first_items(names: Sequence[str], cells: int) -> str:
     """Return as many names as fit, but at least one, and the number of the others."""
     text = ""
     for count in range(len(names), 0, -1):
-        text = " ".join(names[:count]) + (f" +{len(names) - count}" if count < len(names) else "")
+        text = " ".join(names[:count])
+        if count < len(names):
+            text = tr("{names}, {count} more", names=text, count=len(names) - count)
         if cell_len(text) <= cells:
             break
     return text
@@ -186,18 +188,18 @@ def _endpoint(sign: Piece, name: str, address: str, tone: Tone) -> Line:
     return [sign, (f" {one_line(name)}", tone), (f"  {one_line(address)}", "dim")]
 
 
-def _sender(rail: Rail, index: int) -> tuple[Line, Piece]:
+def _sender(rail: Rail, row: RailRow) -> tuple[Line, Piece]:
     if client := rail.trace.client:
         return _endpoint((glyphs().filled, "strong"), client, client, "strong"), ("", "")
-    stage = rail.stages[index]
+    stage = rail.stages[row.stage]
     hops = rail.trace.hops
     name = hops[0].label if hops and hops[0].label else tr("unknown sender")
     address = RunningPacket(stage.packet_before).endpoint("src")
     return _endpoint((glyphs().filled, "strong"), name, address, "strong"), (_on_node(stage), "dim")
 
 
-def _receiver(rail: Rail, index: int) -> tuple[Line, Piece]:
-    stage = rail.stages[index]
+def _receiver(rail: Rail, row: RailRow) -> tuple[Line, Piece]:
+    stage = rail.stages[row.stage]
     address = RunningPacket(stage.packet).endpoint("dst")
     if rail.effect in PASSING:
         return _reached_receiver(rail, stage, address)
@@ -225,21 +227,32 @@ def _reached_receiver(rail: Rail, stage: ExplainedStage, address: str) -> tuple[
     return _endpoint((signs.filled, "good"), port or ending.target, address, "strong"), (note, "dim")
 
 
-def pipeline_title(stage: ExplainedStage) -> Line:
-    """Return `` switch ovn-default egress``."""
-    is_router = stage.stage.name.startswith("lr_")
+def datapath_kind(stage: ExplainedStage) -> str:
+    """Return "switch" or "router"."""
+    return tr("router") if stage.stage.name.startswith("lr_") else tr("switch")
+
+
+def pipeline_title(stage: ExplainedStage, *, has_egress: bool = False) -> Line:
+    """Return `` switch ovn-default egress``. With ``has_egress``, it names both pipelines."""
     return [
-        (f" {tr('router') if is_router else tr('switch')} ", "dim"),
+        (f" {datapath_kind(stage)} ", "dim"),
         (one_line(stage.datapath), "head"),
-        (f" {stage.pipeline}", "dim"),
+        (f" {stage.pipeline}{', egress' if has_egress else ''}", "dim"),
     ]
 
 
-def _pipeline(rail: Rail, index: int) -> tuple[Line, Piece]:
+def folded_note(row: RailRow) -> Piece:
+    """Return `` · 7 folded`` for a row that stands for stages."""
+    return (f" {glyphs().dot} {tr('{count} folded', count=row.folded)}" if row.folded else ""), "dim"
+
+
+def _pipeline(rail: Rail, row: RailRow) -> tuple[Line, Piece]:
+    index = row.stage
     stage = rail.stages[index]
+    name = [*pipeline_title(stage, has_egress=row.has_egress), folded_note(row)]
     if rail.crosses_tunnel(index):
-        return [(glyphs().dashed, "accent"), *pipeline_title(stage)], _tunnel_note(rail, index)
-    title: Line = [(glyphs().tee, "dim"), *pipeline_title(stage)]
+        return [(glyphs().dashed, "accent"), *name], _tunnel_note(rail, index)
+    title: Line = [(glyphs().tee, "dim"), *name]
     if index in rail.path or stage.block is None:
         return title, ("", "")
     port = port_label(stage.block.outport or stage.block.inport, ObjectNames())
@@ -251,14 +264,12 @@ def _tunnel_note(rail: Rail, index: int) -> Piece:
     return tr(template, node=rail.stages[index].node), "accent"
 
 
-def _copies(rail: Rail, _index: int) -> tuple[Line, Piece]:
-    path = set(rail.path)
-    count = len(without_idle_tiers(stage for index, stage in enumerate(rail.stages) if index not in path))
-    text = plural(count, "{count:,} stage of a copy or a reply", "{count:,} stages of copies or replies")
+def _copies(_rail: Rail, row: RailRow) -> tuple[Line, Piece]:
+    text = plural(row.folded, "{count:,} stage of a copy or a reply", "{count:,} stages of copies or replies")
     return [(f"{glyphs().tee} {text}", "dim")], ("", "")
 
 
-_LANDMARKS: dict[str, Callable[[Rail, int], tuple[Line, Piece]]] = {
+_LANDMARKS: dict[str, Callable[[Rail, RailRow], tuple[Line, Piece]]] = {
     "sender": _sender,
     "pipeline": _pipeline,
     "copies": _copies,

@@ -16,7 +16,7 @@ from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import highlight
 from ko_tui.render.lines import Line, Piece, cut, plain, sized_line
 from ko_tui.render.outcome import outcome_sign
-from ko_tui.render.trace.rail import row_line, spread, step_line
+from ko_tui.render.trace.rail import folded_note, row_line, spread, step_line
 from ko_tui.render.trace.steps import step_card, step_lines, step_pieces, step_title
 from ko_tui.render.trace.verdict import replace_options_with_keys
 from ko_tui.texts.i18n import N_, tr
@@ -112,7 +112,7 @@ def _row_line(path: WholePath, row: RailRow, width: int, margin: int, *, registe
             replace(row.step, part=Part.HOSTS, place="", text=tr("OK: {parts}", parts=parts)), width, margin
         )
     if row.kind == "summary":
-        return _summary_line(path, width - margin)
+        return _summary_line(path, row, width - margin)
     if row.kind == "reply":
         return [(f"{signs.tee} {tr('reply')}", "head")]
     if row.kind == "point":
@@ -132,15 +132,17 @@ def _passed(path: WholePath) -> list[PathStep]:
     return [step for step in path.request.trace.steps if step.is_routine]
 
 
-def _summary_line(path: WholePath, width: int) -> Line:
+def _summary_line(path: WholePath, row: RailRow, width: int) -> Line:
     rail = path.request
     signs = glyphs()
     names = f" {signs.crumb} ".join(
         name for name, _ in groupby(rail.stages[index].datapath for index in rail.path)
     )
     note = tr("allowed") if path.reply else tr("not reached")
-    names = cut(one_line(names), width - cell_len(note) - 4, middle=True)
-    return spread([(f"{signs.tee} ", "dim"), (names, "head" if path.reply else "dim")], (note, "dim"), width)
+    folded = folded_note(row)
+    names = cut(one_line(names), width - cell_len(note + folded[0]) - 4, middle=True)
+    title: Line = [(f"{signs.tee} ", "dim"), (names, "head" if path.reply else "dim"), folded]
+    return spread(title, (note, "dim"), width)
 
 
 def _table_line(node_pass: NodePass, lookup: TableLookup | None, width: int) -> Line:

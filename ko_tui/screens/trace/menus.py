@@ -115,7 +115,7 @@ class TraceMenus:
             yield Action(tr("Show {name} as YAML", name=object_title(cause)), yaml, Shortcut.OBJECT)
 
     def _show_rivals(self) -> None:
-        self._view.select_deciding_row()
+        self._view.select(self._view.rail.deciding_row())
         self._rivals.action_why_not()
 
     def _row_actions(self) -> Iterator[Action]:

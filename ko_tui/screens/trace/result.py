@@ -61,6 +61,8 @@ class TraceScreen(VerdictScreen):
 
     legend = {
         "●": N_("sender or receiver"),
+        "[in]": N_("the pipeline of the cursor"),
+        "╎": N_("to another node"),
         "∆": N_("changes the packet"),
         "⊘": N_("blocked here"),
         "✖": N_("fails here"),
@@ -138,6 +140,7 @@ class TraceScreen(VerdictScreen):
 
     def body(self) -> Iterable[Widget]:
         yield Static(id="verdict", markup=False)
+        yield self.trace_view.strip
         yield self.trace_view
 
     @property

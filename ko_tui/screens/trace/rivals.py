@@ -99,6 +99,7 @@ class StageRivals:
     def _hide(self) -> None:
         self._screen.cancel_task(_TOPIC)
         self._view.rivals = None
+        self._view.awaits_rivals = False
 
     def _list(self, *, is_asked: bool) -> bool:
         """Show the rivals of the selected stage as soon as they are found. Return whether it can have any."""
@@ -112,6 +113,7 @@ class StageRivals:
         if tables := self._tables.get(id(stage.stage)):
             self._show(tables, is_asked=is_asked)
         else:
+            self._view.awaits_rivals = True
             find = partial(self._find, visit)
             keep = partial(self._keep, is_asked=is_asked)
             self._screen.run_task(
@@ -144,6 +146,7 @@ class StageRivals:
 
     def _show(self, tables: Sequence[TableFlows], *, is_asked: bool) -> None:
         shown = ShownRivals(tables)
+        self._view.awaits_rivals = False
         self._view.rivals = shown._replace(selected=0) if is_asked and shown.losers else shown
         self._draw()
 

@@ -44,7 +44,7 @@ if TYPE_CHECKING:
 TALL_TERMINAL_ROWS = 30
 SHORT_VERDICT_ROWS = 3  # that advice and notes may fill, on a terminal with fewer rows
 TALL_VERDICT_ROWS = 8
-FRAME_ROWS = 10  # of the bars, and of the card of a stage
+FRAME_ROWS = 12  # of the bars, the strip, and of the card of a stage
 
 
 class VerdictScreen(BaseScreen):

@@ -87,11 +87,10 @@ class WholePath(Struct, frozen=True, dict=True):
         return rail.is_decided_by_rule(index)
 
     def by_weight(self) -> list[int]:
-        """Return the stages of the request, or those of a lost reply, the most important first."""
-        if self.is_lost_before_stages:
-            return []
-        offset = len(self.request.stages) if self.reply else 0
-        return [offset + index for index in (self.reply or self.request).by_weight()]
+        """Return the stages that can have a row, the most important first. Those of a lost reply lead."""
+        offset = len(self.request.stages)
+        of_reply = [offset + index for index in self.reply.by_weight()] if self.reply else []
+        return [*of_reply, *self.request.by_weight()]
 
     def deciding_row(self) -> RailRow:
         """Return the row to look at first."""
@@ -120,8 +119,7 @@ class WholePath(Struct, frozen=True, dict=True):
     ) -> list[RailRow]:
         """Return the rows for the stages of at least this weight, and for the ``revealed`` ones."""
         rows = self.request.rows(least, revealed)
-        is_unreached = self.is_lost_before_stages or self.result.explained.skips_stages
-        if rows and not is_unfolded and (self.reply or is_unreached):
+        if rows and self._has_summary(least):
             rows = _with_summary(rows, {*revealed} - {self.deciding_stage()})
         if least >= Weight.MAJOR and merges_checks:
             rows = _with_merged_checks(rows)
@@ -129,21 +127,20 @@ class WholePath(Struct, frozen=True, dict=True):
             rows = self._with_tables(rows, self.datapath, is_unfolded)
         return [*self._with_points(rows), *self._reply_rows(least, revealed)]
 
+    def _has_summary(self, least: Weight) -> bool:
+        """Return whether one row stands for the pipelines of the request, because the loss is elsewhere."""
+        if self.is_unreached:
+            return least >= Weight.MINOR
+        return self.reply is not None and least is Weight.CRUCIAL
+
     def _reply_rows(self, least: Weight, revealed: Collection[int]) -> Iterator[RailRow]:
-        """Yield the rows of a lost reply. With the least room, its only stages are the ``revealed`` ones."""
+        """Yield the rows of a lost reply, below a heading in place of its sender."""
         if self.reply is None:
             return
         offset = len(self.request.stages)
-        pipelines = {id(self.stages[index].block) for index in revealed if index < len(self.stages)}
         yield RailRow("reply", offset)
         for row in self.reply.rows(least, {index - offset for index in revealed})[1:]:
-            is_wanted = (
-                row.stage + offset in revealed
-                if row.kind == "stage"
-                else row.kind != "pipeline" or id(self.reply.stages[row.stage].block) in pipelines
-            )
-            if least < Weight.CRUCIAL or is_wanted:
-                yield replace(row, stage=row.stage + offset)
+            yield replace(row, stage=row.stage + offset)
 
     @property
     def failing_end(self) -> str:
@@ -152,6 +149,11 @@ class WholePath(Struct, frozen=True, dict=True):
         if not hop.stops or self.reply or self.request.deciding_step() or self.request.culprit is not None:
             return ""
         return "sender" if hop.place == self.result.plan.source.display_key else "receiver"
+
+    @property
+    def is_unreached(self) -> bool:
+        """Whether the packet never gets to its stages."""
+        return self.is_lost_before_stages or self.result.explained.skips_stages
 
     @property
     def is_lost_before_stages(self) -> bool:
@@ -210,8 +212,9 @@ def _lost_reply(reply: Leg, request: Connection) -> Rail:
 def _with_summary(rows: Sequence[RailRow], kept: Collection[int]) -> list[RailRow]:
     """Replace the rows in OVN with one, which the ``kept`` stages follow."""
     inside = [index for index, row in enumerate(rows) if row.kind not in ("sender", "step", "receiver")]
-    stages = (row for row in rows if row.kind == "stage" and row.stage in kept)
-    return [*rows[: inside[0]], RailRow("summary", 0), *stages, *rows[inside[-1] + 1 :]]
+    stages = [row for row in rows if row.kind == "stage" and row.stage in kept]
+    folded = sum(row.folded + (row.kind == "stage") for row in rows) - len(stages)
+    return [*rows[: inside[0]], RailRow("summary", 0, folded=folded), *stages, *rows[inside[-1] + 1 :]]
 
 
 def _with_merged_checks(rows: Sequence[RailRow]) -> list[RailRow]:

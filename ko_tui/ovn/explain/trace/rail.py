@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from functools import cached_property
-from itertools import groupby
+from itertools import chain, groupby
 from typing import Literal
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ko_tui.ovn.effects import STOPPING, Effect
 from ko_tui.ovn.explain.dataflow import earlier_stages, registers_set
@@ -45,6 +46,8 @@ class RailRow(Struct, frozen=True):
         None  # the indexes of an OpenFlow pass and of its lookup, or -1 for its heading
     )
     point: int = 0  # the index of a point where real packets are counted
+    folded: int = 0  # the stages without a row that it stands for
+    has_egress: bool = False  # the heading of an ingress pipeline also names the egress pipeline
 
 
 class Rail(Struct, frozen=True, dict=True):
@@ -108,9 +111,10 @@ class Rail(Struct, frozen=True, dict=True):
         return min(losses, key=lambda step: not step.stops, default=None)
 
     def by_weight(self) -> list[int]:
-        """Return the stages of the path that do something, the most important first."""
-        stages = (index for index in self.path if self._is_shown(index, Weight.DETAIL))
-        return sorted(stages, key=self._weight, reverse=True)
+        """Return the stages that can have a row, the most important first. Those of copies come last."""
+        path = set(self.path)
+        stages = (index for index, stage in enumerate(self.stages) if not stage.is_idle_tier)
+        return sorted(stages, key=lambda index: (index in path, self._weights[index]), reverse=True)
 
     def crosses_tunnel(self, index: int) -> bool:
         """Return whether the packet reaches a stage from another node."""
@@ -119,30 +123,52 @@ class Rail(Struct, frozen=True, dict=True):
         return bool(previous and stage.node) and previous != stage.node
 
     def _pipeline_rows(self, least: Weight, revealed: Collection[int]) -> Iterator[RailRow]:
-        """Yield each pipeline below its heading. With little room, one without rows is listed only on a new node."""
-        indexes = range(len(self.stages)) if least <= Weight.DETAIL else self.path
+        """Yield each pipeline of the path below its heading, and then one row for the folded stages of copies."""
+        listed = {*self.path, *revealed}
+        indexes = [index for index in range(len(self.stages)) if least <= Weight.DETAIL or index in listed]
+        sections: list[list[RailRow]] = []
         for _, run in groupby(
             indexes, key=lambda index: (id(self.stages[index].block), self.stages[index].node)
         ):
-            members = list(run)
-            first = members[0]
-            rows = [
-                RailRow("stage", index)
-                for index in members
-                if index in revealed or self._is_shown(index, least)
-            ]
-            is_landmark = self.stages[first].pipeline == "ingress" and least < Weight.MAJOR
-            if rows or is_landmark or self.crosses_tunnel(first):
-                yield from (RailRow("pipeline", first), *rows)
-        if len(indexes) < len(self.stages):
-            yield RailRow("copies", self.path[-1])
+            heading, *rows = self._section(list(run), least, revealed)
+            if least is Weight.CRUCIAL and sections and not rows and self._can_join(sections[-1][0], heading):
+                ingress = sections[-1][0]
+                sections[-1][0] = replace(ingress, folded=ingress.folded + heading.folded, has_egress=True)
+            else:
+                sections.append([heading, *rows])
+        yield from chain.from_iterable(sections)
+        if copies := self._count(set(range(len(self.stages))).difference(indexes)):
+            yield RailRow("copies", self.path[-1], folded=copies)
+
+    def _section(self, members: Sequence[int], least: Weight, revealed: Collection[int]) -> list[RailRow]:
+        """Return the heading of a pipeline, and the rows of its stages."""
+        shown = [index for index in members if index in revealed or self._is_shown(index, least)]
+        heading = RailRow("pipeline", members[0], folded=self._count(members) - self._count(shown))
+        return [heading, *(RailRow("stage", index) for index in shown)]
+
+    def _count(self, indexes: Iterable[int]) -> int:
+        return sum(not self.stages[index].is_idle_tier for index in indexes)
+
+    def _can_join(self, ingress: RailRow, egress: RailRow) -> bool:
+        """Return whether two headings are the pipelines of one switch or router on one node."""
+        first = self.stages[ingress.stage]
+        second = self.stages[egress.stage]
+        return (
+            (first.pipeline, second.pipeline) == ("ingress", "egress")
+            and first.datapath == second.datapath
+            and not (ingress.has_egress or self.crosses_tunnel(egress.stage))
+        )
 
     def _is_shown(self, index: int, least: Weight) -> bool:
         """Return whether a stage has a row. The last turn of a loop over ACL tiers stands for the whole loop."""
         stage = self.stages[index]
-        weight = self._weight(index)
+        weight = self._weights[index]
         is_acl_result = weight >= Weight.MAJOR and stage.effect.key == "no_rule"
         return not stage.is_idle_tier and (weight >= least or is_acl_result)
+
+    @cached_property
+    def _weights(self) -> Sequence[Weight]:
+        return [self._weight(index) for index in range(len(self.stages))]
 
     def _weight(self, index: int) -> Weight:
         """Return the weight of a stage. What every switch does counts only next to the sender and the receiver."""
